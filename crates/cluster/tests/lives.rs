@@ -235,7 +235,13 @@ impl Sessions for Table {
 
 fn taken(who: &str) -> Part {
     let nick = Nick::parse(who).unwrap();
-    Part::Seat(SeatChange::Taken { session: session(who), attachment: FIRST.attachment(), nick, moderator: false })
+    Part::Seat(SeatChange::Taken {
+        session: session(who),
+        attachment: FIRST.attachment(),
+        nick,
+        moderator: false,
+        versioned: false,
+    })
 }
 
 fn said(text: &str) -> Part {

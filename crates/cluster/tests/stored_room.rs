@@ -16,6 +16,8 @@ type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
 const ROOM: &str = "r@c";
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
+const JOIN_WITH_VERSIONS: &str = "<x xmlns='http://jabber.org/protocol/muc'><mav xmlns='urn:xmpp:muc:affiliations:1'/>\
+                                  <version xmlns='urn:xmpp:muc-presence-versioning:0' ver=''/></x>";
 const ENDS: &str = "<ends xmlns='urn:conclave:moderation:1' after='1'/>";
 
 fn bare(text: &str) -> BareJid {
@@ -167,6 +169,7 @@ fn stanza() -> impl Strategy<Value = String> {
         6 => (nick.clone(), text.clone()).prop_map(|(nick, text)| {
             format!("<presence to='{ROOM}/{nick}'>{JOIN}<status>{text}</status></presence>")
         }),
+        1 => nick.clone().prop_map(|nick| format!("<presence to='{ROOM}/{nick}'>{JOIN_WITH_VERSIONS}</presence>")),
         2 => (nick.clone(), text.clone())
             .prop_map(|(nick, text)| format!("<presence to='{ROOM}/{nick}'><status>{text}</status></presence>")),
         1 => nick.clone().prop_map(|nick| format!("<presence to='{ROOM}/{nick}' type='unavailable'/>")),

@@ -15,6 +15,7 @@ use crate::affiliation::Affiliation;
 use crate::clock::ClockTime;
 use crate::config::RoomConfig;
 use crate::features::avatar::VCard;
+use crate::features::versions::Named;
 use crate::occupant::Seat;
 use crate::role::Role;
 pub use by_service::{Announcement, WholeRoom};
@@ -166,6 +167,8 @@ pub struct Join {
     pub replaces: Option<FullJid>,
     /// The part of the history that the client wants.
     pub history: HistoryWish,
+    /// The versions that the client has kept from an earlier visit. Since feature level 4.
+    pub known: Named,
     /// Present if this join creates the room.
     pub creation: Option<Box<Creation>>,
 }

@@ -8,6 +8,7 @@ use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, FullJid, Nick, Sessi
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Destruction, Private};
+use crate::features::versions::Named;
 use crate::occupant::{Occupant, Seat};
 use crate::role::Role;
 use crate::status::Status;
@@ -40,6 +41,8 @@ pub enum SeatChange {
         nick: Nick,
         /// Whether the session sees what moderators see.
         moderator: bool,
+        /// Whether the session gets presences with versions (XEP-0436).
+        versioned: bool,
     },
     /// A session has left the room. A detached session has not.
     Left(FullJid),
@@ -62,6 +65,15 @@ pub enum Audience {
     Occupant(Nick),
     /// This session, whether it has a seat or not.
     Session(Session),
+    /// Those of these sessions that have a seat.
+    Sessions(Arc<[Session]>),
+    /// The sessions of an audience that get presences with versions (XEP-0436), or the rest of it.
+    Part {
+        /// The whole audience.
+        of: Box<Audience>,
+        /// Which of the two parts this is.
+        versioned: bool,
+    },
 }
 
 /// The viewer for whom a stanza is encoded.
@@ -91,6 +103,8 @@ pub enum What {
         /// Its reserved nick.
         nick: Option<Nick>,
     },
+    /// One of these two presences, with versions.
+    Versioned(Box<What>, Named),
     /// A groupchat message, live or as history.
     Message {
         /// The message.
@@ -209,6 +223,7 @@ impl Effect {
             attachment: seat.attachment,
             nick: occupant.nick.clone(),
             moderator: occupant.role == Role::Moderator,
+            versioned: seat.follows.presences,
         })
     }
 

@@ -56,6 +56,7 @@ pub use features::private_message::private_undelivered;
 pub use features::relay::RelayedIq;
 pub use features::slow_mode::Speaker;
 pub use features::timed::Muted;
+pub use features::versions;
 pub use letter::Letter;
 pub use listing::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 pub use occupant::{Detached, Occupant, Seat};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use compact_str::CompactString;
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session};
 
+use crate::features::versions::Follows;
 use crate::role::Role;
 
 /// A session that is in the room.
@@ -20,6 +21,8 @@ pub struct Seat {
     pub presence: Fragment,
     /// `xml:lang` of that presence.
     pub lang: Option<CompactString>,
+    /// The versions that it asked for when it entered. Since feature level 4.
+    pub follows: Follows,
 }
 
 /// A session that has lost its connection and may come back.

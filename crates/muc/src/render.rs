@@ -9,27 +9,34 @@ use crate::affiliation::Affiliation;
 use crate::change::{Destruction, Private};
 use crate::effect::{Message, Shown, View, What};
 use crate::features::subject;
+use crate::features::versions::Named;
 use crate::role::Role;
 use crate::status::Status;
 
 impl What {
     /// Whether the stanza differs between views.
     pub fn differs_by_view(&self) -> bool {
-        matches!(self, What::Presence(_) | What::Absent { .. })
+        matches!(self, What::Presence(_) | What::Absent { .. } | What::Versioned(..))
     }
 
     /// The nick of the occupant that the stanza shows. The sessions of this nick get the view [`View::Own`].
     pub fn shown_nick(&self) -> Option<&Nick> {
         match self {
             What::Presence(shown) => Some(&shown.occupant.nick),
+            What::Versioned(what, _) => what.shown_nick(),
             _ => None,
         }
     }
 
     /// The stanza, without its receiver.
     pub fn encode(&self, view: View) -> Encoded {
+        self.encode_with(Named::default(), view)
+    }
+
+    fn encode_with(&self, versions: Named, view: View) -> Encoded {
         match self {
-            What::Presence(shown) => presence(shown, view),
+            What::Versioned(what, versions) => what.encode_with(*versions, view),
+            What::Presence(shown) => presence(shown, versions, view),
             What::Absent { room, jid, affiliation, nick } => {
                 let from = nick.as_ref().map_or_else(|| room.to_string(), |nick| room.with_nick(nick).to_string());
                 let item = Element::new("item", ns::MUC_USER)
@@ -37,7 +44,8 @@ impl What {
                     .with("role", Role::None.as_str())
                     .with_some("nick", nick.as_ref().map(|nick| nick.as_str()))
                     .with_some("jid", (view != View::Plain).then(|| jid.as_str()));
-                writer(StanzaName::Presence, &from).attribute("type", "unavailable").element(&user().with_child(item)).finish()
+                let x = user().with_children(versions.elements(view)).with_child(item);
+                writer(StanzaName::Presence, &from).attribute("type", "unavailable").element(&x).finish()
             }
             What::Message { message, delayed } => groupchat(message, *delayed),
             What::Subject { room, set: None } => {
@@ -130,19 +138,21 @@ fn private_message(room: &BareJid, private: &Private, id: &str) -> Encoded {
         .finish()
 }
 
-fn presence(shown: &Shown, view: View) -> Encoded {
+fn presence(shown: &Shown, versions: Named, view: View) -> Encoded {
     let from = shown.room.with_nick(&shown.occupant.nick);
     let writer = writer(StanzaName::Presence, from.as_str()).attribute_some("id", shown.id.as_deref());
     let writer = if shown.unavailable { writer.attribute("type", "unavailable") } else { writer };
     let writer = writer.attribute_some("xml:lang", shown.lang.as_deref());
-    let writer = writer.fragment(&shown.presence).element(&user_element(shown, view)).element(&occupant_id(&shown.occupant.id));
+    let writer =
+        writer.fragment(&shown.presence).element(&user_element(shown, versions, view)).element(&occupant_id(&shown.occupant.id));
     shown.hats.iter().fold(writer, StanzaWriter::fragment).finish()
 }
 
-/// The `<x/>` of a presence: status codes, the end of the room, items, and status 110 last.
-fn user_element(shown: &Shown, view: View) -> Element {
+/// The `<x/>` of a presence: versions, status codes, the end of the room, items, and status 110 last.
+fn user_element(shown: &Shown, versions: Named, view: View) -> Element {
     let own = view == View::Own;
     user()
+        .with_children(versions.elements(view))
         .with_children(shown.codes.iter().map(|code| code.to_element()))
         .with_children(shown.destroyed.as_deref().map(destroy_element))
         .with_children(items(shown, view))

@@ -22,6 +22,7 @@ use crate::features::hats::Hats;
 use crate::features::relay::RelayedIq;
 use crate::features::slow_mode::Speaker;
 use crate::features::timed::Muted;
+use crate::features::versions::Versions;
 use crate::features::*;
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -77,6 +78,8 @@ pub(crate) struct Existing {
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// Who moderated what, the oldest first.
     pub moderated: QueueSync<Arc<Moderated>>,
+    /// The versions of affiliations and presences; `None` until a client asks for them.
+    pub versions: Option<Arc<Versions>>,
 }
 
 /// The result of a request that no rule refuses.
@@ -218,9 +221,15 @@ impl Room {
 
     /// Applies a change. This is deterministic and checks no rules. Send the effects in the order in which they are returned.
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
-        let effects = self.apply_change(entry);
+        // Most entries are messages, and those change no list.
+        let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
+        let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
+        let mut effects = self.apply_change(entry);
         if let Some(existing) = self.existing.as_deref_mut() {
             self.grave = None;
+            if !is_talk {
+                effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
+            }
             existing.note_archive(entry);
             if entry.notes_use {
                 existing.note_use(entry.time);
@@ -373,6 +382,10 @@ impl Existing {
 
     /// Stores the affiliation of an account and updates the reserved nicks. The room forgets an account without an affiliation.
     pub(crate) fn set_affiliate(&mut self, jid: &BareJid, affiliate: Affiliate) {
+        if let Some(versions) = &mut self.versions {
+            let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
+            Arc::make_mut(versions).affiliations.note(&self.occupant_key, jid, former, affiliate.affiliation);
+        }
         let former = self.affiliates.get(jid).and_then(|former| former.nick.clone());
         if let Some(nick) = former.filter(|nick| self.reserved.get(nick) == Some(jid)) {
             self.reserved.remove_mut(&nick);
@@ -397,6 +410,11 @@ impl Existing {
             Affiliation::None => Role::Participant,
             Affiliation::Outcast => Role::None,
         }
+    }
+
+    /// Whether occupants of this role see the real JIDs of the others (§7.2.3, §7.2.4).
+    pub fn shows_jids_to(&self, role: Role) -> bool {
+        role == Role::Moderator || self.config.non_anonymous
     }
 
     /// Whether the room still waits for its creator to configure it (§10.1.1). After a while it opens by itself, with the

@@ -20,6 +20,7 @@ struct Place<H> {
     id: u64,
     nick: Nick,
     moderator: bool,
+    versioned: bool,
     handle: H,
 }
 
@@ -33,9 +34,10 @@ impl<H> Seats<H> {
     /// Applies one change. `find` returns the sender's handle for a session. A session without a handle gets no seat here.
     pub fn fold(&mut self, change: &SeatChange, find: impl FnOnce(&Session) -> Option<H>) {
         match change {
-            SeatChange::Taken { session, nick, moderator, .. } => match find(session) {
+            SeatChange::Taken { session, nick, moderator, versioned, .. } => match find(session) {
                 Some(handle) => {
-                    let place = Place { id: session.id, nick: nick.clone(), moderator: *moderator, handle };
+                    let place =
+                        Place { id: session.id, nick: nick.clone(), moderator: *moderator, versioned: *versioned, handle };
                     self.seated.insert(session.jid.clone(), place);
                 }
                 None => {
@@ -81,14 +83,11 @@ impl<H> Seats<H> {
     /// Calls `send` for every session of the audience that has a seat here, with its view of a stanza that shows `shown_nick`. If
     /// the audience is a single session without a seat, the caller must serve it.
     pub fn each(&self, audience: &Audience, shown_nick: Option<&Nick>, mut send: impl FnMut(&H, View)) {
-        if let Audience::Session(session) = audience {
-            if let Some(place) = self.place(session) {
-                send(&place.handle, self.view(place, shown_nick));
-            }
-            return;
-        }
-        for place in self.seated.values().filter(|place| self.belongs(place, audience)) {
-            send(&place.handle, self.view(place, shown_nick));
+        let send = |place: &Place<H>| send(&place.handle, self.view(place, shown_nick));
+        match audience {
+            Audience::Session(session) => self.place(session).into_iter().for_each(send),
+            Audience::Sessions(sessions) => sessions.iter().filter_map(|session| self.place(session)).for_each(send),
+            _ => self.seated.values().filter(|place| self.belongs(place, audience)).for_each(send),
         }
     }
 
@@ -98,7 +97,8 @@ impl<H> Seats<H> {
             Audience::Others(nick) => place.nick != *nick,
             Audience::RealJidViewers => place.moderator || self.real_jids_for_all,
             Audience::Occupant(nick) => place.nick == *nick,
-            Audience::Session(_) => false,
+            Audience::Part { of, versioned } => place.versioned == *versioned && self.belongs(place, of),
+            Audience::Session(_) | Audience::Sessions(_) => false,
         }
     }
 

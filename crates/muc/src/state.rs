@@ -15,6 +15,7 @@ use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
 use crate::features::slow_mode::Speaker;
 use crate::features::timed::Muted;
+use crate::features::versions::Versions;
 use crate::occupant::Occupant;
 use crate::room::{Existing, Room};
 
@@ -60,6 +61,8 @@ pub struct RoomState {
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// Who moderated what, the oldest first.
     pub moderated: QueueSync<Arc<Moderated>>,
+    /// The versions of affiliations and presences; `None` until a client asks for them.
+    pub versions: Option<Arc<Versions>>,
 }
 
 /// The current subject.
@@ -95,6 +98,7 @@ impl Room {
             speakers: existing.speakers.clone(),
             muted: existing.muted.clone(),
             moderated: existing.moderated.clone(),
+            versions: existing.versions.clone(),
         })
     }
 }
@@ -123,6 +127,7 @@ impl From<RoomState> for Room {
             speakers: state.speakers,
             muted: state.muted,
             moderated: state.moderated,
+            versions: state.versions,
             locked: state.locked,
             locked_until: state.locked_until,
             occupant_key: state.occupant_key,

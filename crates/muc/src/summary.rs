@@ -62,6 +62,7 @@ impl Room {
                 attachment: seat.attachment,
                 nick: occupant.nick.clone(),
                 moderator,
+                versioned: seat.follows.presences,
             }));
         }
         changes

@@ -149,6 +149,10 @@ namespaces! {
     RETRACT_OLD = "urn:xmpp:message-retract:0";
     /// XEP-0424 retraction.
     RETRACT = "urn:xmpp:message-retract:1";
+    /// XEP-0436 versions of the presences in a room.
+    PRESENCE_VERSIONS = "urn:xmpp:muc-presence-versioning:0";
+    /// XEP-0463 versions of the affiliations in a room.
+    AFFILIATION_VERSIONS = "urn:xmpp:muc:affiliations:1";
     /// XEP-0444 reactions.
     REACTIONS = "urn:xmpp:reactions:0";
     /// XEP-0033 extended addresses.

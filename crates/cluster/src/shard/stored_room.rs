@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use conclave_muc::effect::Message;
+use conclave_muc::versions::Versions;
 use conclave_muc::{Affiliate, Grave, Hat, Moderated, Occupant, Room, RoomState, Subject, VCard};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
@@ -21,6 +22,7 @@ const AFFILIATE: &str = "affiliate/";
 const OCCUPANT: &str = "occupant/";
 const HISTORY: &str = "history/";
 const VCARD: &str = "vcard";
+const VERSIONS: &str = "versions";
 const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
 
@@ -39,7 +41,8 @@ pub fn changes(before: Option<&Room>, after: Option<&Room>) -> Vec<(Vec<u8>, Opt
     difference.of_affiliates(before.as_ref(), after.as_ref());
     difference.of_occupants(before.as_ref(), after.as_ref());
     difference.of_histories(before.as_ref(), after.as_ref());
-    difference.of_vcards(before.as_ref(), after.as_ref());
+    difference.of_part(VCARD, [&before, &after].map(|state| state.as_ref()?.vcard.as_ref()), room::encode_vcard);
+    difference.of_part(VERSIONS, [&before, &after].map(|state| state.as_ref()?.versions.as_ref()), room::encode_versions);
     difference.of_hats(before.as_ref(), after.as_ref());
     difference.of_moderations(before.as_ref(), after.as_ref());
     difference.changes
@@ -147,11 +150,10 @@ impl Difference<'_> {
         }
     }
 
-    fn of_vcards(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        let vcard = |state: Option<&RoomState>| state.and_then(|state| state.vcard.clone());
-        let (before, after) = (vcard(before), vcard(after));
-        if before.as_ref().map(Arc::as_ptr) != after.as_ref().map(Arc::as_ptr) {
-            self.put(VCARD, "", after.as_deref().map(room::encode_vcard));
+    /// A part that a room has at most once.
+    fn of_part<T>(&mut self, part: &str, [before, after]: [Option<&Arc<T>>; 2], encode: fn(&T) -> Vec<u8>) {
+        if before.map(Arc::as_ptr) != after.map(Arc::as_ptr) {
+            self.put(part, "", after.map(|after| encode(after)));
         }
     }
 
@@ -241,6 +243,7 @@ struct Parts<'a> {
     /// By stanza id.
     history: BTreeMap<&'a [u8], &'a [u8]>,
     vcard: Option<VCard>,
+    versions: Option<Versions>,
     hats: Vec<(String, Arc<Hat>)>,
     /// By id.
     moderated: BTreeMap<&'a [u8], Arc<Moderated>>,
@@ -264,6 +267,8 @@ impl<'a> Parts<'a> {
             self.history.insert(id, value);
         } else if part == VCARD.as_bytes() {
             self.vcard = Some(room::decode_vcard(value)?);
+        } else if part == VERSIONS.as_bytes() {
+            self.versions = Some(room::decode_versions(value)?);
         } else if part.starts_with(HAT.as_bytes()) {
             let (uri, hat) = room::decode_hat(value)?;
             self.hats.push((uri, hat.into()));
@@ -301,6 +306,7 @@ impl<'a> Parts<'a> {
             subject: self.subject.map(|bytes| room::decode_subject(bytes, &jid)).transpose()?,
             history: self.history.into_values().map(message).collect::<Result<_, _>>()?,
             vcard: self.vcard.map(Arc::new),
+            versions: self.versions.map(Arc::new),
             hats: self.hats.into_iter().collect(),
             jid: jid.clone(),
         };

@@ -1,24 +1,22 @@
 //! The words between edges and homes as bytes (`proto/delivery.proto`). The generated types never leave this module.
 
 mod listings;
+mod parts;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use conclave_accounts::sessions::SessionRequest;
-use conclave_muc::{Audience, SeatChange};
-use conclave_xmpp::{
-    Attachment, BareJid, Encoded, FullJid, Jid, Nick, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
-};
+use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::{Ask, Request, Search, WhichSessions};
-use crate::delivery::{EncodedFrame, Part, SharedFrame, Views};
+use crate::delivery::{EncodedFrame, Part, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::Undecodable;
+use parts::{decode_part, encode_part};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
@@ -201,93 +199,6 @@ fn decode_frame(frame: proto::Frame) -> Decoded<EncodedFrame> {
         answers: frame.answers.into_iter().map(decode_answer).collect(),
         unseated: frame.unseated.map(|edge| Incarnation::of(Attachment(edge))),
     })
-}
-
-fn encode_part(part: &Part) -> proto::Part {
-    use proto::part::Part as To;
-    let part = match part {
-        Part::Seat(SeatChange::Taken { session: taken, attachment, nick, moderator }) => To::Taken(proto::Taken {
-            session: Some(session(taken)),
-            attachment: attachment.0,
-            nick: nick.to_string(),
-            moderator: *moderator,
-        }),
-        Part::Seat(SeatChange::Left(jid)) => To::Left(jid.to_string()),
-        Part::Seat(SeatChange::Moderator(nick, moderator)) => {
-            To::Moderator(proto::Moderator { nick: nick.to_string(), moderator: *moderator })
-        }
-        Part::Seat(SeatChange::RealJidsForAll(shown)) => To::RealJidsForAll(*shown),
-        Part::Send { to, shown_nick, views, only: _ } => To::Send(encode_send(to, shown_nick.as_ref(), views)),
-    };
-    proto::Part { part: Some(part) }
-}
-
-fn decode_part(part: proto::Part) -> Decoded<Part> {
-    use proto::part::Part as From;
-    Ok(match part.part.ok_or_else(|| Undecodable::lacks("a part"))? {
-        From::Taken(taken) => Part::Seat(SeatChange::Taken {
-            session: read_session(taken.session)?,
-            attachment: Attachment(taken.attachment),
-            nick: Nick::from_stored(&taken.nick),
-            moderator: taken.moderator,
-        }),
-        From::Left(jid) => Part::Seat(SeatChange::Left(full_jid(&jid)?)),
-        From::Moderator(change) => Part::Seat(SeatChange::Moderator(Nick::from_stored(&change.nick), change.moderator)),
-        From::RealJidsForAll(shown) => Part::Seat(SeatChange::RealJidsForAll(shown)),
-        From::Send(send) => decode_send(send)?,
-    })
-}
-
-fn encode_send(to: &Audience, shown_nick: Option<&Nick>, views: &Views) -> proto::Send {
-    use proto::send::To;
-    let to = match to {
-        Audience::Everyone => To::Everyone(proto::Nothing {}),
-        Audience::Others(nick) => To::Others(nick.to_string()),
-        Audience::RealJidViewers => To::RealJidViewers(proto::Nothing {}),
-        Audience::Occupant(nick) => To::Occupant(nick.to_string()),
-        Audience::Session(to) => To::Session(session(to)),
-    };
-    let (same, [plain, real_jids, own]) = match views {
-        Views::Same(encoded) => (Some(encoded), [None; 3]),
-        Views::Each(views) => (None, [views[0].as_ref(), views[1].as_ref(), views[2].as_ref()]),
-    };
-    let name =
-        [same, plain, real_jids, own].into_iter().flatten().next().map_or(proto::StanzaName::Unspecified, |any| name(any.name));
-    let rest = |encoded: Option<&Encoded>| encoded.map(|encoded| encoded.rest.clone());
-    proto::Send {
-        to: Some(to),
-        shown_nick: shown_nick.map(ToString::to_string),
-        name: name.into(),
-        same: rest(same),
-        plain: rest(plain),
-        real_jids: rest(real_jids),
-        own: rest(own),
-    }
-}
-
-fn decode_send(send: proto::Send) -> Decoded<Part> {
-    use proto::send::To;
-    let to = match send.to.ok_or_else(|| Undecodable::lacks("receivers"))? {
-        To::Everyone(_) => Audience::Everyone,
-        To::Others(nick) => Audience::Others(Nick::from_stored(&nick)),
-        To::RealJidViewers(_) => Audience::RealJidViewers,
-        To::Occupant(nick) => Audience::Occupant(Nick::from_stored(&nick)),
-        To::Session(to) => Audience::Session(read_session(Some(to))?),
-    };
-    let name = match proto::StanzaName::try_from(send.name) {
-        Ok(proto::StanzaName::Message) => Some(StanzaName::Message),
-        Ok(proto::StanzaName::Presence) => Some(StanzaName::Presence),
-        Ok(proto::StanzaName::Iq) => Some(StanzaName::Iq),
-        Ok(proto::StanzaName::Unspecified) | Err(_) => None,
-    };
-    let encoded = |rest: Option<Bytes>| {
-        rest.map(|rest| Ok(Encoded { name: name.ok_or_else(|| Undecodable::lacks("the name of a stanza"))?, rest })).transpose()
-    };
-    let views = match encoded(send.same)? {
-        Some(same) => Views::Same(same),
-        None => Views::Each([encoded(send.plain)?, encoded(send.real_jids)?, encoded(send.own)?]),
-    };
-    Ok(Part::Send { to, shown_nick: send.shown_nick.as_deref().map(Nick::from_stored), views, only: None })
 }
 
 fn name(name: StanzaName) -> proto::StanzaName {

@@ -2,6 +2,7 @@
 
 use conclave_muc::change::InviteToken;
 use conclave_muc::effect::Message as Said;
+use conclave_muc::versions::{AffiliationVersions, Follows, PresenceChange, PresenceVersions, Reaffiliated, Version, Versions};
 use conclave_muc::{
     Actor, Affiliate, Affiliation, ClockTime, End, Given, Grave, Hat, Moderated, Muted, Occupant, Role, RoomConfig, RoomState,
     Seat, Speaker, Subject, VCard,
@@ -293,6 +294,46 @@ pub(crate) fn decode_hat(bytes: &[u8]) -> Decoded<(String, Hat)> {
     Ok((uri, Hat { title, hue, wearers }))
 }
 
+pub(crate) fn encode_versions(Versions { affiliations, presences }: &Versions) -> Vec<u8> {
+    let reaffiliated =
+        |one: &Reaffiliated| proto::Reaffiliated { jid: one.jid.to_string(), former: one.former.as_str().to_owned() };
+    let presence = |one: &PresenceChange| proto::PresenceChange {
+        from: one.from.0,
+        nick: one.nick.to_string(),
+        bearer: one.bearer.as_ref().map(BareJid::to_string),
+    };
+    proto::Versions {
+        digests: affiliations.digests.to_vec(),
+        reaffiliated: affiliations.changes.iter().map(reaffiliated).collect(),
+        presences: presences.current.0,
+        presence_changes: presences.changes.iter().map(presence).collect(),
+    }
+    .encode_to_vec()
+}
+
+pub(crate) fn decode_versions(bytes: &[u8]) -> Decoded<Versions> {
+    let versions = proto::Versions::decode(bytes).map_err(Undecodable::garbled)?;
+    let reaffiliated = |one: &proto::Reaffiliated| {
+        let former = Affiliation::parse(&one.former).ok_or_else(|| Undecodable::lacks("an affiliation that is known"))?;
+        Ok(Reaffiliated { jid: BareJid::from_stored(&one.jid), former })
+    };
+    let presence = |one: &proto::PresenceChange| PresenceChange {
+        from: Version(one.from),
+        nick: Nick::from_stored(&one.nick),
+        bearer: one.bearer.as_deref().map(BareJid::from_stored),
+    };
+    Ok(Versions {
+        affiliations: AffiliationVersions {
+            digests: versions.digests.try_into().map_err(|_| Undecodable::lacks("the digests of four lists"))?,
+            changes: versions.reaffiliated.iter().map(reaffiliated).collect::<Decoded<_>>()?,
+        },
+        presences: PresenceVersions {
+            current: Version(versions.presences),
+            changes: versions.presence_changes.iter().map(presence).collect(),
+        },
+    })
+}
+
 fn wire_seat(seat: &Seat) -> proto::Seat {
     proto::Seat {
         jid: seat.session.jid.to_string(),
@@ -301,6 +342,8 @@ fn wire_seat(seat: &Seat) -> proto::Seat {
         detached: seat.detached,
         presence: seat.presence.as_str().to_owned(),
         lang: seat.lang.as_ref().map(ToString::to_string),
+        follows_affiliations: seat.follows.affiliations,
+        follows_presences: seat.follows.presences,
     }
 }
 
@@ -312,5 +355,6 @@ fn read_seat(seat: proto::Seat) -> Decoded<Seat> {
         detached: seat.detached,
         presence: Fragment::from_stored(&seat.presence),
         lang: seat.lang.map(Into::into),
+        follows: Follows { affiliations: seat.follows_affiliations, presences: seat.follows_presences },
     })
 }

@@ -4,6 +4,7 @@
 
 use conclave_muc::change::*;
 use conclave_muc::config::{AllowPm, PresenceBroadcast};
+use conclave_muc::versions::{Follows, Named, Version};
 use conclave_muc::{Affiliation, Change, ClockTime, End, Role, RoomConfig, Seat, VCard};
 use conclave_xmpp::{Attachment, BareJid, Element, Fragment, FullJid, MessageKind, Nick, Session, Timestamp, ns};
 
@@ -24,7 +25,14 @@ pub fn fragment(text: &str) -> Fragment {
 }
 
 pub fn seat() -> Seat {
-    Seat { session: session(), attachment: Attachment(9), detached: None, presence: fragment("a<b"), lang: Some("de".into()) }
+    Seat {
+        session: session(),
+        attachment: Attachment(9),
+        detached: None,
+        presence: fragment("a<b"),
+        lang: Some("de".into()),
+        follows: Follows { affiliations: true, presences: true },
+    }
 }
 
 pub fn end() -> End {
@@ -83,6 +91,7 @@ pub fn changes() -> Vec<Change> {
         renamed: true,
         replaces: FullJid::parse("ann@h/desk").ok(),
         history: HistoryWish { chars: Some(1), stanzas: Some(0), since: Some(Timestamp(3)) },
+        known: Named { affiliations: Some(Version(0)), presences: Some(Version(u64::MAX)) },
         creation: Some(Box::new(creation)),
     };
     let plain_join = Join { history: HistoryWish::default(), creation: None, renamed: false, role: Role::None, ..join.clone() };
@@ -231,6 +240,7 @@ fn changes_of_tokens() -> Vec<Change> {
         renamed: false,
         replaces: None,
         history: HistoryWish::default(),
+        known: Named::default(),
         creation: None,
     };
     vec![

@@ -6,6 +6,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Jid, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Item};
+use crate::config::RoomConfig;
 use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::admin::{self, Asker};
 use crate::features::{leave, nickname, presence, role_change, timed};
@@ -129,18 +130,21 @@ fn nick_after(
     Ok(Some(nick))
 }
 
-/// The list of all accounts and domains with an affiliation. Admins and owners may read the lists of their own rank and below.
-/// Members may read the lists of members, admins and owners if the room is for members only and shows everybody real JIDs. The
-/// configuration may let further roles read the list of members.
+/// Admins and owners may read the lists of their own rank and below. Members may read the lists of members, admins and owners if
+/// the room is for members only and shows everybody real JIDs. The configuration may let further roles read the list of members.
+pub(crate) fn may_read(config: &RoomConfig, rank: Affiliation, role: Role, list: Affiliation) -> bool {
+    let by_rank = rank >= Affiliation::Admin && list <= rank;
+    let by_membership = rank >= Affiliation::Member && config.members_only && config.non_anonymous && list > Affiliation::None;
+    let by_role = list == Affiliation::Member && config.member_list.contains(&role);
+    by_rank || by_membership || by_role
+}
+
+/// The list of all accounts and domains with an affiliation.
 pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation) -> Result<Vec<Element>, Refusal> {
-    let config = &existing.config;
-    let by_rank = asker.authority >= Affiliation::Admin && affiliation <= asker.authority;
-    let by_membership = asker.authority >= Affiliation::Member && config.members_only && config.non_anonymous;
-    let by_role = affiliation == Affiliation::Member && config.member_list.contains(&asker.role());
     if affiliation == Affiliation::None {
         return Err(Refusal::bad_request("there is no list of those without an affiliation"));
     }
-    if !(by_rank || (by_membership && affiliation > Affiliation::None) || by_role) {
+    if !may_read(&existing.config, asker.authority, asker.role(), affiliation) {
         return Err(Refusal::forbidden("§9: this list is not for you"));
     }
     let item = |(jid, affiliate): (&BareJid, &Arc<Affiliate>)| {

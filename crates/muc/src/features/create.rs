@@ -105,6 +105,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
         speakers: Default::default(),
         muted: Default::default(),
         moderated: Default::default(),
+        versions: None,
     }
 }
 

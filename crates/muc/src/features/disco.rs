@@ -130,8 +130,18 @@ const SERVED: [&str; 10] = [
 
 /// Below feature level 4, a room refuses what these features offer.
 fn since_level_4(service: &Service) -> &'static [&'static str] {
-    const ALL: [&str; 8] =
-        [ns::RETRACT, ns::MODERATE, ns::MODERATE_OLD, ns::INVITE_TOKENS, ns::VCARD, ns::COMMANDS, ns::HATS, ns::MODERATION];
+    const ALL: [&str; 10] = [
+        ns::RETRACT,
+        ns::MODERATE,
+        ns::MODERATE_OLD,
+        ns::INVITE_TOKENS,
+        ns::VCARD,
+        ns::COMMANDS,
+        ns::HATS,
+        ns::MODERATION,
+        ns::PRESENCE_VERSIONS,
+        ns::AFFILIATION_VERSIONS,
+    ];
     if service.feature_level < 4 { &[] } else { &ALL }
 }
 

@@ -10,6 +10,7 @@ use crate::change::{Change, Creation, Entry, Join};
 use crate::effect::{Audience, Effect, SeatChange, Shown, What};
 use crate::features::detached::{self, News};
 use crate::features::leave::Parting;
+use crate::features::versions::{Follows, Named};
 use crate::features::{
     avatar, capacity, create, history, invite_token, leave, members_only, message, nickname, password, presence, subject, timed,
 };
@@ -53,16 +54,16 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context:
     let renamed = nickname::is_changed(stanza, &nick);
     let replaces = detached::comes_back(existing, &request.session, &nick);
     let history = history::wish(stanza, &existing.config, context);
-    let join = Join { seat, nick, role, renamed, replaces, history, creation: None };
+    let join = Join { seat, nick, role, renamed, replaces, history, known: Named::of(stanza), creation: None };
     Ok(match token {
         Some(token) => Outcome::Log(invite_token::admitted(existing, token, join, context)),
         None => joined(join),
     })
 }
 
-/// §7.2.1: a presence with the muc element asks to enter.
+/// §7.2.1: a presence with the muc element asks to enter. XEP-0436 §2 has its version in the place of that element.
 pub(crate) fn is_asked_for(stanza: &Presence) -> bool {
-    stanza.payloads.iter().any(|payload| payload.is("x", ns::MUC))
+    stanza.payloads.iter().any(|payload| payload.is("x", ns::MUC)) || Follows::of(stanza).presences
 }
 
 /// §17.3: an occupant that enters again has lost track of the room. The room sends it everything, even if it enters under another
@@ -81,7 +82,7 @@ pub(crate) fn decide_again(
     let stays = nick == occupant.nick;
     let replaces = detached::comes_back(existing, &request.session, &nick).filter(|_| stays);
     let renamed = nickname::is_changed(stanza, &nick);
-    Ok(joined(Join { seat, nick, role, renamed, replaces, history, creation: None }))
+    Ok(joined(Join { seat, nick, role, renamed, replaces, history, known: Named::of(stanza), creation: None }))
 }
 
 fn joined(join: Join) -> Outcome {
@@ -94,7 +95,7 @@ pub(crate) fn seat(stanza: &Presence, request: &Request, context: &Context) -> R
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
     let (session, lang) = (request.session.clone(), stanza.head.lang.clone());
-    Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang })
+    Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }
 
 fn no_nick() -> Refusal {
@@ -190,7 +191,7 @@ pub(crate) fn occupant_list<'a>(
 /// §7.2.4: sends the newcomer the affiliates who are not in the room, as far as the room shows them and the newcomer may see
 /// them.
 fn absent_list(room: &BareJid, existing: &Existing, occupant: &Occupant, to: &Session) -> Vec<Effect> {
-    let sees_jids = occupant.role == Role::Moderator || existing.config.non_anonymous;
+    let sees_jids = existing.shows_jids_to(occupant.role);
     let is_for = |what: &What| sees_jids || presence::absent_audience(what) == Audience::Everyone;
     presence::absent_affiliates(room, existing).filter(is_for).map(|what| Effect::to_session(to, what)).collect()
 }
@@ -206,7 +207,16 @@ fn own_presence(shown: &Shown, newcomer: &Session, id: Option<CompactString>, co
 /// §10.1: the join that creates a room.
 pub(crate) fn creation((nick, renamed): (Nick, bool), seat: Seat, creation: Creation) -> Join {
     let creation = Some(Box::new(creation));
-    Join { seat, nick, role: Role::Moderator, renamed, replaces: None, history: Default::default(), creation }
+    Join {
+        seat,
+        nick,
+        role: Role::Moderator,
+        renamed,
+        replaces: None,
+        history: Default::default(),
+        known: Named::default(),
+        creation,
+    }
 }
 
 /// The refusal of a newcomer because there is no place left.

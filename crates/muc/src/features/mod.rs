@@ -46,6 +46,7 @@
 //! | XEP-0486 | the picture of a room | `avatar` |
 //! | XEP-0050 | commands | `commands` |
 //! | XEP-0317 | hats, and the commands for them | `hats`, `hat_commands` |
+//! | XEP-0436, 0463 | versions of presences and affiliations | `versions` |
 //! | §17.3 | presence probes | `probe` |
 //! | §17.4, XEP-0410 | IQs between occupants, self-pings | `relay` |
 
@@ -94,4 +95,5 @@ pub(crate) mod slow_mode;
 pub(crate) mod subject;
 pub(crate) mod timed;
 pub(crate) mod to_room;
+pub mod versions;
 pub(crate) mod voice_request;

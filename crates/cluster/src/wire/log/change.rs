@@ -1,6 +1,7 @@
 //! Changes of a room.
 
 use conclave_muc::change::{self, Change, Creation, HistoryWish};
+use conclave_muc::versions::{Follows, Named, Version};
 use conclave_muc::{ClockTime, Seat};
 use conclave_xmpp::{Attachment, BareJid, Fragment, MessageKind, Nick, Timestamp};
 
@@ -184,6 +185,8 @@ fn seat(seat: &Seat, level: u32) -> proto::Seat {
         attachment: seat.attachment.0,
         presence: seat.presence.as_str().to_owned(),
         lang: seat.lang.as_ref().map(ToString::to_string).filter(|_| level >= 2),
+        follows_affiliations: seat.follows.affiliations && level >= 4,
+        follows_presences: seat.follows.presences && level >= 4,
     }
 }
 
@@ -195,6 +198,7 @@ fn read_seat(seat: Option<proto::Seat>) -> Decoded<Seat> {
         detached: None,
         presence: Fragment::from_stored(&seat.presence),
         lang: seat.lang.map(Into::into),
+        follows: Follows { affiliations: seat.follows_affiliations, presences: seat.follows_presences },
     })
 }
 
@@ -208,6 +212,8 @@ fn encode_join(join: &change::Join, level: u32) -> proto::Join {
         history_chars: join.history.chars,
         history_stanzas: join.history.stanzas,
         history_since_ms: join.history.since.map(|since| since.0),
+        known_affiliations: join.known.affiliations.map(|version| version.0).filter(|_| level >= 4),
+        known_presences: join.known.presences.map(|version| version.0).filter(|_| level >= 4),
         creation: join.creation.as_deref().map(|creation| proto::Creation {
             config: Some(encode_config(&creation.config)),
             occupant_key: creation.occupant_key.to_vec(),
@@ -235,6 +241,7 @@ fn decode_join(join: proto::Join) -> Decoded<change::Join> {
             stanzas: join.history_stanzas,
             since: join.history_since_ms.map(Timestamp),
         },
+        known: Named { affiliations: join.known_affiliations.map(Version), presences: join.known_presences.map(Version) },
         creation: creation.transpose()?,
     })
 }

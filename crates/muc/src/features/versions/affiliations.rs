@@ -1,0 +1,205 @@
+//! XEP-0463: a version is a digest of the lists that a client may read, the XOR of the keyed hashes of their items. So a change
+//! that the client may not see leaves its version as it is, and the room finds earlier versions by taking changes back.
+
+use std::collections::BTreeMap;
+
+use conclave_xmpp::{BareJid, Element, Encoded, Session, StanzaName, StanzaWriter, ns};
+use rpds::QueueSync;
+
+use super::{CHANGES_MAX, Version};
+use crate::affiliation::Affiliation;
+use crate::effect::{Audience, Effect, What};
+use crate::features::affiliation_change;
+use crate::occupant::Occupant;
+use crate::refusal::{By, Refusal};
+use crate::room::Existing;
+
+/// Items in one message, at most. Clients limit the size of a stanza.
+const MESSAGE_ITEMS_MAX: usize = 200;
+
+const LISTS: [Affiliation; 4] = [Affiliation::Outcast, Affiliation::Member, Affiliation::Admin, Affiliation::Owner];
+
+/// The versions of the affiliations in a room.
+#[derive(Clone, PartialEq, Debug)]
+pub struct AffiliationVersions {
+    /// The digests of the lists of outcasts, members, admins and owners.
+    pub digests: [u64; 4],
+    /// The last changes, the oldest first.
+    pub changes: QueueSync<Reaffiliated>,
+}
+
+/// An account or a domain got another affiliation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Reaffiliated {
+    /// The account or the domain.
+    pub jid: BareJid,
+    /// The affiliation that it had before.
+    pub former: Affiliation,
+}
+
+/// For each of [`LISTS`], whether a client may read it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Readable([bool; 4]);
+
+/// The items in which a client's lists may differ from the room's, each with the affiliation that it had then.
+type Outdated<'a> = BTreeMap<&'a BareJid, Affiliation>;
+
+impl AffiliationVersions {
+    pub(super) fn of(existing: &Existing) -> AffiliationVersions {
+        let mut versions = AffiliationVersions { digests: [0; 4], changes: QueueSync::default() };
+        for (jid, affiliate) in &existing.affiliates {
+            versions.toggle(&existing.occupant_key, jid, affiliate.affiliation);
+        }
+        versions
+    }
+
+    pub(crate) fn note(&mut self, key: &[u8; 32], jid: &BareJid, former: Affiliation, new: Affiliation) {
+        if former != new {
+            self.toggle(key, jid, former);
+            self.toggle(key, jid, new);
+            self.changes.enqueue_mut(Reaffiliated { jid: jid.clone(), former });
+        }
+    }
+
+    fn toggle(&mut self, key: &[u8; 32], jid: &BareJid, affiliation: Affiliation) {
+        if let Some(list) = LISTS.iter().position(|list| *list == affiliation) {
+            self.digests[list] ^= hash(key, jid, affiliation);
+        }
+    }
+
+    /// This comes after [`news`], which needs all changes of the entry.
+    pub(super) fn trim(&mut self) {
+        while self.changes.len() > CHANGES_MAX {
+            self.changes.dequeue_mut();
+        }
+    }
+
+    /// The present version for an occupant; `None` if it may read no list.
+    pub(super) fn seen_by(&self, existing: &Existing, occupant: &Occupant) -> Option<Version> {
+        Readable::to(existing, occupant).map(|readable| self.current(readable))
+    }
+
+    fn current(&self, readable: Readable) -> Version {
+        Version(self.digests.iter().zip(readable.0).filter(|(_, is_read)| *is_read).fold(0, |all, (digest, _)| all ^ digest))
+    }
+
+    /// §5.2.1: the messages that bring a newcomer from the version `known` to the present one.
+    pub(super) fn since(&self, room: &BareJid, existing: &Existing, newcomer: &Occupant, known: Option<Version>) -> Vec<Encoded> {
+        let Some(readable) = Readable::to(existing, newcomer) else { return vec![forbidden(room)] };
+        match known.and_then(|known| self.outdated(existing, readable, &newcomer.jid, known)) {
+            Some(outdated) => messages(room, existing, readable, known, &outdated),
+            None => whole(room, existing, readable),
+        }
+    }
+
+    /// Takes changes back until the lists have the version `known`. §6: the search ends at the last change of the reader's own
+    /// affiliation, because the lists from before may not have been for it.
+    fn outdated(&self, existing: &Existing, readable: Readable, reader: &BareJid, known: Version) -> Option<Outdated<'_>> {
+        let mut changes: Vec<&Reaffiliated> = self.changes.iter().collect();
+        let (mut version, mut outdated) = (self.current(readable), Outdated::new());
+        while version != known {
+            let Reaffiliated { jid, former } = changes.pop().filter(|change| change.jid != *reader)?;
+            let later = outdated.insert(jid, *former).unwrap_or_else(|| listed(existing, jid));
+            version = step(existing, version, jid, readable.shows(later), readable.shows(*former));
+        }
+        Some(outdated)
+    }
+}
+
+impl Readable {
+    /// §5.2.3: the rights are those for the lists of XEP-0045. `None` if the occupant may read no list.
+    fn to(existing: &Existing, occupant: &Occupant) -> Option<Readable> {
+        let rank = existing.affiliation(&occupant.jid);
+        let lists = LISTS.map(|list| affiliation_change::may_read(&existing.config, rank, occupant.role, list));
+        lists.contains(&true).then_some(Readable(lists))
+    }
+
+    /// To the client, an item of a list that it may not read has no affiliation.
+    fn shows(self, affiliation: Affiliation) -> Affiliation {
+        if LISTS.into_iter().zip(self.0).any(|list| list == (affiliation, true)) { affiliation } else { Affiliation::None }
+    }
+}
+
+/// §5.2.2: tells the sessions that follow the lists what an entry has changed in them, or in their right to read them. The
+/// broadcasts of XEP-0045 cannot do that: their receivers are chosen by who sees real JIDs, not by who reads a list.
+pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer: Option<&Session>) -> Vec<Effect> {
+    let Some((old, new)) = before.versions.as_deref().zip(after.versions.as_deref()) else { return Vec::new() };
+    let mut outdated = Outdated::new();
+    for change in new.affiliations.changes.iter().skip(old.affiliations.changes.len()) {
+        outdated.entry(&change.jid).or_insert(change.former);
+    }
+    let mut readers: BTreeMap<_, Vec<Session>> = BTreeMap::new();
+    for occupant in after.occupants.values() {
+        for seat in occupant.seats.iter().filter(|seat| seat.follows.affiliations && Some(&seat.session) != newcomer) {
+            let former = before.sessions.get(&seat.session.jid).and_then(|nick| before.occupants.get(nick));
+            let rights = (former.and_then(|former| Readable::to(before, former)), Readable::to(after, occupant));
+            readers.entry(rights).or_default().push(seat.session.clone());
+        }
+    }
+    let mut effects = Vec::new();
+    for (rights, sessions) in readers {
+        let stanzas = match rights {
+            (None, None) => continue,
+            (Some(_), None) => vec![forbidden(room)],
+            (former, Some(readable)) if former != Some(readable) => whole(room, after, readable),
+            (_, Some(readable)) => messages(room, after, readable, Some(old.affiliations.current(readable)), &outdated),
+        };
+        let to = Audience::Sessions(sessions.into());
+        effects.extend(stanzas.into_iter().map(|stanza| Effect::Send { to: to.clone(), what: What::Stanza(stanza) }));
+    }
+    effects
+}
+
+fn listed(existing: &Existing, jid: &BareJid) -> Affiliation {
+    existing.affiliates.get(jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
+}
+
+fn hash(key: &[u8; 32], jid: &BareJid, affiliation: Affiliation) -> u64 {
+    if affiliation == Affiliation::None { 0 } else { Version::of(key, &format!("{} {jid}", affiliation.as_str())).0 }
+}
+
+/// The version after one item has moved between two lists.
+fn step(existing: &Existing, version: Version, jid: &BareJid, from: Affiliation, to: Affiliation) -> Version {
+    Version(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
+}
+
+/// A full response is the way from empty lists to the present ones.
+fn whole(room: &BareJid, existing: &Existing, readable: Readable) -> Vec<Encoded> {
+    messages(room, existing, readable, None, &existing.affiliates.keys().map(|jid| (jid, Affiliation::None)).collect())
+}
+
+/// Each message begins at the version with which the one before has ended. Only a full response may be empty.
+fn messages(
+    room: &BareJid,
+    existing: &Existing,
+    readable: Readable,
+    mut since: Option<Version>,
+    outdated: &Outdated,
+) -> Vec<Encoded> {
+    let items = outdated.iter().map(|(jid, former)| (*jid, readable.shows(*former), readable.shows(listed(existing, jid))));
+    let items: Vec<_> = items.filter(|(_, former, now)| former != now).collect();
+    let empty = (since.is_none() && items.is_empty()).then_some(&items[..]);
+    let message = |items: &[(&BareJid, Affiliation, Affiliation)]| {
+        let until = items.iter().fold(since.unwrap_or_default(), |at, (jid, former, now)| step(existing, at, jid, *former, *now));
+        let item = |(jid, _, now): &(&BareJid, _, Affiliation)| {
+            Element::new("item", ns::MUC_USER).with("jid", jid.as_str()).with("affiliation", now.as_str())
+        };
+        let x = Element::new("x", ns::MUC_USER).with_child(element(since.replace(until), until));
+        of_room(room).element(&x.with_children(items.iter().map(item))).finish()
+    };
+    items.chunks(MESSAGE_ITEMS_MAX).chain(empty).map(message).collect()
+}
+
+fn of_room(room: &BareJid) -> StanzaWriter {
+    StanzaWriter::new(StanzaName::Message).attribute("from", room.as_str())
+}
+
+fn forbidden(room: &BareJid) -> Encoded {
+    let refusal = Refusal::forbidden("XEP-0463 §5.2.3: the lists of affiliations are not for you").by(By::Room);
+    of_room(room).attribute("type", "error").element(&refusal.to_error(room).to_element()).finish()
+}
+
+pub(super) fn element(since: Option<Version>, until: Version) -> Element {
+    let since = since.map(|since| since.to_string());
+    Element::new("mav", ns::AFFILIATION_VERSIONS).with_some("since", since.as_deref()).with("until", &until.to_string())
+}
