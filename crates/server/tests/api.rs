@@ -176,6 +176,34 @@ fn the_last_owner_stays_and_the_description_says_so() {
 }
 
 #[test]
+fn an_invitation_that_reaches_nobody_gets_404() {
+    let api = Api::start();
+    let token = api.token("host", "rooms, accounts");
+    let headers = [token.as_str(), JSON];
+    assert_eq!(api.ask("POST /v1/rooms", &headers, br#"{"name": "garden"}"#).status, 201);
+    assert_eq!(api.ask("POST /v1/accounts", &headers, br#"{"name": "tybalt", "password": "prince of cats"}"#).status, 201);
+    for (name, detail) in [("nobody", "there is no account nobody@localhost"), ("tybalt", "tybalt@localhost is not online")] {
+        let body = format!(r#"{{"jid": "{name}@localhost"}}"#);
+        let said = api.ask("POST /v1/rooms/garden/invitations", &headers, body.as_bytes());
+        assert_eq!(said.status, 404, "{said:?}");
+        assert!(said.json()["detail"].as_str().unwrap().contains(detail), "{said:?}");
+    }
+}
+
+#[test]
+fn an_empty_name_in_a_path_gets_404_and_the_description_says_so() {
+    let api = Api::start();
+    let token = api.token("login", "accounts");
+    assert_eq!(api.ask("POST /v1/accounts//check", &[&token, JSON], br#"{"password": "x"}"#).status, 404);
+    let described = api.ask("GET /v1/openapi.json", &[], b"").json();
+    for (path, calls) in described["paths"].as_object().unwrap().iter().filter(|(path, _)| path.contains('{')) {
+        for (method, call) in calls.as_object().unwrap() {
+            assert!(call["responses"]["404"].is_object(), "{method} {path}");
+        }
+    }
+}
+
+#[test]
 fn a_token_is_listed_and_refused_once_it_is_deleted() {
     let api = Api::start();
     let token = api.token("billing", "cluster, rooms");

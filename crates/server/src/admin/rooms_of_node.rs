@@ -5,7 +5,7 @@ use conclave_cluster::delivery::request::Search;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
-use conclave_xmpp::{BareJid, Element};
+use conclave_xmpp::{BareJid, Condition, Element};
 
 use super::acting::{self, NotDone};
 use super::cluster::{Later, ranges};
@@ -48,7 +48,8 @@ impl Rooms for Node {
             if let ServiceRequest::Invite { jid, .. } = &request
                 && self.accounts.credentials(jid).is_none()
             {
-                return Err(format!("there is no account {jid}"));
+                let text = format!("there is no account {jid}");
+                return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));
             }
             let done = acting::ask(&self.hub, &room, &request).await;
             match &done {

@@ -71,7 +71,8 @@ pub(super) const CALLS: &[Call] = &[
         query: &[],
         body: &[PASSWORD],
         gives: Gives::Object(&[must("fits", Kind::Flag, "Whether the account exists and has this password", "true")]),
-        fails: &[422],
+        // An unknown account gets `fits: false`. Only a path with an empty name gets 404.
+        fails: &[404, 422],
         work: |given| Work::Ask(Ask::UserCheck { name: given.text("account"), password: given.text("password") }),
     },
     Call {
