@@ -33,13 +33,21 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Upgrades a cluster of three nodes so many times while people talk, judges the run, and prints a table of the steps. Returns
 /// whether all promises were kept and nobody was seen leaving.
+///
+/// An upgrade from one program to another also fails on a silence that is too long. A rolling restart of one program does not,
+/// because the test suite plays it on machines of any speed.
 pub fn upgrade_and_judge(seed: u64, rounds: u32, programs: &Programs, dir: &Path) -> bool {
     let order = Order { traffic: Profile::Chat, faults: vec![Class::Drain], nodes: 3, upgrades: rounds, ..Order::of(seed) };
     let passed = run_and_judge(&order, programs, dir);
     match Run::read(&dir.join(order.name())) {
         Ok(run) => {
             print!("{}", table::table(&run.history));
-            passed && table::seen_leaving(&run.history) == 0
+            let too_long = table::too_long(&run.history);
+            if let Some(complaint) = &too_long {
+                println!("{complaint}");
+            }
+            let is_restart = programs.released.as_ref() == Some(&programs.tested);
+            passed && table::seen_leaving(&run.history) == 0 && (is_restart || too_long.is_none())
         }
         Err(error) => {
             eprintln!("{error}");

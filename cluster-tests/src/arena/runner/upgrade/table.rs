@@ -6,6 +6,9 @@ use crate::judge::history::{Event, FaultLine, History, Line, Phase, Stage};
 use crate::judge::silence::{Silence, silences};
 use crate::traffic::client::{codes, is_unavailable, stanza};
 
+/// The longest silence that an upgrade may cause, in microseconds. People in a chat do not notice a shorter one.
+const SILENCE_MAX: u64 = 300_000;
+
 /// One node's change to the other program. Times are in microseconds since the run began.
 struct Step<'a> {
     node: u32,
@@ -25,8 +28,7 @@ pub fn table(history: &History) -> String {
         let Some(longest) = silences.iter().filter(meets).max_by_key(|silence| silence.length()) else {
             return "0 ms".to_owned();
         };
-        let was_late = stalls.iter().any(|(since, until)| *since < longest.to && *until > longest.from);
-        format!("{} ms{}", longest.length() / 1000, if was_late { "*" } else { "" })
+        format!("{} ms{}", longest.length() / 1000, if was_late(&stalls, longest) { "*" } else { "" })
     };
     let mut text =
         format!("{:<5}{:>9}{:>13}{:>11}{:>13}  {}\n", "NODE", "DRAINED", "SILENCE", "RESTARTED", "SILENCE", "VERSIONS THEN");
@@ -46,6 +48,19 @@ pub fn table(history: &History) -> String {
     }
     let _ = writeln!(text, "occupants that somebody saw leaving: {}", seen_leaving(history));
     text
+}
+
+/// Names the longest silence above [`SILENCE_MAX`] since the first step began, of those during which the machine was not late.
+pub(super) fn too_long(history: &History) -> Option<String> {
+    let (begun, stalls) = (steps(history).first()?.begun, stalls(history));
+    let counts = |silence: &Silence<'_>| silence.to > begun && silence.length() > SILENCE_MAX && !was_late(&stalls, silence);
+    let Silence { session, node, from, to, .. } = silences(history).into_iter().filter(counts).max_by_key(Silence::length)?;
+    let (length, second, limit) = ((to - from) / 1000, from as f64 / 1e6, SILENCE_MAX / 1000);
+    Some(format!("{session} at node {node} heard nothing for {length} ms from second {second:.1}; an upgrade allows {limit} ms"))
+}
+
+fn was_late(stalls: &[(u64, u64)], silence: &Silence<'_>) -> bool {
+    stalls.iter().any(|(since, until)| *since < silence.to && *until > silence.from)
 }
 
 /// When the machine or its disk was late.
@@ -103,5 +118,19 @@ mod tests {
             occupants that somebody saw leaving: 1
         "#]]
         .assert_eq(&table(&run(text).history));
+    }
+
+    #[test]
+    fn a_long_silence_is_excused_only_by_a_stall_during_it() {
+        let complaint = |rest: &str| {
+            let text = format!("B joined\n- phase safety\n@ 1\n- fault 1 drain begun 2\n@ 2\nA invoke s1\n{rest}");
+            too_long(&run(&text).history)
+        };
+        assert_eq!(complaint("@ 2.29\nB received 1 s1"), None);
+        assert!(complaint("@ 2.31\nB received 1 s1").is_some());
+        let stalled = "@ 3\nmachine stalled 2\n@ 4\nB received 1 s1";
+        assert_eq!(complaint(stalled), None);
+        let shorter = complaint(&format!("{stalled}\n@ 5\nA invoke s2\n@ 5.5\nB received 2 s2")).unwrap();
+        assert!(shorter.contains("500 ms from second 5.0"), "{shorter}");
     }
 }
