@@ -2,6 +2,9 @@
 
 use conclave_xmpp::{BareJid, Message};
 
+/// Letters that follow from one stanza, at most: each is a request to the home of another account.
+pub(crate) const LETTERS_MAX: usize = 20;
+
 /// A message from the room to an account. The account's own shard delivers it, so it has no place in the order of the room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Letter {

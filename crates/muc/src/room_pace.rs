@@ -1,17 +1,19 @@
-//! The limits on messages in a room. They keep a flooded room from starving the others of its shard.
+//! The limits on events in a room. They keep a flooded room from starving the others of its shard.
 //!
-//! Talk has one budget, and the signals that accompany it have another: markers, reactions and other messages without a text.
-//! Clients send those unasked, so they must not keep people from talking. A budget is a number of short lines per second, and at
-//! first as many at once.
+//! Each kind of event has a budget of its own, so that a flood of one kind does not keep people from talking. A budget is a number
+//! of units per second, and at first as many at once. Entering and leaving are free, because all clients of a dead node come back
+//! at once. Moderating is free, too.
 
 use std::collections::BTreeMap;
 
 use conclave_xmpp::{BareJid, Fragment, Message, Stanza, StanzaError, Timestamp};
 
 use crate::affiliation::Affiliation;
-use crate::change::Change;
+use crate::change::{Change, Rename};
+use crate::features::{mention, to_room};
+use crate::letter::LETTERS_MAX;
 use crate::request::Service;
-use crate::room::Room;
+use crate::room::{Existing, Outcome, Room};
 
 /// Bytes of XML that a short line has at most, with the ids and requests that clients add to it.
 const SHORT_BYTES_MAX: usize = 1024;
@@ -20,59 +22,117 @@ const SHORT_BYTES_MAX: usize = 1024;
 /// long.
 const LINES_MAX: usize = 10;
 
-/// Signals that cost as much as one short line. A busy room has more of them than of talk, because every reader sends some.
+/// Signals or presences that cost as much as one short line. A busy room has more of them than of talk: every reader sends some.
 const SIGNALS_PER_LINE: u64 = 4;
 
-/// The cost of a message.
+/// Short lines that cost as much as one decline. Declines are rare, and people outside the room can send them.
+const LINES_PER_DECLINE: u64 = 20;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Budget {
+    Talk,
+    /// Markers, reactions and other messages without a text. Clients send them unasked.
+    Signals,
+    /// Changes of presence and of nick.
+    Presences,
+    Declines,
+    /// Invitations, and copies for mentioned members. Affiliates pay, too: all rooms share the node's queue of letters, and
+    /// anybody can own a room. But nobody else can use up their budget.
+    Letters {
+        of_affiliates: bool,
+    },
+}
+
+impl Budget {
+    /// The units per second in a room that takes so many short lines, and their name in an error.
+    fn rate(self, lines: u64) -> (u64, &'static str) {
+        match self {
+            Budget::Talk => (lines, "messages"),
+            Budget::Signals => (lines * SIGNALS_PER_LINE, "markers, reactions and the like"),
+            Budget::Presences => (lines * SIGNALS_PER_LINE, "changes of presence or nickname"),
+            Budget::Declines => (lines.div_ceil(LINES_PER_DECLINE), "declined invitations"),
+            Budget::Letters { .. } => (lines, "invitations and mentions of absent members"),
+        }
+    }
+
+    /// Units that one stanza costs, at most.
+    fn units_max(self) -> u64 {
+        if matches!(self, Budget::Letters { .. }) { LETTERS_MAX as u64 } else { LINES_MAX as u64 }
+    }
+}
+
+/// What a stanza takes from one budget.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cost {
-    is_talk: bool,
-    /// The number of short lines that the message is as long as.
-    lines: u64,
+    budget: Budget,
+    /// The number of letters, or of short lines that the stanza is as long as.
+    units: u64,
 }
 
 impl Cost {
-    /// That of a short line, and of an invitation or its answer, whose text nobody in the room reads.
-    pub const LINE: Cost = Cost { is_talk: true, lines: 1 };
-
     fn of(stanza: &Message, content: &Fragment) -> Cost {
+        Cost::by_size(if stanza.is_talk() { Budget::Talk } else { Budget::Signals }, content)
+    }
+
+    fn by_size(budget: Budget, content: &Fragment) -> Cost {
         let text = content.as_str();
         let lines = text.lines().count().max(text.len().div_ceil(SHORT_BYTES_MAX));
-        Cost { is_talk: stanza.is_talk(), lines: lines.clamp(1, LINES_MAX) as u64 }
+        Cost { budget, units: lines.clamp(1, LINES_MAX) as u64 }
     }
 }
 
 impl Room {
-    /// What a change costs that a stanza of `sender` leads to. Messages and subjects cost something; everything else is free, so
-    /// that moderators can always act. So is all that admins and owners say: only the pace of their sessions limits them.
-    pub fn cost(&self, change: &Change, stanza: &Stanza, sender: &BareJid, service: &Service) -> Option<Cost> {
-        let content = match change {
-            Change::Message(said) | Change::Subject { said, .. } => &said.content,
-            Change::Private(private) => &private.content,
-            _ => return None,
-        };
-        let Stanza::Message(message) = stanza else { return None };
-        let is_exempt = self.existing.as_deref().is_some_and(|room| room.authority(sender, service) >= Affiliation::Admin);
-        (!is_exempt).then(|| Cost::of(message, content))
+    /// The costs of a stanza of `sender`: that of the stanza itself, and that of its letters. Members, admins and owners pay only
+    /// for letters; the pace of their sessions limits the rest. The membership of a whole domain exempts nobody.
+    pub fn costs(&self, outcome: &Outcome, stanza: &Stanza, sender: &BareJid, service: &Service) -> [Option<Cost>; 2] {
+        let Some(existing) = self.existing.as_deref() else { return [None, None] };
+        let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
+        let is_affiliate = existing.authority(sender, service) >= needed;
+        let units = letters(self.jid(), existing, outcome, stanza) as u64;
+        let letters = Cost { budget: Budget::Letters { of_affiliates: is_affiliate }, units };
+        [if is_affiliate { None } else { own_cost(outcome, stanza) }, (units > 0).then_some(letters)]
+    }
+}
+
+fn own_cost(outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
+    if let Outcome::Log(Change::Presence(seat) | Change::Rename(Rename { seat, .. })) = outcome {
+        return Some(Cost::by_size(Budget::Presences, &seat.presence));
+    }
+    let Stanza::Message(message) = stanza else { return None };
+    match outcome {
+        Outcome::Log(Change::Message(said) | Change::Subject { said, .. }) => Some(Cost::of(message, &said.content)),
+        Outcome::Log(Change::Private(private)) => Some(Cost::of(message, &private.content)),
+        // A decline that reaches nobody costs the same. Otherwise a refusal would tell strangers who is in the room.
+        Outcome::Send(_) | Outcome::Nothing => {
+            to_room::said(message, "decline").next().map(|_| Cost { budget: Budget::Declines, units: 1 })
+        }
+        _ => None,
+    }
+}
+
+fn letters(room: &BareJid, existing: &Existing, outcome: &Outcome, stanza: &Stanza) -> usize {
+    match (outcome, stanza) {
+        (Outcome::Letters { letters, .. }, _) => letters.len(),
+        (Outcome::Log(Change::Message(_) | Change::Subject { .. }), Stanza::Message(message))
+            if existing.config.forward_mentions =>
+        {
+            mention::receivers(room, existing, message.payloads.iter()).len()
+        }
+        _ => 0,
     }
 }
 
 /// The limits for all rooms of a shard.
 #[derive(Debug, Default)]
-pub struct RoomPace {
-    talk: Levels,
-    signals: Levels,
-}
+pub struct RoomPace(BTreeMap<Budget, Levels>);
 
 impl RoomPace {
-    /// Counts a message, or refuses it and says when to try again. A rate of 0 accepts any number.
+    /// Counts a stanza, or refuses it and says when to try again. A rate of 0 accepts any number.
     pub fn count(&mut self, room: &BareJid, cost: Cost, per_second: u32, now: Timestamp) -> Result<(), StanzaError> {
-        let (levels, what, per_second) = match cost.is_talk {
-            true => (&mut self.talk, "messages", u64::from(per_second)),
-            false => (&mut self.signals, "markers, reactions and the like", u64::from(per_second) * SIGNALS_PER_LINE),
-        };
+        let (per_second, what) = cost.budget.rate(u64::from(per_second));
+        let levels = self.0.entry(cost.budget).or_default();
         levels
-            .count(room, cost.lines, per_second, now)
+            .count(room, cost, per_second, now)
             .map_err(|wait| StanzaError::wait(format!("this room takes {per_second} {what} a second; try again in {wait} ms")))
     }
 }
@@ -92,16 +152,16 @@ const SWEEP_MIN: usize = 64;
 const SECOND: u64 = 1_000_000;
 
 impl Levels {
-    /// Counts a message that is as long as so many short lines, or returns after how many milliseconds the room takes another.
-    fn count(&mut self, room: &BareJid, lines: u64, per_second: u64, now: Timestamp) -> Result<(), u64> {
-        let Some(line) = SECOND.checked_div(per_second) else { return Ok(()) };
+    /// Counts a stanza, or returns after how many milliseconds the room takes another.
+    fn count(&mut self, room: &BareJid, cost: Cost, per_second: u64, now: Timestamp) -> Result<(), u64> {
+        let Some(unit) = SECOND.checked_div(per_second) else { return Ok(()) };
         let now = now.0.saturating_mul(1000);
         self.sweep(now);
         // A level is never further in the future than this. A level that is comes from a clock that was set back since.
-        let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + LINES_MAX as u64 * line);
+        let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + cost.budget.units_max() * unit);
         let ahead = level - now;
         let refused = ahead > SECOND;
-        self.levels.insert(room.clone(), if refused { level } else { level + lines * line });
+        self.levels.insert(room.clone(), if refused { level } else { level + cost.units * unit });
         if refused { Err((ahead - SECOND).div_ceil(1000)) } else { Ok(()) }
     }
 
@@ -119,8 +179,8 @@ impl Levels {
 mod tests {
     use super::*;
 
-    const LINE: Cost = Cost::LINE;
-    const SIGNAL: Cost = Cost { is_talk: false, lines: 1 };
+    const LINE: Cost = Cost { budget: Budget::Talk, units: 1 };
+    const SIGNAL: Cost = Cost { budget: Budget::Signals, units: 1 };
 
     fn room(text: &str) -> BareJid {
         BareJid::parse(text).unwrap()
@@ -149,7 +209,7 @@ mod tests {
             let room = BareJid::parse(&format!("r{number}@c")).unwrap();
             pace.count(&room, LINE, 10, Timestamp(70_000 + number * 1000)).unwrap();
         }
-        assert!(pace.talk.levels.len() <= SWEEP_MIN, "rooms within the rule are forgotten");
+        assert!(pace.0[&Budget::Talk].levels.len() <= SWEEP_MIN, "rooms within the rule are forgotten");
         assert_eq!((0..1000).filter(|_| pace.count(&room, LINE, 0, Timestamp(0)).is_ok()).count(), 1000);
     }
 
@@ -169,14 +229,14 @@ mod tests {
         let cost = |body: &str| {
             let text = format!("<message xmlns='jabber:client' type='groupchat' to='r@c'><body>{body}</body></message>");
             let Ok(Stanza::Message(message)) = Stanza::from_text(text.as_bytes()) else { panic!("{text}") };
-            Cost::of(&message, &Fragment::of(&message.payloads)).lines
+            Cost::of(&message, &Fragment::of(&message.payloads)).units
         };
         assert_eq!(cost("hi"), 1);
         assert_eq!(cost("one\ntwo\nthree"), 3);
         assert_eq!(cost(&"long ".repeat(1000)), 5);
         assert_eq!(cost(&"\n".repeat(5000)), 10, "one message never silences the room for long");
         let (mut pace, room) = (RoomPace::default(), room("r@c"));
-        assert_eq!(taken(&mut pace, &room, Cost { is_talk: true, lines: 5 }, 5000), 3);
+        assert_eq!(taken(&mut pace, &room, Cost { budget: Budget::Talk, units: 5 }, 5000), 3);
         assert_eq!(taken(&mut pace, &room, LINE, 5500), 1);
     }
 }

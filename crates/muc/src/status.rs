@@ -16,9 +16,9 @@ pub enum Status {
     Configured = 104,
     /// This presence is your own.
     Own = 110,
-    /// Messages are archived from now on.
+    /// Messages are logged publicly, or archived from now on.
     Logging = 170,
-    /// Messages are no longer archived.
+    /// Messages are no longer logged publicly, or no longer archived.
     NoLogging = 171,
     /// Everybody sees full JIDs from now on.
     NonAnonymous = 172,

@@ -4,6 +4,7 @@
 
 mod stage;
 
+use conclave_muc::{Affiliation, Given};
 use expect_test::expect;
 use stage::{Stage, admin, check, join};
 
@@ -71,4 +72,14 @@ fn the_room_forgets_the_oldest() {
     }
     let moderated = stage.room.state().unwrap().moderated;
     assert_eq!((moderated.len(), moderated.peek().unwrap().jid.as_str()), (200, "a50@h"));
+}
+
+#[test]
+fn each_item_of_a_set_counts_after_those_before_it() {
+    let mut stage = Stage::opened();
+    let member = "<item jid='eve@h' affiliation='member'/>";
+    stage.play(&admin("owner", &member.repeat(200)));
+    stage.play(&admin("owner", &format!("<item jid='eve@h' affiliation='outcast'/>{member}")));
+    let given: Vec<Given> = stage.room.state().unwrap().moderated.iter().map(|one| one.given).collect();
+    assert_eq!(given, [Affiliation::Member, Affiliation::Outcast, Affiliation::Member].map(Given::Affiliation));
 }

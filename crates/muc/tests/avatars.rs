@@ -166,3 +166,32 @@ fn a_picture_ends_with_its_room() {
     );
     assert!(!stage.play(&join("ann", "Ann")).contains("vcard-temp"));
 }
+
+const NO_UPDATE: &str = "<x xmlns='vcard-temp:x:update'/>";
+
+#[test]
+fn a_presence_that_says_nothing_of_a_picture_gets_an_empty_update() {
+    let mut stage = Stage::opened();
+    let mut own = |nick: &str, content: &str| {
+        let answers = stage.answers("ann", &format!("<presence to='r@c/{nick}'>{content}</presence>"));
+        answers.into_iter().rfind(|answer| answer.contains("code='110'")).unwrap()
+    };
+    for (nick, content) in [("Ann", stage::JOIN), ("Ann", "<show>away</show>"), ("Anna", ""), ("Anna", NO_UPDATE)] {
+        assert_eq!(own(nick, content).matches(NO_UPDATE).count(), 1, "{nick} {content}");
+    }
+    let shown = own("Anna", "<x xmlns='vcard-temp:x:update'><photo>ab</photo></x>");
+    assert!(shown.contains("<photo>ab</photo>") && !shown.contains(NO_UPDATE), "{shown}");
+}
+
+#[test]
+fn a_client_comes_back_unseen_whether_its_seat_has_the_empty_update_or_not() {
+    for (level, way) in [(3, "ann: ELSEWHERE"), (3, ""), (4, "ann: ELSEWHERE"), (4, "")] {
+        let mut stage = Stage::opened();
+        stage.service.feature_level = level;
+        stage.play(&join("ann", "Ann"));
+        assert_eq!(stage.room.seats().all(|(_, seat)| seat.presence.as_str() == NO_UPDATE), level == 4);
+        stage.service.feature_level = 4;
+        let sent = stage.play(&format!("ann: DETACHED\n{way}\n{}", join("ann", "Ann")));
+        assert!(sent.contains("<subject/>") && !sent.contains("owner < "), "{sent}");
+    }
+}

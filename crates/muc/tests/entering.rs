@@ -347,3 +347,19 @@ fn an_outcast_is_no_member_either() {
     stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
     assert!(stage.play(&join("bad", "Bad")).contains("<registration-required/>"), "membership is asked for first");
 }
+
+#[test]
+fn everybody_is_warned_for_as_long_as_there_are_public_logs() {
+    let mut stage = Stage::opened();
+    let mut codes = |script: String| {
+        let sent = stage.play(&script);
+        ["104", "170", "171"].into_iter().filter(|code| sent.contains(&format!("code='{code}'"))).collect::<Vec<_>>().join(" ")
+    };
+    let logs = |address| configure(&[("muc#roomconfig_logs", address)]);
+    assert_eq!(codes(logs("https://h/a")), "170");
+    assert_eq!(codes(join("ann", "Ann")), "170");
+    assert_eq!(codes(logs("https://h/b")), "104");
+    assert_eq!(codes(configure(&[("muc#roomconfig_enablearchiving", "0")])), "104");
+    assert_eq!(codes(logs("")), "171");
+    assert_eq!(codes(join("bob", "Bob")), "");
+}

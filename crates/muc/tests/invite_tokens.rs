@@ -164,3 +164,22 @@ fn older_nodes_could_not_read_tokens() {
     "#]],
     );
 }
+
+#[test]
+fn a_token_does_not_stand_for_the_password() {
+    let mut stage = Stage::opened();
+    let token = issue(&mut stage, "owner", "");
+    stage.play(&configure(&[("muc#roomconfig_roomsecret", "moon")]));
+    assert!(stage.play(&enter("gus", &token)).contains("<not-authorized/>"));
+    assert!(stage.play(&ask("owner", "set", "<request/>")).contains("<not-allowed/>"));
+}
+
+#[test]
+fn tokens_leave_the_last_places_to_admins() {
+    let mut stage = closed();
+    let token = issue(&mut stage, "owner", "");
+    for number in 2..1799 {
+        stage.play(&admin("owner", &format!("<item jid='m{number}@h' affiliation='member'/>")));
+    }
+    assert!(enters(&mut stage, "gus", &token) && !enters(&mut stage, "hen", &token));
+}

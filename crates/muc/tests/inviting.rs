@@ -216,3 +216,31 @@ fn a_room_says_what_it_takes() {
         "#]],
     );
 }
+
+#[test]
+fn only_invitations_of_admins_are_in_the_list_of_moderations() {
+    let mut stage = Stage::opened();
+    stage.play(&configure(&[("muc#roomconfig_membersonly", "1"), ("muc#roomconfig_allowinvites", "1")]));
+    stage.play(&(invite("owner", "<invite to='ann@h'/>") + &join("ann", "Ann")));
+    assert!(stage.play(&invite("ann", "<invite to='gus@h'/>")).contains("affiliation='member'"));
+    assert_eq!(stage.room.state().unwrap().moderated.len(), 1);
+}
+
+#[test]
+fn a_participant_cannot_tell_a_banned_person_from_an_absent_one() {
+    let mut stage = Stage::opened();
+    stage.play(&(admin("owner", "<item jid='bad@h' affiliation='outcast'/>") + &join("ann", "Ann")));
+    let mut sent = |to: &str| stage.play(&invite("ann", &format!("<invite to='{to}'/><invite to='gus@h'/>"))).replace(to, "X");
+    assert_eq!(sent("bad@h"), sent("absent@h"));
+}
+
+#[test]
+fn a_decline_is_no_way_around_the_rule_for_private_messages() {
+    let mut stage = Stage::opened();
+    stage.play(&configure(&[("muc#roomconfig_allowpm", "participants"), ("muc#roomconfig_moderatedroom", "1")]));
+    assert!(stage.play(&decline("gus", "r@c/Owner")).contains("<decline from='gus@h'/>"));
+    stage.play(&admin("owner", "<item jid='gus@h' affiliation='member'/>"));
+    assert!(stage.play(&decline("gus", "r@c/Owner")).contains("too busy"));
+    stage.play(&configure(&[("muc#roomconfig_allowpm", "anyone"), ("muc#roomconfig_roomsecret", "moon")]));
+    assert!(stage.play(&decline("eve", "r@c/Owner")).contains("<decline from='eve@h'/>"));
+}

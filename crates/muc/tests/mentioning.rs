@@ -35,10 +35,10 @@ fn an_absent_member_gets_a_copy_of_what_mentions_it() {
         &mut stage,
         &say(&["xmpp:gus@h"]),
         &expect![[r#"
-        hen < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message>
-        owner < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message>
-        gus < <message from='r@c'><mentions xmlns='urn:xmpp:mmn:0'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' to='r@c' from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message></forwarded></mentions></message>
-    "#]],
+            hen < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message>
+            owner < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message>
+            gus < <message from='r@c'><mentions xmlns='urn:xmpp:mmn:0'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' to='r@c' from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message></forwarded></mentions></message>
+        "#]],
     );
 }
 
@@ -52,6 +52,10 @@ fn a_member_is_mentioned_by_its_jid_or_its_reserved_nick() {
         assert!(copies(&mut stage, &say(&[nobody])).is_empty(), "{nobody}");
     }
     stage.play("hen: GONE");
+    assert!(copies(&mut stage, &say(&["xmpp:hen@h"])).is_empty(), "a member opts in by a registered nick");
+    stage.play(&(admin("owner", "<item jid='hen@h' nick='Hen' affiliation='member'/>") + &join("hen", "Hen")));
+    assert!(copies(&mut stage, &say(&["xmpp:hen@h"])).is_empty(), "an occupant needs no copy");
+    stage.play("hen: GONE");
     assert_eq!(copies(&mut stage, &say(&["xmpp:gus@h", "xmpp:hen@h"])), ["gus", "hen"]);
     stage.play(&configure(&[("muc#roomconfig_forwardmentions", "0")]));
     assert!(copies(&mut stage, &say(&["xmpp:gus@h"])).is_empty(), "only if the owner wants it");
@@ -60,7 +64,7 @@ fn a_member_is_mentioned_by_its_jid_or_its_reserved_nick() {
 #[test]
 fn a_message_goes_to_no_more_members_than_it_may() {
     let mut stage = with_members();
-    let items: String = (0..25).map(|n| format!("<item jid='m{n}@h' affiliation='member'/>")).collect();
+    let items: String = (0..25).map(|n| format!("<item jid='m{n}@h' nick='M{n}' affiliation='member'/>")).collect();
     stage.play(&admin("owner", &items));
     let uris: Vec<String> = (0..25).map(|n| format!("xmpp:m{n}@h")).collect();
     let uris: Vec<&str> = uris.iter().map(String::as_str).collect();

@@ -233,3 +233,16 @@ fn an_end_is_in_the_future_and_belongs_to_a_ban_or_a_loss_of_voice() {
     assert!(sent.contains("<feature-not-implemented/>"), "{sent}");
     assert_eq!(stage.room.occupant_count(), 2, "nothing of this changed the room");
 }
+
+#[test]
+fn a_loss_of_voice_reaches_a_second_nick_that_moderates() {
+    let mut stage = Stage::opened();
+    stage.play(&[join("ann", "Ann"), join("ann/2", "Anna"), join("bob", "Bob")].concat());
+    stage.play(&admin("owner", "<item nick='Anna' role='moderator'/><item nick='Bob' role='moderator'/>"));
+    let mute = format!("<item nick='Ann' role='visitor'>{TWO_HOURS}</item>");
+    assert!(stage.play(&admin("bob", &mute)).contains("<forbidden/>"), "only admins unmake moderators");
+    stage.play(&admin("owner", &mute));
+    assert!(stage.play(&say("ann/2")).contains("<forbidden/>"));
+    later(&mut stage, 7200);
+    assert!(!stage.play(&say("ann/2")).contains("type='error'"));
+}

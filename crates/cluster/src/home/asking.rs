@@ -1,8 +1,7 @@
 //! How the home deals with requests of sessions: it judges them, and then logs them, answers them, or passes them on.
 
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionRefusal, SessionRequest};
-use conclave_muc::room_pace::Cost;
-use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome};
+use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
 use super::{ENTRY_BYTES_MAX, Home, Output};
@@ -42,37 +41,10 @@ impl Home {
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
             }
-            Ok(Outcome::Log(change)) => {
-                let cost = judged.cost(&change, stanza, &request.session.jid.to_bare(), &context.service);
-                match self.check_pace(room, cost, context) {
-                    Ok(()) => self.log_room(shard, room, change, stanza, asking, out),
-                    Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
-                }
-            }
-            Ok(Outcome::AskModerators { by, effects }) => match self.voice_pace.count(&by, context.now) {
-                Ok(()) => self.answer(room, effects, asking, out),
+            Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
+                Ok(()) => self.carry_out(shard, (room, stanza), outcome, asking, context.now, out),
                 Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
             },
-            Ok(Outcome::Letters { first, letters }) => match self.check_pace(room, Some(Cost::LINE), context) {
-                Ok(()) => self.send_letters(shard, (room, stanza), (first, letters), asking, out),
-                Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
-            },
-            Ok(Outcome::Send(effects)) => self.answer(room, effects, asking, out),
-            Ok(Outcome::Ask(iq)) => {
-                let question = Effect::answer(&iq.asked, iq.stanza.clone());
-                let (is_new, given_up) = self.questions.ask(room, *iq, request.number, at);
-                let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Relayed };
-                let question = is_new.then_some(question).into_iter().collect();
-                self.push_soft(room.clone(), question, vec![(answer, at)], Some((request.session.clone(), at)));
-                self.settle(given_up, out);
-            }
-            Ok(Outcome::Answered { asked, id, answer, .. }) => {
-                let settled = self.questions.answered(room, &asked, &id);
-                self.settle(settled.map(|settled| Settled { reply: Some(answer), ..settled }), out);
-                self.done(asking, out);
-            }
-            Ok(Outcome::Archive(query)) => self.read(query, asking, out),
-            Ok(Outcome::Nothing) => self.done(asking, out),
             Err(refusal) => {
                 let error = refusal.to_error(room);
                 self.refused.note(&error);
@@ -80,6 +52,42 @@ impl Home {
             }
         }
         self.begin_barrier(out);
+    }
+
+    fn carry_out(
+        &mut self,
+        shard: &Shard,
+        (room, stanza): (&BareJid, &Stanza),
+        outcome: Outcome,
+        asking: Asking<'_>,
+        now: Timestamp,
+        out: &mut Vec<Output>,
+    ) {
+        let Asking { request, at } = asking;
+        match outcome {
+            Outcome::Log(change) => self.log_room(shard, room, change, stanza, asking, out),
+            Outcome::AskModerators { by, effects } => match self.voice_pace.count(&by, now) {
+                Ok(()) => self.answer(room, effects, asking, out),
+                Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
+            },
+            Outcome::Letters { first, letters } => self.send_letters(shard, (room, stanza), (first, letters), asking, out),
+            Outcome::Send(effects) => self.answer(room, effects, asking, out),
+            Outcome::Ask(iq) => {
+                let question = Effect::answer(&iq.asked, iq.stanza.clone());
+                let (is_new, given_up) = self.questions.ask(room, *iq, request.number, at);
+                let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Relayed };
+                let question = is_new.then_some(question).into_iter().collect();
+                self.push_soft(room.clone(), question, vec![(answer, at)], Some((request.session.clone(), at)));
+                self.settle(given_up, out);
+            }
+            Outcome::Answered { asked, id, answer, .. } => {
+                let settled = self.questions.answered(room, &asked, &id);
+                self.settle(settled.map(|settled| Settled { reply: Some(answer), ..settled }), out);
+                self.done(asking, out);
+            }
+            Outcome::Archive(query) => self.read(query, asking, out),
+            Outcome::Nothing => self.done(asking, out),
+        }
     }
 
     pub(super) fn log_room(
@@ -217,10 +225,17 @@ impl Home {
         self.tell_directly(told, asking, out);
     }
 
-    /// Counts a message against the pace of its room.
-    fn check_pace(&mut self, room: &BareJid, cost: Option<Cost>, context: &Context) -> Result<(), StanzaError> {
-        let Some(cost) = cost else { return Ok(()) };
-        self.pace.count(room, cost, context.service.room_messages_per_second, context.now)
+    /// Counts a stanza against the pace of its room.
+    fn check_pace(
+        &mut self,
+        room: &Room,
+        outcome: &Outcome,
+        stanza: &Stanza,
+        sender: &Session,
+        context: &Context,
+    ) -> Result<(), StanzaError> {
+        let mut costs = room.costs(outcome, stanza, &sender.jid.to_bare(), &context.service).into_iter().flatten();
+        costs.try_for_each(|cost| self.pace.count(room.jid(), cost, context.service.room_messages_per_second, context.now))
     }
 
     fn refuse_pace(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, error: &StanzaError, out: &mut Vec<Output>) {

@@ -23,6 +23,8 @@ const REASON_CHARS_MAX: usize = 1000;
 /// Affiliates of a room, at most, of all ranks together: they are in memory for as long as the room lives, and a list of them is
 /// one stanza.
 const AFFILIATES_MAX: usize = 2000;
+/// Places among those that only admins and owners can fill, so that members cannot keep them from banning somebody.
+const AFFILIATES_RESERVE: usize = 200;
 
 /// The sender of an admin request. Its authority counts even if it is not in the room; its role counts only in the room.
 pub(crate) struct Asker<'a> {
@@ -139,7 +141,9 @@ fn judge<'a>(
 /// Checks what no single item can break.
 fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let (before, after) = (before.existing.as_deref(), after.existing.as_deref());
-    if after.is_some_and(|existing| existing.affiliates.size() > AFFILIATES_MAX) {
+    let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
+    // A room from an older version may be above the limit. Its admins can do all that does not make the list longer.
+    if size(after) > AFFILIATES_MAX.max(size(before)) {
         return Err(Refusal::not_acceptable("this room has all the affiliates that it may have; remove some first"));
     }
     // A room may have lost its owners in another way, such as the deletion of an account. Its admins can still moderate it.
@@ -153,9 +157,12 @@ fn has_owner(existing: &Existing) -> bool {
     existing.affiliates.values().any(|affiliate| affiliate.affiliation == Affiliation::Owner)
 }
 
-/// Whether the room may have another affiliate.
-pub(crate) fn has_place(existing: &Existing) -> bool {
-    existing.affiliates.size() < AFFILIATES_MAX
+/// Refuses so many new members if they would take places of the reserve. This is for members that no admin has named.
+pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
+    if existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {
+        return Err(Refusal::not_acceptable("this room has so many affiliates that only its admins can add more"));
+    }
+    Ok(())
 }
 
 /// The refusal of an item that nobody could carry out. Its type is `cancel`, because a retry would not help.
@@ -221,13 +228,16 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let actor = moderation.actor.as_ref();
-    let apply_item = |item: &Item| match item {
+    moderation.items.iter().flat_map(|item| apply_item(&jid, existing, item, actor)).collect()
+}
+
+pub(crate) fn apply_item(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
+    match item {
         Item::Role { nick, role, reason, mute } => {
             timed::note_role(existing, nick, *role, mute.as_ref());
             let nicks = std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others));
-            nicks.flat_map(|nick| role_change::apply(&jid, existing, (nick, *role, Status::Kicked), reason, actor)).collect()
+            nicks.flat_map(|nick| role_change::apply(room, existing, (nick, *role, Status::Kicked), reason, actor)).collect()
         }
-        Item::Affiliation { .. } => affiliation_change::apply(&jid, existing, item, actor),
-    };
-    moderation.items.iter().flat_map(apply_item).collect()
+        Item::Affiliation { .. } => affiliation_change::apply(room, existing, item, actor),
+    }
 }

@@ -84,25 +84,28 @@ impl Moderated {
 
 /// Applies the changes, and notes them if the entry says so: entries of a feature level below 4 do not.
 pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> Vec<Effect> {
+    let address = room.jid().clone();
     let actor = moderation.actor.as_ref().filter(|_| moderation.is_noted);
-    if let (Some(actor), Some(existing)) = (actor, room.existing.as_deref_mut()) {
-        // The room never forgets the newest one.
-        let mut last = existing.moderated.iter().last().map_or(0, |last| last.number);
-        for item in &moderation.items {
-            let news = news(existing, item, |jid, given| {
-                let (number, time, actor) = (last + 1, entry.time, actor.clone());
-                Moderated { number, time, actor, jid, nick: None, given, reason: None, until: None }
-            });
-            if let Some(news) = news {
-                last = news.number;
-                existing.moderated.enqueue_mut(Arc::new(news));
-            }
+    let (Some(actor), Some(existing)) = (actor, room.existing.as_deref_mut()) else { return admin::apply(room, moderation) };
+    // The room never forgets the newest one.
+    let mut last = existing.moderated.iter().last().map_or(0, |last| last.number);
+    let mut effects = Vec::new();
+    for item in &moderation.items {
+        let news = news(existing, item, |jid, given| {
+            let (number, time, actor) = (last + 1, entry.time, actor.clone());
+            Moderated { number, time, actor, jid, nick: None, given, reason: None, until: None }
+        });
+        if let Some(news) = news {
+            last = news.number;
+            existing.moderated.enqueue_mut(Arc::new(news));
         }
-        while existing.moderated.len() > KEPT_MAX {
-            existing.moderated.dequeue_mut();
-        }
+        // The next item may repeat or undo this one.
+        effects.extend(admin::apply_item(&address, existing, item, Some(actor)));
     }
-    admin::apply(room, moderation)
+    while existing.moderated.len() > KEPT_MAX {
+        existing.moderated.dequeue_mut();
+    }
+    effects
 }
 
 /// What an item changes; `None` if it repeats what is so already, as submitted lists do (§9.8).

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    BareJid, Element, Encoded, Field, FieldKind, Fragment, Iq, IqKind, Photo, PhotoError, StanzaName, StanzaWriter, ns,
+    BareJid, Element, Encoded, Field, FieldKind, Fragment, Iq, IqKind, Photo, PhotoError, Presence, StanzaName, StanzaWriter, ns,
 };
 
 use crate::affiliation::Affiliation;
@@ -125,4 +125,14 @@ pub(crate) fn presence(room: &BareJid, hash: &str) -> Encoded {
 pub(crate) fn info(existing: &Existing) -> Option<Field> {
     let hashes = existing.vcard.as_ref().map(|vcard| vcard.hashes.clone()).filter(|hashes| !hashes.is_empty())?;
     Some(Field::multi(FieldKind::TextMulti, "muc#roominfo_avatarhash", hashes).label("Hash of the room's picture"))
+}
+
+/// XEP-0153 §4.1: the presence of an occupant that says nothing of its picture gets an empty update. Below feature level 4 it gets
+/// none, because a home of an older version would take the client's return for a change of presence.
+pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
+    if context.service.feature_level < SINCE || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
+        return content;
+    }
+    let update = Fragment::of([&Element::new("x", ns::VCARD_UPDATE)]);
+    Fragment::from_stored(&[content.as_str(), update.as_str()].concat())
 }

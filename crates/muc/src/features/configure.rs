@@ -232,7 +232,11 @@ fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<Status> {
         (true, false) => Some(Status::SemiAnonymous),
         _ => None,
     };
-    let logging = match (old.archiving, new.archiving) {
+    // Public logs come before the archive: nobody may hear that logging has ended while they go on.
+    let published = (!old.logs.is_empty(), !new.logs.is_empty());
+    let tells_of_archive = published == (false, false);
+    let logged = if tells_of_archive { (old.archiving, new.archiving) } else { published };
+    let logging = match logged {
         (false, true) => Some(Status::Logging),
         (true, false) => Some(Status::NoLogging),
         _ => None,
@@ -244,7 +248,8 @@ fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<Status> {
     };
     let with_codes = RoomConfig {
         non_anonymous: new.non_anonymous,
-        archiving: new.archiving,
+        archiving: if tells_of_archive { new.archiving } else { old.archiving },
+        logs: if logging.is_some() { new.logs.clone() } else { old.logs.clone() },
         presence_broadcast: PresenceBroadcast { none: new.presence_broadcast.none, ..old.presence_broadcast },
         ..old.clone()
     };

@@ -1,10 +1,10 @@
 //! §7.8.2: somebody declines an invitation. The answer comes from outside the room and reaches the inviter through the room.
 
-use conclave_xmpp::{Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
-use crate::features::admin;
+use crate::features::{admin, private_message, timed};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::room::{Existing, Outcome, Room};
@@ -32,6 +32,7 @@ pub(crate) fn decide(
     admin::check_reason(reason.as_deref().unwrap_or_default())?;
     // Strangers may not learn who is in the room, so they get no error if the inviter is not.
     let Some(inviter) = inviter(room, existing, &to) else { return Ok(Outcome::Nothing) };
+    let reason = reason.filter(|_| may_give_reason(existing, &decliner, context));
     let reason = reason.map(|reason| Element::new("reason", ns::MUC_USER).with_text(&reason));
     let declined = Element::new("decline", ns::MUC_USER).with("from", decliner.as_str()).with_children(reason);
     let told = StanzaWriter::new(StanzaName::Message)
@@ -40,6 +41,16 @@ pub(crate) fn decide(
         .element(&Element::new("x", ns::MUC_USER).with_child(declined))
         .finish();
     Ok(Outcome::Send(vec![Effect::Send { to: Audience::Occupant(inviter), what: What::Stanza(told) }]))
+}
+
+/// The room does not remember its invitations, so a reason is a private message from anybody. The room passes it on only if an
+/// occupant of the sender's rank could send one. A password keeps the reasons of strangers out.
+fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -> bool {
+    let authority = existing.authority(decliner, &context.service);
+    let could_enter = existing.config.secret.is_none() || authority >= Affiliation::Member;
+    let on_entry = could_enter.then(|| timed::role_of(existing, decliner, existing.default_role(authority)));
+    let role = existing.occupants_of(decliner).iter().map(|occupant| occupant.role).max().or(on_entry);
+    role.is_some_and(|role| private_message::may_send(existing, decliner, role))
 }
 
 /// The occupant that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real

@@ -1,4 +1,6 @@
 //! Invite tokens (XEP-0488): whoever gives one as the password enters and becomes a member. People pass them on in links.
+//!
+//! A room with a password takes no tokens. The standard wants the password at every join, and a join has only one place for both.
 
 use std::sync::Arc;
 
@@ -56,6 +58,9 @@ fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
 }
 
 fn issue(existing: &Existing, asker: &Asker, asked: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+    if existing.config.secret.is_some() {
+        return Err(Refusal::not_allowed("a token cannot stand for the password of this room; send an invitation instead"));
+    }
     if valid(existing, context.now).count() >= TOKENS_MAX {
         let text = format!("this room has {TOKENS_MAX} tokens already; revoke one first");
         return Err(Refusal::new(Condition::ResourceConstraint, text));
@@ -111,7 +116,8 @@ pub(crate) fn given<'a>(
     authority: Affiliation,
     context: &Context,
 ) -> Option<&'a InviteToken> {
-    let password = password::given(stanza).filter(|_| authority == Affiliation::None && admin::has_place(existing))?;
+    let takes_tokens = existing.config.secret.is_none() && admin::check_places(existing, 1).is_ok();
+    let password = password::given(stanza).filter(|_| authority == Affiliation::None && takes_tokens)?;
     let may_still_invite = |token: &&InviteToken| may_invite(existing, existing.authority(&token.creator, &context.service));
     valid(existing, context.now).find(|token| token.token == password).filter(may_still_invite)
 }

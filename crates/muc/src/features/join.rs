@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Condition, ErrorKind, Nick, Presence, Session, ns};
+use conclave_xmpp::{BareJid, Condition, ErrorKind, FullJid, Nick, Presence, Session, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Creation, Entry, Join};
@@ -53,6 +53,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context:
     };
     let renamed = nickname::is_changed(stanza, &nick);
     let replaces = detached::comes_back(existing, &request.session, &nick);
+    let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let history = history::wish(stanza, &existing.config, context);
     let join = Join { seat, nick, role, renamed, replaces, history, known: Named::of(stanza), creation: None };
     Ok(match token {
@@ -81,6 +82,7 @@ pub(crate) fn decide_again(
     let seat = seat(stanza, request, context)?;
     let stays = nick == occupant.nick;
     let replaces = detached::comes_back(existing, &request.session, &nick).filter(|_| stays);
+    let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let renamed = nickname::is_changed(stanza, &nick);
     Ok(joined(Join { seat, nick, role, renamed, replaces, history, known: Named::of(stanza), creation: None }))
 }
@@ -94,8 +96,18 @@ fn joined(join: Join) -> Outcome {
 pub(crate) fn seat(stanza: &Presence, request: &Request, context: &Context) -> Result<Seat, Refusal> {
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
+    let presence = avatar::with_update(presence, stanza, context);
     let (session, lang) = (request.session.clone(), stanza.head.lang.clone());
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
+}
+
+/// A seat from before feature level 4 lacks the element of [`avatar::with_update`]. A client that comes back with the same
+/// presence gets none either, so that the others see no change.
+fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
+    match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {
+        Some(former) if former.presence == cleaned(&stanza.payloads) => Seat { presence: former.presence.clone(), ..seat },
+        _ => seat,
+    }
 }
 
 fn no_nick() -> Refusal {
@@ -142,7 +154,9 @@ fn codes(existing: &Existing, join: &Join) -> Vec<Status> {
     let created = join.creation.is_some().then_some(Status::Created);
     let anonymity = existing.config.non_anonymous.then_some(Status::RealJidsForAll);
     let renamed = join.renamed.then_some(Status::NickAssigned);
-    [created, anonymity, renamed].into_iter().flatten().collect()
+    // §7.2.12 is about public logs. The archive is none.
+    let logging = (!existing.config.logs.is_empty()).then_some(Status::Logging);
+    [created, anonymity, logging, renamed].into_iter().flatten().collect()
 }
 
 /// Frees the seat that the JID may have under another nick. If the same session has that seat, it changes its nick by entering

@@ -1,21 +1,18 @@
 //! §7.8.2, invitations that an occupant sends through the room, and §7.9, those that continue a one-to-one chat.
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, Head, Jid, Message as MessageStanza, MessageKind, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message as MessageStanza, MessageKind, StanzaError, ns};
 
 use crate::affiliation::Affiliation;
-use crate::change::{Actor, Change};
+use crate::change::{Actor, Change, Moderation};
 use crate::features::admin::{self, Asker};
 use crate::features::invitation;
-use crate::letter::Letter;
+use crate::letter::{LETTERS_MAX, Letter};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
-
-/// Invitations in one message, at most: each is a stanza to another account.
-const INVITES_MAX: usize = 20;
 
 /// One invitation, as the occupant wrote it.
 struct Invitation<'a> {
@@ -35,15 +32,23 @@ pub(crate) fn decide(
 ) -> Result<Outcome, Refusal> {
     let (existing, inviter) = room.must_be_occupant(&request.session)?;
     check_inviter(existing, inviter, context)?;
-    if invites.len() > INVITES_MAX {
-        return Err(Refusal::too_much(format!("a message has at most {INVITES_MAX} invitations")));
+    if invites.len() > LETTERS_MAX {
+        return Err(Refusal::too_much(format!("a message has at most {LETTERS_MAX} invitations")));
     }
     let invitations = invites.iter().map(|invite| read(invite, request)).collect::<Result<Vec<_>, _>>()?;
-    let first = memberships(room, existing, inviter, &invitations, request, context)?;
-    let letter = |invitation: &Invitation| Letter {
-        room: room.jid().clone(),
-        message: message(room, existing, inviter, invitation, stanza, request),
-        undelivered: Some(undelivered(invitation, stanza, request)),
+    // §9.2: only admins and owners may know who is banned. For other inviters, a banned person seems not to be online.
+    let authority = |jid: &BareJid| existing.authority(jid, &context.service);
+    let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
+    let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
+    let invited: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
+    let first = memberships(room, existing, inviter, &invited, request, context)?;
+    let letter = |invitation: &Invitation| {
+        let error = undelivered(invitation, stanza, request);
+        let (message, undelivered) = match is_withheld(invitation) {
+            true => (error, None),
+            false => (message(room, existing, inviter, invitation, stanza, request), Some(error)),
+        };
+        Letter { room: room.jid().clone(), message, undelivered }
     };
     Ok(Outcome::Letters { first, letters: invitations.iter().map(letter).collect() })
 }
@@ -78,7 +83,7 @@ fn memberships(
     room: &Room,
     existing: &Existing,
     inviter: &Occupant,
-    invitations: &[Invitation],
+    invitations: &[&Invitation],
     request: &Request,
     context: &Context,
 ) -> Result<Option<Change>, Refusal> {
@@ -89,11 +94,16 @@ fn memberships(
         return Ok(None);
     }
     let asker = admin::asker(room, existing, request, &context.service);
+    let is_admin = asker.authority >= Affiliation::Admin;
+    if !is_admin {
+        admin::check_places(existing, items.len())?;
+    }
     // A member that may invite may also make members in this way.
     let asker = Asker { authority: asker.authority.max(Affiliation::Admin), ..asker };
     let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
     let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
-    Ok(Some(Change::Moderate(moderation)))
+    // Members must not be able to push the deeds of moderators out of the list of moderations.
+    Ok(Some(Change::Moderate(Moderation { is_noted: is_admin, ..moderation })))
 }
 
 /// The invitation as the invited person gets it. Clients that do not know §7.8.2 show the body or the older element.

@@ -3,16 +3,13 @@
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::{BareJid, Element, Head, Jid, Message as MessageStanza, MessageKind, Nick, ns, stanza_text};
 
-use crate::affiliation::Affiliation;
+use crate::affiliation::{Affiliate, Affiliation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Message, View, What};
-use crate::letter::Letter;
+use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Existing, Room};
 
 const VAR: &str = "muc#roomconfig_forwardmentions";
-
-/// Members who get a copy of one message, at most: each copy is a stanza to another account.
-const COPIES_MAX: usize = 20;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
@@ -32,12 +29,7 @@ impl Room {
         let Some(existing) = wanted.filter(|_| message.content.as_str().contains(ns::REFERENCE)) else { return Vec::new() };
         let sent = What::Message { message: message.clone(), delayed: false }.encode(View::Plain);
         let Ok(sent) = stanza_text::element(&sent.for_receiver(self.jid().as_str())) else { return Vec::new() };
-        let mut members: Vec<BareJid> = Vec::new();
-        for member in sent.children().filter_map(|child| mentioned(self.jid(), existing, child)) {
-            if !members.contains(&member) && members.len() < COPIES_MAX {
-                members.push(member);
-            }
-        }
+        let members = receivers(self.jid(), existing, sent.children());
         let forwarded =
             Element::new("forwarded", ns::FORWARD).with_child(delay(self.jid().as_str(), message.time)).with_child(sent);
         let mentions = Element::new("mentions", ns::MENTIONS).with_child(forwarded);
@@ -50,6 +42,17 @@ impl Room {
     }
 }
 
+/// The members who get a copy of a message with these payloads.
+pub(crate) fn receivers<'a>(room: &BareJid, existing: &Existing, payloads: impl Iterator<Item = &'a Element>) -> Vec<BareJid> {
+    let mut members = Vec::new();
+    for member in payloads.filter_map(|payload| mentioned(room, existing, payload)) {
+        if !members.contains(&member) && members.len() < LETTERS_MAX {
+            members.push(member);
+        }
+    }
+    members
+}
+
 /// The absent member that a reference names, by its JID or by the nick that is reserved for it.
 fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option<BareJid> {
     let is_mention = reference.is("reference", ns::REFERENCE) && reference.attribute("type") == Some("mention");
@@ -59,9 +62,11 @@ fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option
         true => existing.reserved.get(&Nick::of(&jid)?.ok()?)?.clone(),
         false => jid.to_bare(),
     };
-    let is_member = existing.affiliates.get(&account).is_some_and(|affiliate| affiliate.affiliation >= Affiliation::Member);
+    // XEP-0452 §2: a member opts in by registering a nick.
+    let opts_in = |affiliate: &Affiliate| affiliate.affiliation >= Affiliation::Member && affiliate.nick.is_some();
+    let wants_copies = existing.affiliates.get(&account).is_some_and(|affiliate| opts_in(affiliate));
     let is_absent = || existing.occupants.values().all(|occupant| occupant.jid != account);
-    (is_member && account.local().is_some() && is_absent()).then_some(account)
+    (wants_copies && account.local().is_some() && is_absent()).then_some(account)
 }
 
 /// The text of a URI without its percent signs (RFC 3986 §2.1).

@@ -8,7 +8,7 @@ use crate::request::Service;
 use crate::room::Existing;
 
 /// Characters of a password, at most: it travels in every join.
-const SECRET_CHARS_MAX: usize = 256;
+pub(crate) const SECRET_CHARS_MAX: usize = 256;
 const PROTECTED_VAR: &str = "muc#roomconfig_passwordprotectedroom";
 const SECRET_VAR: &str = "muc#roomconfig_roomsecret";
 

@@ -9,7 +9,6 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Private};
 use crate::config::{AllowPm, ConfigField, unknown_choice};
 use crate::effect::{Audience, Effect, What};
-use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::cleaned_message;
@@ -54,7 +53,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     let Some(receiver) = existing.occupants.get(to) else {
         return Err(Refusal::item_not_found("§7.5: nobody of that nickname is in the room"));
     };
-    if !may_send(existing, sender) {
+    if !may_send(existing, &sender.jid, sender.role) {
         return Err(Refusal::policy("private messages are not allowed here"));
     }
     // Private messages are not in the history, so a receiver that comes back would never see this one.
@@ -97,12 +96,12 @@ fn error_from(room: &BareJid, nick: &Nick, id: Option<&str>, error: &Element) ->
 }
 
 /// Whether an occupant may send private messages. Moderators always may, unless nobody may.
-fn may_send(existing: &Existing, sender: &Occupant) -> bool {
+pub(crate) fn may_send(existing: &Existing, sender: &BareJid, role: Role) -> bool {
     match existing.config.allow_pm {
         AllowPm::Anyone => true,
-        AllowPm::Participants => sender.role >= Role::Participant,
-        AllowPm::Moderators => sender.role == Role::Moderator,
-        AllowPm::Affiliated => sender.role == Role::Moderator || existing.affiliation(&sender.jid) >= Affiliation::Member,
+        AllowPm::Participants => role >= Role::Participant,
+        AllowPm::Moderators => role == Role::Moderator,
+        AllowPm::Affiliated => role == Role::Moderator || existing.affiliation(sender) >= Affiliation::Member,
         AllowPm::Nobody => false,
     }
 }

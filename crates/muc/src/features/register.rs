@@ -6,7 +6,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
-use crate::features::{affiliation_change, nickname, presence};
+use crate::features::{admin, affiliation_change, nickname, presence};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::room::{Existing, Outcome, Room, answer};
@@ -48,6 +48,10 @@ pub(crate) fn decide(
         return Ok(answer(request, iq.result(None)));
     }
     check_available(existing, &jid, &nick)?;
+    // A member by its domain gets a record of its own.
+    if !existing.affiliates.contains_key(&jid) {
+        admin::check_places(existing, 1)?;
+    }
     let affiliation = existing.affiliation(&jid);
     Ok(Outcome::Log(Change::Register { jid, nick, affiliation }))
 }

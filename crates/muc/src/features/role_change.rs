@@ -27,6 +27,10 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
     if role != target.role || timed::has_end(item) {
         check_rank(existing, asker, target, role)?;
     }
+    // A loss of voice for a time concerns the account under all its nicks.
+    if role == Role::Visitor && timed::has_end(item) {
+        existing.occupants_of(&target.jid).iter().try_for_each(|other| check_rank(existing, asker, other, role))?;
+    }
     Ok(Item::Role { nick, role, reason: admin::reason(item)?, mute: None })
 }
 

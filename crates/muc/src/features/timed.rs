@@ -3,6 +3,9 @@
 //! The standard has none, so an item of muc#admin names its end in an element of our own:
 //! `<ends xmlns='urn:conclave:moderation:1' after='7200'/>` counts in seconds, and `at` takes a time (XEP-0082). The lists have the
 //! element, too. An item without it lasts.
+//!
+//! A ban ends in the affiliation `none`: a former member gets back neither its membership nor its reserved nick. A moderator that
+//! lost its voice comes back as a participant.
 
 use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 
@@ -81,7 +84,7 @@ fn had_voice(existing: &Existing, nick: &Nick) -> bool {
 fn other_voices(existing: &Existing, nick: &Nick) -> Vec<Nick> {
     let Some(muted) = existing.occupants.get(nick) else { return Vec::new() };
     let others = existing.occupants.values().filter(|other| other.jid == muted.jid && other.nick != *nick);
-    others.filter(|other| other.role == Role::Participant).map(|other| other.nick.clone()).collect()
+    others.filter(|other| other.role > Role::Visitor).map(|other| other.nick.clone()).collect()
 }
 
 /// The role of somebody who would have this one: no voice if a moderator took it for a time.

@@ -24,7 +24,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
 }
 
 /// The elements of this name in the `<x/>` of the message.
-fn said<'a>(stanza: &'a MessageStanza, name: &'a str) -> impl Iterator<Item = &'a Element> {
+pub(crate) fn said<'a>(stanza: &'a MessageStanza, name: &'a str) -> impl Iterator<Item = &'a Element> {
     let user = stanza.payloads.iter().filter(|payload| payload.is("x", ns::MUC_USER));
     user.flat_map(Element::children).filter(move |child| child.is(name, ns::MUC_USER))
 }

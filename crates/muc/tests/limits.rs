@@ -1,0 +1,84 @@
+//! The limits on rooms, on their passwords and on their affiliates.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod stage;
+
+use conclave_muc::{Affiliation, Change};
+use conclave_xmpp::{BareJid, Nick};
+use stage::{Stage, admin, configure, join};
+
+/// A room for members only with so many affiliates. Ann is a member, is in the room, and may invite.
+fn with_affiliates(count: usize) -> Stage {
+    let mut stage = Stage::opened();
+    stage.play(&configure(&[("muc#roomconfig_membersonly", "1"), ("muc#roomconfig_allowinvites", "1")]));
+    stage.play(&(admin("owner", "<item jid='ann@h' affiliation='member'/>") + &join("ann", "Ann")));
+    for number in 2..count {
+        let (jid, nick) = (BareJid::parse(&format!("m{number}@h")).unwrap(), Nick::parse(&format!("M{number}")).unwrap());
+        stage.happen(Change::Register { jid, nick, affiliation: Affiliation::Member });
+    }
+    stage
+}
+
+/// Whether the room does it. Any refusal has to be that of a limit.
+fn passes(stage: &mut Stage, script: &str) -> bool {
+    let sent = stage.play(script);
+    assert_eq!(sent.contains("type='error'"), sent.contains("<not-acceptable/>"), "{sent}");
+    !sent.contains("type='error'")
+}
+
+#[test]
+fn invitations_of_members_leave_the_last_places_to_admins() {
+    let mut stage = with_affiliates(1799);
+    let invite = |who: &str, to: &str| {
+        format!("{who}: <message to='r@c'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='{to}'/></x></message>")
+    };
+    assert!(passes(&mut stage, &invite("ann", "gus@h")));
+    assert!(!passes(&mut stage, &invite("ann", "hen@h")));
+    assert!(passes(&mut stage, &invite("owner", "hen@h")));
+    assert!(passes(&mut stage, &admin("owner", "<item jid='bad@h' affiliation='outcast'/>")));
+}
+
+#[test]
+fn registrations_leave_the_last_places_to_admins() {
+    let mut stage = with_affiliates(1798);
+    stage.play(&admin("owner", "<item jid='h' affiliation='member'/>"));
+    let register = |who: &str| {
+        format!(
+            "{who}: <iq id='r' type='set' to='r@c'><query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
+             <field var='muc#register_roomnick'><value>{who}</value></field></x></query></iq>"
+        )
+    };
+    assert!(passes(&mut stage, &register("gus")));
+    assert!(!passes(&mut stage, &register("hen")));
+    assert!(passes(&mut stage, &register("ann")), "she has her place already");
+}
+
+#[test]
+fn a_room_above_the_limit_refuses_only_a_longer_list() {
+    let mut stage = with_affiliates(2005);
+    assert!(!passes(&mut stage, &admin("owner", "<item jid='bad@h' affiliation='outcast'/>")));
+    for item in ["nick='Ann' role='none'", "jid='ann@h' affiliation='outcast'", "jid='m2@h' affiliation='none'"] {
+        assert!(passes(&mut stage, &admin("owner", &format!("<item {item}/>"))), "{item}");
+    }
+}
+
+#[test]
+fn a_full_service_lets_clients_enter_rooms_but_create_none() {
+    let (mut absent, mut open) = (Stage::new(), Stage::opened());
+    (absent.rooms_full, open.rooms_full) = (true, true);
+    let sent = absent.play(&join("ann", "Ann"));
+    assert!(sent.contains("<error type='wait' by='c'><resource-constraint/>") && absent.room.is_absent(), "{sent}");
+    assert!(passes(&mut open, &join("ann", "Ann")));
+}
+
+#[test]
+fn the_password_of_a_creating_join_has_the_limit_of_the_form() {
+    for (chars, fits) in [(256, true), (257, false)] {
+        let (mut stage, secret) = (Stage::new(), "ä".repeat(chars));
+        let x = format!("<x xmlns='http://jabber.org/protocol/muc'><password>{secret}</password></x>");
+        assert_eq!(passes(&mut stage, &format!("ann: <presence to='r@c/Ann'>{x}</presence>")), fits);
+        assert_eq!(stage.room.is_absent(), !fits);
+        assert_eq!(passes(&mut Stage::opened(), &configure(&[("muc#roomconfig_roomsecret", &secret)])), fits);
+    }
+}
