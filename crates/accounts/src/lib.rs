@@ -9,7 +9,9 @@
 
 pub mod credentials;
 pub mod own;
+pub mod rooms;
 pub mod sessions;
+pub mod vcard;
 
 pub use credentials::{AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
 pub use sessions::{BoundSession, BoundSessions, Replaced, SessionChange, SessionRefusal, SessionRequest};

@@ -10,8 +10,10 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{Attachment, BareJid, FullJid, Session};
+use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+
+use crate::vcard::VCards;
 
 pub use receivers::relayed;
 
@@ -23,6 +25,8 @@ pub struct BoundSessions {
     /// The full JIDs that are bound by way of each attachment. An attachment without sessions has no entry.
     attached: RedBlackTreeMapSync<Attachment, RedBlackTreeSetSync<FullJid>>,
     len: usize,
+    /// The vCards of the same accounts. They outlive the sessions that set them.
+    vcards: VCards,
 }
 
 /// A session that holds a resource.
@@ -71,7 +75,8 @@ pub enum SessionRequest {
     },
 }
 
-/// A decision, as the log holds it. Except for `Bound`, a change does nothing if its session does not hold its full JID.
+/// A decision, as the log holds it. Except for `Bound`, a change of a session does nothing if the session does not hold its full
+/// JID.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SessionChange {
     /// The session holds its full JID from now on.
@@ -108,6 +113,13 @@ pub enum SessionChange {
         session: Session,
         /// The new way to its connection.
         attachment: Attachment,
+    },
+    /// An account has another vCard. Since feature level 4.
+    VCard {
+        /// The account.
+        account: BareJid,
+        /// The element `vCard`; `None` if the account has none any more.
+        vcard: Option<Fragment>,
     },
 }
 
@@ -219,6 +231,10 @@ impl BoundSessions {
                     self.put(BoundSession { attachment: *attachment, ..bound });
                 }
             }
+            SessionChange::VCard { account, vcard: Some(vcard) } => self.vcards.insert_mut(account.clone(), vcard.clone()),
+            SessionChange::VCard { account, vcard: None } => {
+                self.vcards.remove_mut(account);
+            }
         }
         Vec::new()
     }
@@ -230,6 +246,11 @@ impl BoundSessions {
         self.put(BoundSession { session: session.clone(), attachment, priority });
         let replaced = held.filter(|held| held.session.id != session.id);
         replaced.map(|held| Replaced { session: held.session, attachment: held.attachment }).into_iter().collect()
+    }
+
+    /// The vCards of the accounts.
+    pub fn vcards(&self) -> &VCards {
+        &self.vcards
     }
 
     /// The session that holds a full JID.

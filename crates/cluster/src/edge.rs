@@ -41,6 +41,9 @@ pub trait Sessions {
     /// here: any user could then end the session of another by sending more than it reads.
     fn send_whole(&self, to: &Self::Handle, bytes: &[u8]) -> bool;
 
+    /// Notes that a session has taken or lost a seat in a room. The edge may say the same twice.
+    fn seated(&self, _session: &Self::Handle, _room: &BareJid, _sits: bool) {}
+
     /// Ends a session because a newer one holds its full JID.
     fn replaced(&self, session: &Self::Handle);
 
@@ -63,6 +66,10 @@ impl<S: Sessions> Sessions for Arc<S> {
 
     fn send_whole(&self, to: &S::Handle, bytes: &[u8]) -> bool {
         S::send_whole(self, to, bytes)
+    }
+
+    fn seated(&self, session: &S::Handle, room: &BareJid, sits: bool) {
+        S::seated(self, session, room, sits);
     }
 
     fn replaced(&self, session: &S::Handle) {
@@ -261,6 +268,9 @@ impl<H: Clone> Edge<H> {
                 return Ok(());
             }
         }
+        for (room, handle) in self.astray.iter_mut().flat_map(Astray::take_vacated) {
+            sessions.seated(&handle, &room, false);
+        }
         let unseated = self.hears_that_it_is_unseated(frame);
         for (room, parts) in &frame.sections {
             self.deliver_room(room, parts, frame.index.is_some(), sessions);
@@ -340,7 +350,14 @@ impl<H: Clone> Edge<H> {
             match part {
                 // Do not seat a session again until it has been told that it was removed.
                 Part::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
-                Part::Seat(change) => seats.fold(change, |session| sessions.find(session)),
+                Part::Seat(change) => {
+                    if let SeatChange::Left(jid) = change
+                        && let Some(handle) = seats.find(jid)
+                    {
+                        sessions.seated(handle, room, false);
+                    }
+                    seats.fold(change, |session| sessions.find(session).inspect(|handle| sessions.seated(handle, room, true)));
+                }
                 Part::Send { to, shown_nick, views, .. } => {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()

@@ -20,6 +20,7 @@ mod questions;
 mod reading;
 mod refused;
 mod undelivered;
+mod vcards;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -217,10 +218,15 @@ impl Home {
             return self.done(asking, out);
         }
         match &request.ask {
-            Ask::Room(room, stanza) => self.ask_room(shard, room, stanza, asking, context, out),
+            Ask::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
+                Some(account) => self.tell(asking, Verdict::AskAccount(account), out),
+                None => self.ask_room(shard, room, stanza, asking, context, out),
+            },
             Ask::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
             Ask::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
             Ask::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
+            Ask::VCardOf(account) => self.tell(asking, Verdict::VCard(self.vcard_of(shard, account)), out),
+            Ask::SetVCard(vcard) => self.set_vcard(shard, vcard.clone(), asking, out),
             Ask::EdgeEnds => self.edge_ends(shard, asking, out),
             Ask::Unreadable => self.tell(asking, Verdict::Unreadable, out),
             Ask::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),

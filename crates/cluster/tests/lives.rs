@@ -213,7 +213,7 @@ fn an_edge_begins_anew_once_however_often_it_attends() {
 
 /// The stanzas that sessions were sent, in their order.
 #[derive(Default)]
-struct Table(RefCell<Vec<String>>);
+struct Table(RefCell<Vec<String>>, RefCell<Vec<String>>);
 
 impl Sessions for Table {
     type Handle = String;
@@ -231,6 +231,10 @@ impl Sessions for Table {
     }
 
     fn replaced(&self, _: &String) {}
+
+    fn seated(&self, session: &String, _: &BareJid, sits: bool) {
+        self.1.borrow_mut().push(format!("{session} {sits}"));
+    }
 }
 
 fn taken(who: &str) -> Part {
@@ -269,6 +273,7 @@ fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
     assert!(sent[0].contains("bob@h") && sent[0].contains("before"), "{}", sent[0]);
     assert!(sent[1].contains("cid@h") && sent[1].contains("behind"), "{}", sent[1]);
     assert!(sent[2].contains("bob@h") && sent[2].contains("333") && sent[2].contains("110"), "{}", sent[2]);
+    assert_eq!(table.1.take(), ["bob@h/1 true", "bob@h/1 false", "cid@h/1 true"], "a lost seat counts against no limit");
     assert!(!edge.is_astray());
 }
 

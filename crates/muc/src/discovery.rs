@@ -1,5 +1,7 @@
 //! The service's own domain (XEP-0045 §6.1-6.3): its features, the list of public rooms, and names for new ones.
 
+pub mod commands;
+
 use conclave_xmpp::{
     Condition, Contacts, Element, Encoded, Iq, IqKind, Message, MessageKind, Presence, PresenceKind, Stanza, StanzaError, ns,
     result_set,
@@ -75,6 +77,7 @@ fn info(contacts: &Contacts) -> Element {
         ns::OCCUPANT_ID,
         ns::CHANNEL_SEARCH,
         ns::VCARD,
+        ns::COMMANDS,
     ];
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)

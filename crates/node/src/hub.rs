@@ -221,7 +221,7 @@ impl Hub {
         if missing.is_empty() { Ok(all) } else { Err(missing) }
     }
 
-    fn ask_own(&self, shard: u16, ask: Ask) -> oneshot::Receiver<Option<Verdict>> {
+    pub(crate) fn ask_own(&self, shard: u16, ask: Ask) -> oneshot::Receiver<Option<Verdict>> {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
         let request = Request { session: self.own.clone(), number, floor: number, ask };

@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::connection::Terms;
-use crate::connection::silence::BLANK_AFTER;
+use crate::connection::silence::{BLANK_AFTER, Pings};
 use crate::listener;
 use crate::pace::Pace;
 use crate::places::Places;
@@ -81,6 +81,11 @@ pub fn terms(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, direct_tls: b
         balancers,
         unauthenticated_max: Duration::from_secs(limits.unauthenticated_seconds_max.into()),
         blank_after: BLANK_AFTER,
+        pings: (limits.ping_after_seconds > 0).then(|| Pings {
+            after: Duration::from_secs(limits.ping_after_seconds.into()),
+            answer_max: Duration::from_secs(limits.ping_answer_seconds_max.into()),
+        }),
+        rooms_max: limits.rooms_per_session_max,
         pace: Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst },
         look_up: Arc::new(move |account| accounts.credentials(account)),
         hub: node.hub.clone(),

@@ -35,7 +35,8 @@ use crate::io::Io;
 use crate::pace::Meter;
 use crate::router;
 use handshake::accept_tls;
-use refusals::{session_ended, stranger_ended};
+use refusals::{ping_unanswered, session_ended, stranger_ended};
+use silence::{Measure, Silence};
 use transfer::{read, write_outgoing};
 
 pub use terms::{LookUp, Terms};
@@ -65,10 +66,10 @@ async fn served(tcp: TcpStream, terms: Arc<Terms>) -> io::Result<()> {
         _ => (Io::Plain(tcp), None),
     };
     let stream = Stream::new(terms.stream.clone(), seed::fresh(), binding);
-    let (actions, heard, meter) = (VecDeque::new(), Instant::now(), Meter::new(terms.pace));
+    let (actions, silence, meter) = (VecDeque::new(), Silence::since(Instant::now()), Meter::new(terms.pace));
     let farewell = SessionEnd::Error;
     let mut connection =
-        Connection { io, stream, terms, account: None, session: None, meter, actions, deadline, heard, farewell };
+        Connection { io, stream, terms, account: None, session: None, meter, actions, deadline, silence, farewell };
     loop {
         match connection.run().await? {
             Done::Closed => return Ok(()),
@@ -90,8 +91,7 @@ struct Connection {
     actions: VecDeque<Action>,
     /// When the server ends the stream of a client that is not bound yet.
     deadline: Instant,
-    /// When the client last said something, or got a blank.
-    heard: Instant,
+    silence: Silence,
     /// How the session ends, unless the server or the node wants it.
     farewell: SessionEnd,
 }
@@ -114,7 +114,7 @@ enum Stop {
 /// The event that woke the connection.
 enum Woken {
     Read(usize),
-    Silence,
+    Silence(Measure),
     Outgoing,
     End(StreamError),
 }
@@ -127,8 +127,16 @@ impl Connection {
                     self.farewell = SessionEnd::Lost;
                     return Ok(Done::Closed);
                 }
-                Woken::Read(_) => self.heard = Instant::now(),
-                Woken::Silence => {
+                Woken::Read(_) => {}
+                Woken::Silence(Measure::GiveUp) => {
+                    self.farewell = SessionEnd::Lost;
+                    return self.end(ping_unanswered()).await;
+                }
+                Woken::Silence(Measure::Ping) => {
+                    self.ping();
+                    continue;
+                }
+                Woken::Silence(Measure::Blank) => {
                     self.write_blank()?;
                     continue;
                 }
@@ -150,7 +158,8 @@ impl Connection {
             match self.carry_out().await? {
                 ControlFlow::Break(Stop::Done(done)) => return Ok(done),
                 ControlFlow::Break(Stop::End(error)) => return self.end(error).await,
-                ControlFlow::Continue(()) => {}
+                // The server did not read while it waited for homes, so the silence begins only now.
+                ControlFlow::Continue(()) => self.silence = Silence::since(Instant::now()),
             }
         }
     }
@@ -165,10 +174,10 @@ impl Connection {
                 None => stranger_ended(shutdown, deadline).await,
             }
         };
-        let silent = self.session.as_ref().map(|_| self.heard + self.terms.blank_after);
+        let silent = self.session.as_ref().map(|_| self.silence.next(self.terms.blank_after, self.terms.pings));
         let silence = async {
             match silent {
-                Some(until) => sleep_until(until).await,
+                Some((until, measure)) => sleep_until(until).map(|()| measure).await,
                 None => pending().await,
             }
         };
@@ -184,13 +193,17 @@ impl Connection {
             if let Some(pause) = pause {
                 sleep_until(pause).await;
             }
-            read(&mut self.io, &mut self.stream, &mut self.actions).await
+            // A client is silent only if the server reads, and finds no byte.
+            tokio::select! {
+                biased;
+                read = read(&mut self.io, &mut self.stream, &mut self.actions) => read.map(Woken::Read),
+                measure = silence => Ok(Woken::Silence(measure)),
+            }
         };
         tokio::select! {
             error = ended => Ok(Woken::End(error)),
             () = outgoing => Ok(Woken::Outgoing),
-            read = read => read.map(Woken::Read),
-            () = silence => Ok(Woken::Silence),
+            woken = read => woken,
         }
     }
 
@@ -231,7 +244,7 @@ impl Connection {
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
-        let mut routed = pin!(router::route(requests, stanza));
+        let mut routed = pin!(router::route(requests, stanza, self.terms.rooms_max));
         loop {
             tokio::select! {
                 biased;
@@ -255,9 +268,17 @@ impl Connection {
         }
     }
 
+    fn ping(&mut self) {
+        self.silence.ping = Some(Instant::now());
+        if let Some(session) = &self.session {
+            let hub = &self.terms.hub;
+            session.requests.reply(Some(silence::ping(&hub.domain, hub.sessions.next_id())));
+        }
+    }
+
     /// Sends a blank, which the client's system has to acknowledge. If the socket takes nothing, other bytes are on their way already.
     fn write_blank(&mut self) -> io::Result<()> {
-        self.heard = Instant::now();
+        self.silence.blank = Some(Instant::now());
         let written = async {
             self.io.write_all(b" ").await?;
             self.io.flush().await

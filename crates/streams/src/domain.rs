@@ -38,7 +38,7 @@ fn payload(iq: &Iq, service_domain: &BareJid, contacts: &Contacts, now: Timestam
 fn info(contacts: &Contacts) -> Element {
     let identity =
         Element::new("identity", ns::DISCO_INFO).with("category", "server").with("type", "im").with("name", "Conclave");
-    let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME];
+    let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME, ns::VCARD];
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)

@@ -1,7 +1,7 @@
 //! Answers to requests. The home answers every request once, in a frame, after everything that the request led to.
 
 use conclave_muc::{Listing, RoomPage};
-use conclave_xmpp::{BareJid, Encoded, Session, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
 
 /// The answer to one request of one session.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,6 +42,12 @@ pub enum Verdict {
     Found(Vec<FoundRoom>),
     /// Bound sessions.
     Sessions(Vec<BoundAt>),
+    /// The vCard of an account, if it has one.
+    VCard(Option<Fragment>),
+    /// The session asks for the vCard of an occupant, who has this account. The node must not tell the client the account.
+    AskAccount(BareJid),
+    /// The home has not changed the vCard. The client may try again.
+    Declined,
 }
 
 /// A room as administrators see it.

@@ -2,7 +2,7 @@
 
 use conclave_accounts::sessions::SessionRequest;
 use conclave_muc::{Asked, RoomQuery};
-use conclave_xmpp::{BareJid, Element, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
+use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
 /// A numbered request of a session. The home recognises repeats by session and number.
 #[derive(Clone, PartialEq, Debug)]
@@ -47,6 +47,10 @@ pub enum Ask {
     /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may stay if
     /// its node is out of reach.
     EndSessions(Vec<Session>),
+    /// The vCard of an account. Since feature level 4.
+    VCardOf(BareJid),
+    /// The session replaces the vCard of its account, or takes it away. Its node has checked the content. Since feature level 4.
+    SetVCard(Option<Fragment>),
 }
 
 /// What administrators look for among all rooms.
@@ -83,6 +87,8 @@ impl Ask {
             | Ask::Rooms(_)
             | Ask::Search(_)
             | Ask::Sessions(_)
+            | Ask::VCardOf(_)
+            | Ask::SetVCard(_)
             | Ask::EndSessions(_) => None,
         }
     }

@@ -20,6 +20,8 @@ pub(super) struct Astray<H> {
     life: u32,
     /// The seats that the edge knew of, by room and session id.
     believed: BTreeMap<(BareJid, u64), Believed<H>>,
+    /// The same seats, until the node has heard that they do not count against the limits of their sessions any more.
+    vacated: Vec<(BareJid, H)>,
 }
 
 /// A seat that the edge knew of.
@@ -32,7 +34,7 @@ struct Believed<H> {
 
 impl<H: Clone> Astray<H> {
     pub fn new() -> Astray<H> {
-        Astray { life: 0, believed: BTreeMap::new() }
+        Astray { life: 0, believed: BTreeMap::new(), vacated: Vec::new() }
     }
 
     /// The edge attends the home as this incarnation.
@@ -45,9 +47,15 @@ impl<H: Clone> Astray<H> {
         for (room, seats) in std::mem::take(rooms) {
             for (session, nick, handle) in seats.sitting() {
                 let (nick, handle) = (nick.clone(), handle.clone());
+                self.vacated.push((room.clone(), handle.clone()));
                 self.believed.insert((room.clone(), session.id), Believed { session, nick, handle });
             }
         }
+    }
+
+    /// The seats that were taken over since the last call.
+    pub fn take_vacated(&mut self) -> Vec<(BareJid, H)> {
+        std::mem::take(&mut self.vacated)
     }
 
     /// Whether a session has yet to be told that it was removed from a room. Until then, the room sends it nothing but answers to

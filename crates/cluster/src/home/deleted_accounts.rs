@@ -1,5 +1,5 @@
-//! Deleted accounts lose their rights, nicks and seats in the rooms of this shard. When no room knows an account any more, the
-//! home tells meta. When all homes have done so, a new account may get the name.
+//! Deleted accounts lose their vCards, and their rights, nicks and seats in the rooms of this shard. When no room knows an account
+//! any more, the home tells meta. When all homes have done so, a new account may get the name.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,7 @@ use conclave_xmpp::{BareJid, StanzaError};
 
 use super::asking::Asking;
 use super::{Home, Output};
+use crate::delivery::answer::Verdict;
 use crate::delivery::request::{Ask, Request};
 use crate::home::barrier::Soft;
 use crate::incarnation::Incarnation;
@@ -54,6 +55,7 @@ impl Home {
                 let error = StanzaError::wait("the rooms are forgetting an account of your name; try again in a moment");
                 self.refuse(room, stanza, asking, &error, out);
             }
+            Ask::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
             _ => self.done(asking, out),
         }
         true
@@ -68,6 +70,13 @@ impl Home {
         let accounts: Vec<(BareJid, State)> =
             self.deleted_accounts.0.iter().filter(|(_, state)| due(state)).map(|(jid, state)| (jid.clone(), *state)).collect();
         for (account, state) in accounts {
+            if self.vcard_of(shard, &account).is_some() {
+                if !self.has_room() {
+                    continue;
+                }
+                // The word to meta waits until this entry is committed.
+                self.change_vcard(shard, account.clone(), None, None, out);
+            }
             let knows = |room: &&Room| room.forgetting(&account).is_some();
             // Once the rooms were clear, do not search them again: rights that others have given to the name since are for the
             // next account.

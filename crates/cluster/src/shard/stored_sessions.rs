@@ -1,19 +1,25 @@
-//! Bound sessions as records of the state store. Their keys have a hash of the full JID, because the JID itself may be longer
-//! than a key.
+//! Bound sessions and vCards as records of the state store. Their keys have a hash of the JID, because the JID itself may be
+//! longer than a key.
 
+use conclave_accounts::vcard::VCards;
 use conclave_accounts::{BoundSession, BoundSessions};
-use conclave_xmpp::FullJid;
+use conclave_xmpp::{BareJid, Fragment, FullJid};
 use sha2::{Digest, Sha256};
 
 use crate::wire::{Undecodable, sessions};
 
-/// The keys begin with this. The hash follows.
+/// The keys of sessions begin with this. The hash follows.
 const PREFIX: &[u8] = b"session/";
+
+/// The same for vCards.
+const VCARD_PREFIX: &[u8] = b"vcard/";
 
 /// All records. Each one is encoded when the caller takes it.
 pub fn records(all: &BoundSessions) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + Send + use<> {
+    let vcards: Vec<_> = all.vcards().iter().map(|(account, vcard)| (account.clone(), vcard.clone())).collect();
+    let vcards = vcards.into_iter().map(|(account, vcard)| (vcard_key(&account), sessions::encode_vcard(&account, &vcard)));
     let all: Vec<BoundSession> = all.iter().cloned().collect();
-    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound)))
+    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(vcards)
 }
 
 /// The records that differ between two states; `None` means that a record is gone. Accounts that both states share in memory are
@@ -22,20 +28,40 @@ pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, O
     let gone = before.unlike(after).filter(|bound| after.holder(&bound.session.jid).is_none());
     let gone = gone.map(|bound| (key(&bound.session.jid), None));
     let put = after.unlike(before).filter(|bound| before.holder(&bound.session.jid) != Some(bound));
-    gone.chain(put.map(|bound| (key(&bound.session.jid), Some(sessions::encode_bound(bound))))).collect()
+    let put = put.map(|bound| (key(&bound.session.jid), Some(sessions::encode_bound(bound))));
+    gone.chain(put).chain(vcard_changes(before.vcards(), after.vcards())).collect()
 }
 
-/// Reads the bound sessions from the records of a shard. Other records are passed over.
+fn vcard_changes(before: &VCards, after: &VCards) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    if before.ptr_eq(after) {
+        return Vec::new();
+    }
+    // Comparing the texts would read all pictures of the shard for one new vCard.
+    let is_shared = |old: &Fragment, new: &Fragment| std::ptr::eq(old.as_str(), new.as_str());
+    let put = after.iter().filter(|(account, new)| !before.get(*account).is_some_and(|old| is_shared(old, new)));
+    let put = put.map(|(account, vcard)| (vcard_key(account), Some(sessions::encode_vcard(account, vcard))));
+    before.keys().filter(|account| !after.contains_key(*account)).map(|account| (vcard_key(account), None)).chain(put).collect()
+}
+
+/// Reads the bound sessions and the vCards from the records of a shard. Other records are passed over.
 pub fn read<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Result<BoundSessions, Undecodable> {
     let mut all = BoundSessions::default();
-    for (_, value) in records.into_iter().filter(|(key, _)| key.starts_with(PREFIX)) {
-        all.put(sessions::decode_bound(value)?);
+    for (key, value) in records {
+        if key.starts_with(PREFIX) {
+            all.put(sessions::decode_bound(value)?);
+        } else if key.starts_with(VCARD_PREFIX) {
+            all.apply(&sessions::decode_vcard(value)?);
+        }
     }
     Ok(all)
 }
 
 fn key(jid: &FullJid) -> Vec<u8> {
     [PREFIX, &Sha256::digest(jid.as_str().as_bytes())].concat()
+}
+
+fn vcard_key(account: &BareJid) -> Vec<u8> {
+    [VCARD_PREFIX, &Sha256::digest(account.as_str().as_bytes())].concat()
 }
 
 #[cfg(test)]

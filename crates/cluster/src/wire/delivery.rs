@@ -6,7 +6,9 @@ mod parts;
 use std::sync::Arc;
 
 use conclave_accounts::sessions::SessionRequest;
-use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp};
+use conclave_xmpp::{
+    Attachment, BareJid, Encoded, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
+};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
@@ -241,6 +243,9 @@ fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Listings(rooms) => {
             Some(To::Listings(proto::Listings { listings: rooms.iter().map(listings::encode).collect() }))
         }
+        Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
+        Verdict::AskAccount(account) => Some(To::AskAccount(account.to_string())),
+        Verdict::Declined => Some(To::Declined(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
         Verdict::Rooms(rooms) => {
             let room = |room: &RoomLine| proto::Room {
@@ -280,6 +285,9 @@ fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Unreadable(_)) => Verdict::Unreadable,
         Some(From::Reply(rest)) => Verdict::Reply(Encoded { name: StanzaName::Iq, rest }),
         Some(From::Listings(rooms)) => Verdict::Listings(rooms.listings.into_iter().map(listings::decode).collect()),
+        Some(From::Vcard(card)) => Verdict::VCard(card.xml.as_deref().map(Fragment::from_stored)),
+        Some(From::AskAccount(account)) => Verdict::AskAccount(BareJid::from_stored(&account)),
+        Some(From::Declined(_)) => Verdict::Declined,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
         Some(From::Rooms(rooms)) => {
             let room = |room: proto::Room| RoomLine {
@@ -332,6 +340,8 @@ fn encode_request(request: &Request) -> proto::Request {
         }
         Ask::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         Ask::Listings => To::Listings(proto::Nothing {}),
+        Ask::VCardOf(account) => To::VcardOf(account.to_string()),
+        Ask::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         Ask::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
         // No edge sends this. It stands for a request that could not be read.
         Ask::Unreadable => To::User(Default::default()),
@@ -376,6 +386,8 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<Ask> {
         From::Priority(said) => Ask::Session(SessionRequest::Presence { session: session.clone(), priority: priority(said)? }),
         From::EdgeEnds(_) => Ask::EdgeEnds,
         From::Listings(_) => Ask::Listings,
+        From::VcardOf(account) => Ask::VCardOf(BareJid::from_stored(&account)),
+        From::SetVcard(card) => Ask::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::RoomPage(query) => Ask::RoomPage(listings::decode_query(query)?),
         From::Rooms(room) => Ask::Rooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
         From::RoomsOf(account) => Ask::Search(Search::Of(BareJid::from_stored(&account))),
@@ -411,4 +423,8 @@ fn read_session(session: Option<proto::Session>) -> Decoded<Session> {
 
 fn full_jid(text: &str) -> Decoded<FullJid> {
     FullJid::from_stored(text).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))
+}
+
+fn card(vcard: Option<&Fragment>) -> proto::Card {
+    proto::Card { xml: vcard.map(|vcard| vcard.as_str().to_owned()) }
 }

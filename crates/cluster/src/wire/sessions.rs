@@ -1,7 +1,7 @@
 //! Bound sessions and their changes as bytes (`proto/sessions.proto`). The generated types never leave this file.
 
 use conclave_accounts::sessions::{BoundSession, Replaced, SessionChange};
-use conclave_xmpp::{Attachment, FullJid, Session};
+use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use prost::Message;
 
 use crate::wire::Undecodable;
@@ -34,6 +34,7 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
         SessionChange::Moved { session, attachment } => {
             To::Moved(proto::Moved { session: Some(from_session(session)), attachment: attachment.0 })
         }
+        SessionChange::VCard { account, vcard } => To::Vcard(from_vcard(account, vcard.as_ref())),
     };
     proto::Change { change: Some(change) }.encode_to_vec()
 }
@@ -53,6 +54,7 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
         From::Priority(said) => {
             SessionChange::Priority { session: to_session(said.session)?, priority: to_priority(said.priority)? }
         }
+        From::Vcard(card) => to_vcard(&card),
         From::Ended(attachment) => SessionChange::Ended { attachment: Attachment(attachment) },
         From::Moved(moved) => {
             SessionChange::Moved { session: to_session(moved.session)?, attachment: Attachment(moved.attachment) }
@@ -78,6 +80,24 @@ pub(crate) fn decode_bound(bytes: &[u8]) -> Decoded<BoundSession> {
         attachment: Attachment(stored.attachment),
         priority: to_priority(stored.priority)?,
     })
+}
+
+/// Encodes a vCard for the state store.
+pub(crate) fn encode_vcard(account: &BareJid, vcard: &Fragment) -> Vec<u8> {
+    from_vcard(account, Some(vcard)).encode_to_vec()
+}
+
+/// Reads a vCard from the state store, as the change that puts it back.
+pub(crate) fn decode_vcard(bytes: &[u8]) -> Decoded<SessionChange> {
+    Ok(to_vcard(&proto::Card::decode(bytes).map_err(Undecodable::garbled)?))
+}
+
+fn from_vcard(account: &BareJid, vcard: Option<&Fragment>) -> proto::Card {
+    proto::Card { account: account.to_string(), xml: vcard.map(|vcard| vcard.as_str().to_owned()) }
+}
+
+fn to_vcard(card: &proto::Card) -> SessionChange {
+    SessionChange::VCard { account: BareJid::from_stored(&card.account), vcard: card.xml.as_deref().map(Fragment::from_stored) }
 }
 
 fn from_session(session: &Session) -> proto::Session {

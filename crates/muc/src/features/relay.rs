@@ -2,14 +2,15 @@
 //! answers itself.
 
 use conclave_xmpp::{
-    Condition, Encoded, FullJid, Iq, Nick, Session, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash, ns,
+    BareJid, Condition, Encoded, FullJid, Iq, IqKind, Nick, Session, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash,
+    ns,
 };
 
 use crate::features::disco;
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Existing, Outcome, Room, addressed_nick, answer};
 
 /// Digits of the mark that leads an answer back to the session that asked.
 const MARK_DIGITS: usize = 16;
@@ -32,7 +33,8 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &Request, conte
     }
     let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("nobody of that nickname is in the room"))?;
     if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
-        // The account must answer these requests, not the client. Accounts keep neither vCards nor PubSub nodes yet.
+        // The account must answer these requests, not the client. Accounts keep no PubSub nodes. For a vCard that the session
+        // may read, the home has gone by `Room::account_asked`.
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account keeps no such thing"));
     }
     // A detached session could answer only after its connection is back, if ever.
@@ -48,6 +50,17 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &Request, conte
         unanswered: Stanza::Iq(iq.clone()).error_reply(&StanzaError::new(Condition::RecipientUnavailable)),
     };
     Ok(Outcome::Ask(Box::new(asked)))
+}
+
+impl Room {
+    /// The account of the occupant to whom another occupant sends a get. The account answers for its vCard, also while its client
+    /// is disconnected. If the session may not ask, the result is `None`, and [`Room::decide`] has the refusal.
+    pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {
+        let nick = addressed_nick(iq.head.to.as_ref()).ok()?.filter(|_| iq.kind == IqKind::Get)?;
+        self.check_visible_to(asker, context).ok()?;
+        let (existing, _) = self.must_be_occupant(asker).ok()?;
+        Some(existing.occupants.get(&nick)?.seats.first()?.session.jid.to_bare())
+    }
 }
 
 /// An IQ that one session sends another through the room. It is not logged. The home makes sure that the asker gets an answer.

@@ -4,6 +4,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bytes::Bytes;
+use conclave_accounts::rooms::RoomsOfSession;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::Session;
 use conclave_xmpp::element::escape_attribute;
@@ -23,6 +24,7 @@ pub struct SessionHandle {
     /// Requests that it may still leave unanswered.
     pub unanswered: Arc<Semaphore>,
     standing: Mutex<Standing>,
+    rooms: Mutex<RoomsOfSession>,
     outbound: Outbound,
     end: OnceLock<End>,
     ended: Notify,
@@ -66,6 +68,7 @@ impl SessionHandle {
             next_number: AtomicU64::new(1),
             unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),
             standing: Mutex::default(),
+            rooms: Mutex::default(),
             outbound,
             end: OnceLock::new(),
             ended: Notify::new(),
@@ -83,6 +86,11 @@ impl SessionHandle {
     /// Its standing. Requests about the binding are made while this is held, so that they reach the home in order.
     pub fn standing(&self) -> MutexGuard<'_, Standing> {
         self.standing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The rooms in which it sits, as the edges of all shards have heard.
+    pub(super) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
+        self.rooms.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The queue's own end.

@@ -1,16 +1,22 @@
 //! What a session asks of the homes, in the order in which its client said it.
 
+mod vcards;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_accounts::SessionRequest;
+use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::request::Ask;
-use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza};
+use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza, StanzaError};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
 use super::LEAVE_MAX;
 use super::handle::SessionHandle;
 use crate::hub::{Answer, Hub};
+use crate::metrics::Refused;
 use crate::outbound::Outgoing;
 
 /// The way of a session's stanzas into the node.
@@ -19,16 +25,18 @@ pub struct Requests {
     handle: Arc<SessionHandle>,
     /// Shards whose rooms it has asked something: it can be in no others.
     shards: BTreeSet<u16>,
+    /// Its requests to enter rooms that may be undecided.
+    entering: Vec<Answer>,
 }
 
 impl Requests {
     pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>) -> Requests {
-        Requests { hub, handle, shards: BTreeSet::new() }
+        Requests { hub, handle, shards: BTreeSet::new(), entering: Vec::new() }
     }
 
     /// All of it, for the task that ends the session; this one knows of no rooms any more.
     pub(super) fn take(&mut self) -> Requests {
-        Requests { hub: self.hub.clone(), handle: self.handle.clone(), shards: std::mem::take(&mut self.shards) }
+        Requests { shards: std::mem::take(&mut self.shards), ..Requests::new(self.hub.clone(), self.handle.clone()) }
     }
 
     /// The node.
@@ -46,17 +54,43 @@ impl Requests {
         // A request that has to be carried out in any case does not wait for others that have not.
         let permit = match ask.is_repeated_until_answered() {
             true => None,
-            // The semaphore is never closed.
-            false => self.handle.unanswered.clone().acquire_owned().await.ok(),
+            false => self.permit().await,
         };
         self.hub.ask(&self.handle, shard, ask, permit)
     }
 
+    async fn permit(&self) -> Option<OwnedSemaphorePermit> {
+        // The semaphore is never closed.
+        self.handle.unanswered.clone().acquire_owned().await.ok()
+    }
+
     /// Sends a stanza to a room or its occupants. The home's answer comes as a stanza, if at all.
-    pub async fn ask_room(&mut self, room: BareJid, stanza: Stanza) {
+    /// The session may sit in `rooms_max` rooms.
+    pub async fn ask_room(&mut self, room: BareJid, stanza: Stanza, rooms_max: usize) {
+        if let Some(iq) = vcard::request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())) {
+            return self.ask_vcard_through(room, iq.clone()).await;
+        }
+        let enters = rooms::may_enter(&stanza);
+        if enters && let Err(error) = self.admit(&room, rooms_max).await {
+            self.hub.metrics.refused.count(Refused::Full);
+            return self.reply(stanza.error_reply(&error));
+        }
         let shard = self.hub.shard_of(&room);
         self.shards.insert(shard);
-        drop(self.ask(shard, Ask::Room(room, stanza)).await);
+        let answer = self.ask(shard, Ask::Room(room, stanza)).await;
+        self.entering.extend(enters.then_some(answer));
+    }
+
+    /// Judges whether the session may enter one more room. Only a session near its limit waits here.
+    async fn admit(&mut self, room: &BareJid, max: usize) -> Result<(), StanzaError> {
+        // An edge notes a seat before it answers, so each room counts at least once.
+        self.entering.retain_mut(|answer| matches!(answer.try_recv(), Err(TryRecvError::Empty)));
+        if self.handle.rooms().admit(room, self.entering.len(), max).is_ok() {
+            return Ok(());
+        }
+        // A room may yet refuse the session, or let it leave. All permits are free when all earlier requests are answered.
+        drop(self.handle.unanswered.acquire_many(UNANSWERED_MAX as u32).await);
+        self.handle.rooms().admit(room, 0, max)
     }
 
     /// Sends a stanza to a user of this service. The home's answer comes as a stanza, if at all.

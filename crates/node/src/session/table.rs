@@ -128,6 +128,10 @@ impl conclave_cluster::Sessions for SessionTable {
         takes
     }
 
+    fn seated(&self, session: &Arc<SessionHandle>, room: &BareJid, sits: bool) {
+        session.rooms().note(room, sits);
+    }
+
     fn replaced(&self, session: &Arc<SessionHandle>) {
         session.end(End::Replaced);
     }

@@ -62,6 +62,12 @@ limits! {
     connections_per_address_max: usize = 256, 0..=1_000_000, "connections; 0 for no limit";
     /// Sessions of one account at one time: those of its devices, and forgotten ones.
     sessions_per_account_max: usize = 32, 1..=10_000, "sessions", for_all;
+    /// Rooms in which one session may be at one time. Each seat takes memory on three nodes, and an entry when the session ends.
+    rooms_per_session_max: usize = 1_000, 0..=10_000_000, "rooms; 0 for no limit";
+    /// Seconds of silence after which a client gets a ping (XEP-0199). Each ping wakes a sleeping phone.
+    ping_after_seconds: u32 = 300, 0..=86_400, "seconds; 0 for no pings";
+    /// Seconds in which a client has to send something after a ping. Otherwise its stream ends, and it leaves its rooms.
+    ping_answer_seconds_max: u32 = 120, 1..=86_400, "seconds";
     /// Bytes that may wait for a session. With more, it is cut off when it takes nothing for two seconds, or at eight times as
     /// many.
     outbound_queue_bytes_max: usize = 4_194_304, 65_536..=1_073_741_824, "bytes";

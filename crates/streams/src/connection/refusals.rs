@@ -44,6 +44,11 @@ pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Insta
     }
 }
 
+/// RFC 6120 §4.9.3.4.
+pub(super) fn ping_unanswered() -> StreamError {
+    stream_error(StreamCondition::ConnectionTimeout, "you did not answer a ping; connect again")
+}
+
 /// What the refusal of a resource counts as. A malformed one is the client's own mistake.
 pub(super) fn why_not_bound(cause: &NotBound) -> Option<Refused> {
     match cause {

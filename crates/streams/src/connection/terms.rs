@@ -11,6 +11,7 @@ use conclave_xmpp::stream::StreamSettings;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::silence::Pings;
 use crate::pace::Pace;
 use crate::tls::Tls;
 
@@ -31,6 +32,10 @@ pub struct Terms {
     pub unauthenticated_max: Duration,
     /// How long a session may be silent until the server sends it a blank.
     pub blank_after: Duration,
+    /// When a silent session gets a ping; `None`: never.
+    pub pings: Option<Pings>,
+    /// Rooms in which a session may sit; 0 for any number.
+    pub rooms_max: usize,
     /// How fast a session may send.
     pub pace: Pace,
     /// The accounts that may log in.

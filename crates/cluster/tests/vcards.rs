@@ -1,0 +1,103 @@
+//! The vCards of accounts in the log and in the store of their shard.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod bench;
+
+use std::collections::BTreeMap;
+
+use bench::{Bench, HERE, join, session};
+use conclave_cluster::delivery::answer::{Answer, Verdict};
+use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
+use conclave_cluster::home::Output;
+use conclave_cluster::meta::DeletedAccount;
+use conclave_cluster::wire::delivery::{ToEdge, ToHome};
+use conclave_xmpp::{BareJid, Fragment, Stanza, Timestamp};
+
+fn ann() -> BareJid {
+    session("ann").jid.to_bare()
+}
+
+fn card(name: &str) -> Option<Fragment> {
+    Some(Fragment::from_stored(&format!("<vCard xmlns='vcard-temp'><FN>{name}</FN></vCard>")))
+}
+
+fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
+    bench.put(who, Ask::SetVCard(vcard));
+    bench.commit_all();
+}
+
+/// The verdict on a request that must not be logged. Both must survive the wire.
+fn verdict(bench: &mut Bench, who: &str, number: u64, ask: Ask) -> Verdict {
+    let request = Request { session: session(who), number, floor: number, ask };
+    let ToHome::Request(request) = ToHome::decode(&ToHome::Request(Box::new(request)).encode()).unwrap() else { panic!() };
+    let mut out = Vec::new();
+    bench.replica.request(HERE, &request, &bench.context, &mut out);
+    bench.replica.barrier_ended(true, &mut out);
+    let [Output::Barrier, Output::Frame(frame)] = &out[..] else { panic!("{out:?}") };
+    let answers: Vec<Answer> = frame.answers.clone();
+    let word = ToEdge::Frame { previous: 0, frame: SharedFrame::new(EncodedFrame { answers, ..EncodedFrame::default() }) };
+    assert_eq!(ToEdge::decode(&word.encode_for(1)[..]), Ok(word));
+    frame.answers[0].verdict.clone()
+}
+
+#[test]
+fn checkpoints_and_snapshots_have_the_same_vcards() {
+    let (mut bench, mut store) = (Bench::new(), BTreeMap::new());
+    for (who, vcard) in [("ann", card("A")), ("bob", card("B")), ("ann", card("Ann")), ("bob", None)] {
+        set(&mut bench, who, vcard);
+        let changes = bench.replica.changes();
+        assert_eq!(changes.iter().filter(|(key, _)| key.starts_with(b"vcard/")).count(), 1);
+        store.extend(changes);
+        store.retain(|_, value| value.is_some());
+        assert_eq!(store, bench.replica.freeze().map(|(key, value)| (key, Some(value))).collect());
+    }
+    let records: Vec<_> = bench.replica.freeze().collect();
+    bench.replica.restore(Some(bench.index), &records).unwrap();
+    bench.begin_again(1);
+    assert_eq!(verdict(&mut bench, "cid", 1, Ask::VCardOf(ann())), Verdict::VCard(card("Ann")));
+    assert_eq!(verdict(&mut bench, "cid", 2, Ask::VCardOf(session("bob").jid.to_bare())), Verdict::VCard(None));
+}
+
+#[test]
+fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
+    let mut bench = Bench::new();
+    bench.repeat(&Request { session: session("ann"), number: 5, floor: 4, ask: Ask::SetVCard(card("new")) });
+    bench.commit_all();
+    assert_eq!(verdict(&mut bench, "ann", 4, Ask::SetVCard(card("old"))), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "ann", 6, Ask::SetVCard(card("new"))), Verdict::Done);
+}
+
+#[test]
+fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
+    let (mut bench, mut out) = (Bench::new(), Vec::new());
+    set(&mut bench, "ann", card("Ann"));
+    bench.replica.note_deleted_accounts(vec![DeletedAccount { account: ann(), number: 1, here: true }]);
+    bench.replica.tick(1000, Timestamp(2_000_000), &mut out);
+    assert!(bench.sort(out).is_empty());
+    assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
+    assert_eq!(verdict(&mut bench, "ann", 9, Ask::SetVCard(card("Back"))), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "bob", 1, Ask::VCardOf(ann())), Verdict::VCard(None));
+}
+
+#[test]
+fn a_room_names_an_account_only_for_a_get_of_an_occupant_at_level_4() {
+    for (level, who, kind, is_named) in
+        [(4, "bob", "get", true), (4, "bob", "set", false), (4, "cid", "get", false), (3, "bob", "get", false)]
+    {
+        let mut bench = Bench::at_level(level);
+        for (who, stanza) in [("ann", join("Ann")), ("ann", bench::open()), ("bob", join("Bob"))] {
+            bench.ask(who, stanza);
+        }
+        bench.commit_all();
+        let iq = format!("<iq type='{kind}' id='v' to='r@c/Ann'><vCard xmlns='vcard-temp'/></iq>");
+        let ask = Ask::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap());
+        assert_eq!(verdict(&mut bench, who, 9, ask), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
+    }
+}
+
+#[test]
+fn no_vcard_is_logged_below_level_4() {
+    assert_eq!(verdict(&mut Bench::at_level(3), "ann", 1, Ask::SetVCard(card("Ann"))), Verdict::Declined);
+}

@@ -1,0 +1,199 @@
+//! XEP-0050, the commands of the service: its admins destroy rooms and set affiliations without entering. The commands and their
+//! fields have the names that Prosody gives them, because clients and scripts know those.
+//!
+//! The service keeps nothing between two steps, so a client may send the form with its first request. The rooms judge the rest.
+
+use conclave_xmpp::{
+    BareJid, Condition, DataForm, Element, Encoded, ErrorKind, Field, FieldKind, FormKind, Iq, IqKind, Stanza, StanzaError, ns,
+};
+
+use crate::change::Destruction;
+use crate::refusal::Refusal;
+use crate::request::Service;
+use crate::service_request::ServiceRequest;
+
+/// Rooms that one command destroys, at most. The admin's session is not read until the last of them has answered.
+const ROOMS_MAX: usize = 100;
+
+/// The account that asks, and the service that it asks.
+#[derive(Debug)]
+pub struct Caller<'a> {
+    /// The account.
+    pub account: &'a BareJid,
+    /// The settings of the service.
+    pub service: &'a Service,
+    /// The domain of the rooms.
+    pub domain: &'a BareJid,
+}
+
+/// The work that follows from a stanza about commands.
+#[derive(Debug)]
+pub struct Plan {
+    /// The node sends these in the caller's name, one after the other, until [`check_answer`] fails.
+    pub requests: RoomRequests,
+    /// The answer for the client if none fails.
+    pub result: Encoded,
+}
+
+/// Rooms, each with the request that it gets.
+pub type RoomRequests = Vec<(BareJid, ServiceRequest)>;
+
+struct Command {
+    /// The name by which clients call it, and the FORM_TYPE of its form.
+    node: &'static str,
+    name: &'static str,
+    fields: fn() -> Vec<Field>,
+    read: fn(&DataForm, &Caller) -> Result<RoomRequests, Refusal>,
+}
+
+const COMMANDS: &[Command] = &[
+    Command { node: "http://prosody.im/protocol/muc#destroy", name: "Destroy rooms", fields: destroy_fields, read: destroy },
+    Command {
+        node: "http://prosody.im/protocol/muc#set-affiliation",
+        name: "Set an affiliation",
+        fields: affiliate_fields,
+        read: affiliate,
+    },
+];
+
+/// Judges a stanza to the service; `None` if it is not about commands. `fresh_id` names an execution that has no id yet.
+pub fn plan(stanza: &Stanza, caller: &Caller, fresh_id: &str) -> Option<Result<Plan, StanzaError>> {
+    let Stanza::Iq(iq) = stanza else { return None };
+    let asked = iq.payload()?;
+    let node = asked.attribute("node").unwrap_or_default();
+    let shown = |content: Vec<Element>| {
+        let query = Element::new("query", asked.namespace()).with("node", node).with_children(content);
+        Plan { requests: Vec::new(), result: iq.result(Some(&query)) }
+    };
+    let plan = match (iq.kind, asked.name(), asked.namespace()) {
+        (IqKind::Set, "command", ns::COMMANDS) => caller.find(node).and_then(|command| command.run(iq, asked, caller, fresh_id)),
+        (IqKind::Get, "query", ns::DISCO_ITEMS) if node == ns::COMMANDS => Ok(shown(caller.items())),
+        (IqKind::Get, "query", ns::DISCO_INFO) if node == ns::COMMANDS => Ok(shown(description("command-list", "Commands"))),
+        (IqKind::Get, "query", ns::DISCO_INFO) if COMMANDS.iter().any(|command| command.node == node) => {
+            caller.find(node).map(|command| shown(description("command-node", command.name)))
+        }
+        _ => return None,
+    };
+    Some(plan.map_err(|refusal| refusal.to_error(caller.domain)))
+}
+
+/// Turns a room's refusal into the error of the command. `done` rooms have carried out their requests before.
+pub fn check_answer(room: &BareJid, answer: &[u8], done: usize) -> Result<(), StanzaError> {
+    let answer = Stanza::from_text(answer).ok();
+    if matches!(answer, Some(Stanza::Iq(Iq { kind: IqKind::Result, .. }))) {
+        return Ok(());
+    }
+    let error = answer.iter().flat_map(Stanza::payloads).find(|payload| payload.is("error", ns::CLIENT));
+    let others = if done == 0 { "" } else { "; the command was carried out for the rooms before this one" };
+    let Some(error) = error else { return Err(StanzaError::wait(format!("{room}: the outcome is not known{others}"))) };
+    let condition = StanzaError::condition_of(error);
+    let why = error.child("text", ns::STANZA_ERRORS).map_or_else(|| condition.as_str().to_owned(), Element::text);
+    // `gone` would tell the client that the service itself has moved.
+    let condition = if condition == Condition::Gone { Condition::ItemNotFound } else { condition };
+    Err(StanzaError::new(condition).text(format!("{room}: {why}{others}")))
+}
+
+impl Caller<'_> {
+    fn find(&self, node: &str) -> Result<&'static Command, Refusal> {
+        match COMMANDS.iter().find(|command| command.node == node) {
+            None => Err(Refusal::item_not_found("the service has no such command")),
+            Some(command) if self.service.is_run_by(self.account) => Ok(command),
+            Some(_) => Err(Refusal::forbidden("this command is for admins who have rights in all rooms").kind(ErrorKind::Cancel)),
+        }
+    }
+
+    /// §2.2: the list has only the commands that the account may run.
+    fn items(&self) -> Vec<Element> {
+        let item = Element::new("item", ns::DISCO_ITEMS).with("jid", self.domain.as_str());
+        let offered = COMMANDS.iter().filter(|_| self.service.is_run_by(self.account));
+        offered.map(|command| item.clone().with("node", command.node).with("name", command.name)).collect()
+    }
+
+    fn room(&self, text: &str) -> Result<BareJid, Refusal> {
+        let room = Some(address(text)?).filter(|room| room.local().is_some() && room.domain() == self.domain.domain());
+        room.ok_or_else(|| Refusal::bad_request(format!("\"{text}\" is no address of a room of {}", self.domain)))
+    }
+}
+
+fn description(kind: &str, name: &str) -> Vec<Element> {
+    let part = |name| Element::new(name, ns::DISCO_INFO);
+    let identity = part("identity").with("category", "automation").with("type", kind).with("name", name);
+    vec![identity, part("feature").with("var", ns::COMMANDS), part("feature").with("var", ns::DATA)]
+}
+
+impl Command {
+    fn run(&self, iq: &Iq, asked: &Element, caller: &Caller, fresh_id: &str) -> Result<Plan, Refusal> {
+        let part = |name| Element::new(name, ns::COMMANDS);
+        let id = asked.attribute("sessionid").filter(|id| !id.is_empty()).unwrap_or(fresh_id);
+        let status = |status| part("command").with("node", self.node).with("sessionid", id).with("status", status);
+        let (requests, said) = match (asked.attribute("action").unwrap_or("execute"), asked.child("x", ns::DATA)) {
+            ("cancel", _) => (Vec::new(), status("canceled")),
+            ("execute" | "complete" | "next", None) => {
+                let form = DataForm {
+                    title: Some(self.name.to_owned()),
+                    fields: (self.fields)(),
+                    ..DataForm::new(FormKind::Form, self.node)
+                };
+                let actions = part("actions").with("execute", "complete").with_child(part("complete"));
+                (Vec::new(), status("executing").with_children([actions, form.to_element()]))
+            }
+            ("execute" | "complete" | "next", Some(x)) => {
+                let read = DataForm::submitted(x, self.node).map_err(Refusal::from).and_then(|form| (self.read)(&form, caller));
+                (read.map_err(|refusal| refusal.specifically("bad-payload", ns::COMMANDS))?, status("completed"))
+            }
+            (other, _) => {
+                let refusal = Refusal::bad_request("the command takes the actions execute, complete and cancel");
+                return Err(refusal.specifically(if other == "prev" { "bad-action" } else { "malformed-action" }, ns::COMMANDS));
+            }
+        };
+        Ok(Plan { requests, result: iq.result(Some(&said)) })
+    }
+}
+
+fn destroy_fields() -> Vec<Field> {
+    vec![
+        blank(FieldKind::JidMulti, "rooms", "Rooms to destroy").required(),
+        blank(FieldKind::TextSingle, "reason", "Reason"),
+        blank(FieldKind::JidSingle, "alternate", "Room where the talk goes on"),
+    ]
+}
+
+fn destroy(form: &DataForm, caller: &Caller) -> Result<RoomRequests, Refusal> {
+    let rooms = form.get("rooms")?.map(|field| field.values.as_slice()).unwrap_or_default();
+    if !(1..=ROOMS_MAX).contains(&rooms.len()) {
+        return Err(Refusal::bad_request(format!("the field \"rooms\" takes 1 to {ROOMS_MAX} addresses")));
+    }
+    let alternate = optional(form, "alternate")?.as_deref().map(address).transpose()?;
+    let end = Destruction { alternate, password: None, reason: optional(form, "reason")?, grave_until: None };
+    let request = ServiceRequest::Destroy { end, idle_days: None };
+    rooms.iter().map(|room| Ok((caller.room(room)?, request.clone()))).collect()
+}
+
+fn affiliate_fields() -> Vec<Field> {
+    let list = blank(FieldKind::ListSingle, "affiliation", "Affiliation").required();
+    vec![
+        blank(FieldKind::JidSingle, "room", "Room").required(),
+        blank(FieldKind::JidSingle, "jid", "Account or domain").required(),
+        ["owner", "admin", "member", "none", "outcast"].into_iter().fold(list, |list, name| list.option(name, name)),
+        blank(FieldKind::TextSingle, "reason", "Reason"),
+    ]
+}
+
+fn affiliate(form: &DataForm, caller: &Caller) -> Result<RoomRequests, Refusal> {
+    let required = |var| optional(form, var)?.ok_or_else(|| Refusal::bad_request(format!("the field \"{var}\" needs a value")));
+    let (room, jid) = (caller.room(&required("room")?)?, address(&required("jid")?)?);
+    let (affiliation, reason) = (required("affiliation")?, optional(form, "reason")?);
+    Ok(vec![(room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds: None })])
+}
+
+fn blank(kind: FieldKind, var: &str, label: &str) -> Field {
+    Field::multi(kind, var, []).label(label)
+}
+
+fn optional(form: &DataForm, var: &str) -> Result<Option<String>, Refusal> {
+    Ok(form.get(var)?.map(Field::value).transpose()?.filter(|value| !value.is_empty()).map(str::to_owned))
+}
+
+fn address(text: &str) -> Result<BareJid, Refusal> {
+    BareJid::parse(text).map_err(|error| Refusal::bad_request(format!("\"{text}\" is no bare JID: {error}")))
+}

@@ -1,0 +1,71 @@
+//! The way of a session's requests for vCards. The node writes the answers, so that they come from the address that was asked.
+//!
+//! A client that enters a room asks for the vCards of all occupants. Each get has a task of its own, so that a shard without a
+//! home does not hold up the client's talk. The task counts as one unanswered request of the session.
+
+use conclave_accounts::vcard::{self, Reader};
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::Ask;
+use conclave_xmpp::{BareJid, Encoded, Iq, IqKind, Stanza, StanzaError};
+
+use super::Requests;
+use crate::hub::{Answer, Hub};
+use crate::outbound::Outgoing;
+use crate::session::handle::SessionHandle;
+
+impl Requests {
+    /// Gets or sets the vCard of an account. A set returns when it is in force for all that the client says next.
+    pub async fn ask_vcard(&self, account: BareJid, iq: Iq) {
+        let is_own = account == self.handle.session.jid.to_bare();
+        if iq.kind == IqKind::Set {
+            let result = self.set_vcard(&account, &iq, is_own).await;
+            return answer(&self.handle, iq, result);
+        }
+        let (permit, handle) = (self.permit().await, self.handle.clone());
+        let fetched = fetch(&self.hub, account);
+        tokio::spawn(async move {
+            show(&handle, iq, fetched, if is_own { Reader::Owner } else { Reader::Other }).await;
+            drop(permit);
+        });
+    }
+
+    /// Asks a room for the account of an occupant, and then the account for its vCard.
+    pub(super) async fn ask_vcard_through(&self, room: BareJid, iq: Iq) {
+        let (permit, hub, handle) = (self.permit().await, self.hub.clone(), self.handle.clone());
+        let judged = hub.ask(&handle, hub.shard_of(&room), Ask::Room(room, Stanza::Iq(iq.clone())), None);
+        tokio::spawn(async move {
+            // With any other verdict, the room or the edge has answered the client.
+            if let Ok(Some(Verdict::AskAccount(account))) = judged.await {
+                show(&handle, iq, fetch(&hub, account), Reader::Occupant).await;
+            }
+            drop(permit);
+        });
+    }
+
+    async fn set_vcard(&self, account: &BareJid, iq: &Iq, is_own: bool) -> Result<Encoded, StanzaError> {
+        let ask = Ask::SetVCard(vcard::to_keep(iq, is_own)?);
+        match self.ask(self.hub.shard_of(account), ask).await.await {
+            Ok(Some(Verdict::Done)) => Ok(iq.result(None)),
+            Ok(Some(_)) => Err(StanzaError::wait("the vCard cannot be changed at the moment; send it again")),
+            _ => Err(StanzaError::wait("the account's servers cannot be reached; whether the vCard was changed is not known")),
+        }
+    }
+}
+
+fn fetch(hub: &Hub, account: BareJid) -> Answer {
+    hub.ask_own(hub.shard_of(&account), Ask::VCardOf(account))
+}
+
+async fn show(handle: &SessionHandle, iq: Iq, fetched: Answer, reader: Reader) {
+    let result = match fetched.await {
+        Ok(Some(Verdict::VCard(kept))) => vcard::show(&iq, kept.as_ref(), reader),
+        _ => Err(StanzaError::wait("the servers of this vCard cannot be reached at the moment; ask again")),
+    };
+    answer(handle, iq, result);
+}
+
+fn answer(handle: &SessionHandle, iq: Iq, result: Result<Encoded, StanzaError>) {
+    if let Some(stanza) = result.map_or_else(|error| Stanza::Iq(iq).error_reply(&error), Some) {
+        handle.push(Outgoing::Stanza(stanza));
+    }
+}

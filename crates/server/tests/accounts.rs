@@ -1,0 +1,135 @@
+//! What the real program keeps and limits for accounts and their sessions: vCards, the number of rooms, and silence.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod running;
+mod serving;
+
+use std::path::Path;
+use std::process::Command;
+
+use running::{Client, Running};
+use rustix::process::Signal;
+use serving::{Serving, WITHOUT_TLS};
+
+fn conclave(words: &[&str], path: &Path) {
+    let output = Command::new(env!("CARGO_BIN_EXE_conclave")).args(words).arg(path).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+fn set_vcard(client: &mut Client, note: &str) {
+    client.send(&format!("<iq type='set' id='s'><vCard xmlns='vcard-temp'><NOTE>{note}</NOTE></vCard></iq>"));
+}
+
+fn vcard_at(client: &mut Client, address: &str) -> String {
+    client.send(&format!("<iq type='get' id='g' to='{address}'><vCard xmlns='vcard-temp'/></iq>"));
+    client.until("</iq>")
+}
+
+fn knock(room: &str) -> String {
+    format!("<presence to='{room}@conference.localhost/Ada'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+}
+
+#[test]
+fn the_largest_vcard_survives_a_backup_and_a_restart() {
+    let server = Running::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let note = "x".repeat(128 * 1024 - "<vCard xmlns='vcard-temp'><NOTE></NOTE></vCard>".len());
+    let mut owner = server.bind("user", "desk");
+    set_vcard(&mut owner, &note);
+    owner.until("type='result'/>");
+    set_vcard(&mut owner, &format!("y{note}"));
+    owner.until("the vCard has 131073 bytes, and an account keeps at most 131072");
+
+    let dir = tempfile::tempdir().unwrap();
+    let backup = dir.path().join("backup");
+    conclave(&["backup", "create", backup.to_str().unwrap(), "--dir"], &server.dir().join("node1"));
+    drop(server);
+    conclave(&["backup", "restore", backup.to_str().unwrap(), "--dir"], &dir.path().join("data"));
+    for kept in [&note, "after the restore"] {
+        let mut node = Serving::start(dir.path(), WITHOUT_TLS);
+        let mut owner = Client::after(node.status().addresses.c2s[0], 4, "user", "desk");
+        assert!(vcard_at(&mut owner, "user@localhost").contains(&format!("<NOTE>{kept}</NOTE>")));
+        set_vcard(&mut owner, "after the restore");
+        owner.until("type='result'/>");
+        node.signal(Signal::KILL);
+        node.wait();
+    }
+}
+
+#[test]
+fn no_answer_through_a_room_names_the_account() {
+    let server = Running::start();
+    let (mut hidden, mut curious) = (server.bind("user3", "r"), server.bind("user2", "r"));
+    hidden.enter("ball", "Mask");
+    hidden.open_room("ball");
+    curious.enter("ball", "Nose");
+    let without = vcard_at(&mut curious, "ball@conference.localhost/Mask");
+    assert!(without.contains("<service-unavailable ") && !without.contains("user3"), "{without}");
+    set_vcard(&mut hidden, "guess");
+    hidden.until("type='result'/>");
+    // More than a session may leave unanswered.
+    curious.send(&"<iq type='get' id='g' to='ball@conference.localhost/Mask'><vCard xmlns='vcard-temp'/></iq>".repeat(200));
+    for _ in 0..200 {
+        let with = curious.until("</iq>");
+        assert!(with.contains("guess") && !with.contains("user3"), "{with}");
+    }
+}
+
+#[test]
+fn a_session_sits_in_no_more_rooms_than_it_may() {
+    let server = Running::start_with(&[("CONCLAVE_ROOMS_PER_SESSION_MAX", "3")]);
+    let (mut ada, mut other) = (server.bind("user", "one"), server.bind("user2", "two"));
+    other.enter("locked", "Bruno");
+    // All are under way at once, and the room that refuses her does not count.
+    ada.send(&["a", "locked", "b", "c", "d"].map(knock).concat());
+    let heard = ada.until("a session may be in at most 3 rooms");
+    assert_eq!(heard.matches("code='110'").count(), 3, "{heard}");
+    let refusal = heard.rsplit("<presence").next().unwrap();
+    assert!(refusal.contains("from='d@conference.localhost/Ada'") && refusal.contains("<resource-constraint "), "{refusal}");
+
+    ada.enter("a", "Ada");
+    ada.send("<presence to='a@conference.localhost/Adele'/>");
+    ada.until("code='303'");
+    ada.send(&knock("d"));
+    ada.until("at most 3 rooms");
+    ada.send(&format!("<presence type='unavailable' to='b@conference.localhost/Ada'/>{}", knock("d")));
+    ada.until("<subject");
+    conclave(&["room", "destroy", "c", "--dir"], &server.dir().join("node1"));
+    ada.until("<destroy");
+    ada.enter("e", "Ada");
+    server.bind("user", "another").enter("f", "Ada");
+}
+
+#[test]
+fn a_client_that_answers_no_ping_leaves_its_rooms() {
+    let server = Running::start_with(&[("CONCLAVE_PING_AFTER_SECONDS", "1"), ("CONCLAVE_PING_ANSWER_SECONDS_MAX", "4")]);
+    let mut alive = server.bind("user", "alive");
+    alive.enter("attic", "Alive");
+    alive.open_room("attic");
+    let mut ghost = server.bind("user2", "hung");
+    ghost.enter("attic", "Ghost");
+    let has_left = (0..20).any(|_| {
+        let heard = alive.until("<ping xmlns='urn:xmpp:ping'/></iq>");
+        alive.send("<iq type='result' id='any' to='localhost'/>");
+        heard.contains("type='unavailable'")
+    });
+    assert!(has_left);
+    let end = ghost.rest();
+    assert!(end.matches("<ping ").count() == 1 && end.contains("<stream:error><connection-timeout "), "{end}");
+    alive.say("attic", "still here");
+}
+
+#[test]
+fn a_client_that_the_server_does_not_read_is_not_silent() {
+    let limits = ["PING_AFTER_SECONDS", "PING_ANSWER_SECONDS_MAX", "SESSION_STANZAS_PER_SECOND", "SESSION_STANZAS_BURST"];
+    let limits = limits.map(|name| format!("CONCLAVE_{name}"));
+    let server = Running::start_with(&limits.each_ref().map(|name| (name.as_str(), "1")));
+    let mut hasty = server.bind("user", "hasty");
+    let ask = |id| format!("<iq type='get' id='{id}' to='localhost'><time xmlns='urn:xmpp:time'/></iq>");
+    // The server reads these at once, and then nothing for five seconds.
+    hasty.send(&(1..=6).map(ask).collect::<String>());
+    hasty.until("id='6'");
+    hasty.send(&ask(7));
+    let heard = hasty.until("id='7'");
+    assert!(!heard.contains("<ping "), "{heard}");
+}
