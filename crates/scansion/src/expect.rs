@@ -10,6 +10,7 @@ use std::fmt;
 use conclave_xmpp::element::Attribute;
 use conclave_xmpp::{Element, ns};
 
+use crate::captures::is_capture;
 use crate::pairing::pair;
 
 /// The namespace of the prefix `scansion` in scripts.
@@ -110,7 +111,7 @@ fn same_name(one: &Attribute, other: &Attribute) -> bool {
 /// `{scansion:any}` and `{scansion:capture:x}` stand for any value, but the attribute must be there. A capture is not compared
 /// with an earlier one.
 fn is_any(value: &str) -> bool {
-    value == "{scansion:any}" || (value.starts_with("{scansion:capture:") && value.ends_with('}'))
+    value == "{scansion:any}" || is_capture(value)
 }
 
 fn compare_text(received: &Element, expected: &Element, place: &Place, found: &mut Vec<Difference>) {

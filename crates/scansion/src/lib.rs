@@ -40,6 +40,7 @@
 //! questions. They send only what a script says.
 
 pub mod block;
+mod captures;
 pub mod cast;
 mod exact;
 pub mod expect;

@@ -7,6 +7,7 @@ use conclave_client::{Connection, ConnectionError};
 use conclave_xmpp::Element;
 use tokio::time::Instant;
 
+use crate::captures::Captures;
 use crate::exact;
 use crate::expect::satisfies;
 use crate::extra::Extra;
@@ -87,12 +88,13 @@ pub(crate) struct Player<'a> {
     pub options: &'a Options,
     pub seats: Vec<Seat>,
     pub ledger: Ledger,
+    captures: Captures,
 }
 
 impl<'a> Player<'a> {
     fn new(script: &'a Script, options: &'a Options) -> Player<'a> {
         let seats = script.clients.iter().map(|_| Seat::Absent).collect();
-        Player { script, options, seats, ledger: Ledger::default() }
+        Player { script, options, seats, ledger: Ledger::default(), captures: Captures::default() }
     }
 
     async fn play(&mut self) -> Option<Failure> {
@@ -172,7 +174,7 @@ impl<'a> Player<'a> {
             Seat::Left => {}
             Seat::Online(connection) => {
                 for stanza in stanzas {
-                    connection.send(&without_directives(stanza), deadline).await?;
+                    connection.send(&self.captures.filled(&without_directives(stanza)), deadline).await?;
                 }
             }
         }
@@ -184,6 +186,7 @@ impl<'a> Player<'a> {
         let passed_over = if self.options.unordered { Fate::Waiting } else { Fate::PassedOver };
         for index in self.ledger.waiting(client) {
             if satisfies(self.ledger.stanza(index), expected) {
+                self.captures.note(self.ledger.stanza(index), expected);
                 self.ledger.settle(index, Fate::Expected(line));
                 return Ok(());
             }
@@ -193,6 +196,7 @@ impl<'a> Player<'a> {
         let closed = loop {
             match connection.next(deadline).await {
                 Ok(Some(stanza)) if satisfies(&stanza, expected) => {
+                    self.captures.note(&stanza, expected);
                     return self.ledger.enter(client, stanza, Fate::Expected(line)).map_err(Reason::Flood);
                 }
                 Ok(Some(stanza)) => self.ledger.enter(client, stanza, passed_over).map_err(Reason::Flood)?,
