@@ -41,15 +41,9 @@ impl Store {
 
     /// Takes what the newest entry adds to the archives, and what it removes from them.
     pub fn archive<O: Copy + PartialEq>(&mut self, driver: &mut ReplicaDriver<O>) {
-        for kept in driver.take_kept() {
-            self.archives.entry(kept.archive).or_default().push(kept);
-        }
-        for wiped in driver.take_wiped() {
-            let archive = self.archives.get_mut(&wiped.archive).into_iter().flatten();
-            archive.filter(|kept| kept.is_of(&wiped)).for_each(|kept| *kept = kept.wiped());
-        }
-        for archive in driver.take_emptied() {
-            self.archives.remove(&archive);
+        for change in driver.take_archived() {
+            let archive = self.archives.entry(change.archive()).or_default();
+            change.apply_to(archive);
         }
     }
 

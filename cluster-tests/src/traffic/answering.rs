@@ -49,12 +49,18 @@ pub(super) fn archived(stanza: &Element) -> Option<Event> {
     Some(Event::Archived {
         asked: result.attribute("queryid").unwrap_or_default().to_owned(),
         stanza_id: result.attribute("id").unwrap_or("none").to_owned(),
-        wiped: message.is_none(),
+        wiped: message.is_none_or(is_tombstone),
         send: message.and_then(|message| message.attribute("id")).map(str::to_owned),
         nick: message.and_then(nick),
         body: message.and_then(|message| message.child("body", ns::CLIENT)).map(Element::text),
         stanza: message.map(ToString::to_string),
     })
+}
+
+/// XEP-0424 §4: the mark of a retraction, and nothing that the sender wrote.
+fn is_tombstone(message: &Element) -> bool {
+    let is_the_rooms = |child: &Element| matches!(child.name(), "retracted" | "moderated" | "occupant-id");
+    message.child("retracted", ns::RETRACT).is_some() && message.children().all(is_the_rooms)
 }
 
 /// XEP-0313 §4.2: the end of a page.

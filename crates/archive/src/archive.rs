@@ -15,8 +15,13 @@ use crate::shared::{Shared, reading};
 use crate::synced::Synced;
 use crate::{Damage, Position, Record, names};
 
-/// In bytes. Large enough that a year has few files, small enough to fetch one again in a second or two.
+/// In bytes. Large enough that a busy day has few files, small enough to fetch one again in a second or two.
 pub const SEGMENT_BYTES_MAX: u64 = 32 << 20;
+
+/// A segment has the records of one day. Only whole segments are forgotten, so those of a quiet shard must end, too.
+pub(crate) fn day_of(time_ms: u64) -> u64 {
+    time_ms / 86_400_000
+}
 
 /// All segments of one shard. There is one writer for a directory.
 #[derive(Debug)]
@@ -39,6 +44,7 @@ pub(crate) struct Tail {
     pub file: File,
     /// Where the next record begins.
     pub bytes: u64,
+    pub day: u64,
 }
 
 impl Archive {
@@ -94,7 +100,7 @@ impl Archive {
         // Segments with the same first record have the same bytes on all replicas, so none has a gap.
         let is_behind_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
         // All records of an entry are in one segment, so that no two segments have the same name.
-        last.0 < head.index && (is_full || is_behind_gap)
+        last.0 < head.index && (is_full || is_behind_gap || day_of(head.time_ms) > tail.day)
     }
 
     fn begin(&mut self, head: &Head, body: &[u8]) -> io::Result<()> {
@@ -102,7 +108,7 @@ impl Archive {
         let file = File::create(&path)?;
         file.write(&header(head.index), 0)?;
         let segment = Arc::new(Segment { first: head.index, path, index: Index::Live(RwLock::new(Live::new())) });
-        let mut tail = Tail { segment: Arc::clone(&segment), file, bytes: HEADER_BYTES as u64 };
+        let mut tail = Tail { segment: Arc::clone(&segment), file, bytes: HEADER_BYTES as u64, day: day_of(head.time_ms) };
         tail.append(head, body)?;
         self.tail = Some(tail);
         self.shared.change_view(|view| view.segments.push(segment));
@@ -128,7 +134,8 @@ impl Archive {
     pub fn sync(&mut self) -> io::Result<()> {
         self.check_finished()?;
         let open = self.tail.as_ref().map_or((0, 0), |tail| (tail.segment.first, tail.bytes));
-        let synced = Synced { last: self.last, open };
+        let segments = self.shared.view().segments.iter().map(|segment| segment.first).collect();
+        let synced = Synced { last: self.last, open, day: self.tail.as_ref().map_or(0, |tail| tail.day), segments };
         if synced == self.synced {
             return Ok(());
         }

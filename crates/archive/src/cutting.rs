@@ -25,7 +25,7 @@ impl Archive {
         let (kept, removed) = view.segments.split_at(view.segments.partition_point(|segment| segment.first < index));
         let cut = kept.last().map(|last| find_cut(last, index)).transpose()?;
         // From now on, what will be missing is not taken for damage.
-        self.mark(cut.as_ref().map_or(Synced::default(), |cut| cut.synced))?;
+        self.mark(cut.as_ref().map_or(Synced::default(), |cut| cut.synced.clone()))?;
         for segment in removed.iter().rev() {
             self.remove(segment.first)?;
         }
@@ -62,8 +62,9 @@ impl Archive {
         let (old, kept) = view.segments.split_at(count);
         if kept.is_empty() {
             self.tail = None;
-            self.mark(Synced { last: self.last, open: (0, 0) })?;
         }
+        let open = if kept.is_empty() { (0, 0) } else { self.synced.open };
+        self.mark(Synced { open, segments: kept.iter().map(|segment| segment.first).collect(), ..self.synced })?;
         for segment in old {
             self.remove(segment.first)?;
         }
@@ -94,12 +95,12 @@ fn find_cut(segment: &Segment, index: u64) -> io::Result<Cut> {
     });
     let open = |bytes| (segment.first, bytes);
     match found {
-        Ok(offset) => Ok(Cut { path, synced: Synced { last, open: open(offset) }, is_whole: true }),
+        Ok(offset) => Ok(Cut { path, synced: Synced { last, open: open(offset), ..Synced::default() }, is_whole: true }),
         Err(error) => {
             Damage::lasting(error)?;
             let last = Some((index - 1, u32::MAX));
             let bytes = File::open(&path)?.length()?;
-            Ok(Cut { path, synced: Synced { last, open: open(bytes) }, is_whole: false })
+            Ok(Cut { path, synced: Synced { last, open: open(bytes), ..Synced::default() }, is_whole: false })
         }
     }
 }

@@ -4,7 +4,7 @@
 //! This crate knows no XMPP. The user decides what a record's body means, and when it is synced, wiped or forgotten.
 //!
 //! * [`Archive`] is the one writer. [`Reader`]s answer queries on other threads.
-//! * A record is in the open segment until that has 32 MiB. Then an index of the segment is written, and the next one begins.
+//! * A record is in the open segment until that has 32 MiB, or its day is over. Then an index of the segment is written, and the next one begins.
 //! * Each byte that is read has a checksum. Damage is named with file and byte, and only queries that touch it fail.
 //!
 //! A replica that began in the middle of the log becomes whole in three steps:
@@ -24,6 +24,7 @@ mod copying;
 mod cutting;
 mod damage;
 mod disk;
+mod extent;
 mod index;
 mod missing;
 mod names;
@@ -44,6 +45,7 @@ mod wiping;
 pub use archive::Archive;
 pub use copying::{Remains, records_in};
 pub use damage::Damage;
+pub use extent::Extent;
 pub use reader::Reader;
 
 /// The index of the log's entry, and the number of the record among those of the entry.

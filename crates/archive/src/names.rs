@@ -6,7 +6,7 @@
 //! 00000000000000000017.got     a segment from another replica, on its way to its place
 //! 00000000000000000017.old     a segment whose records are being appended again
 //! missing                      up to where records have to be fetched from another replica
-//! synced                       up to where the open segment is known to be on disk
+//! synced                       which segments there are, and up to where the open one is known to be on disk
 //! verified                     the name of the segment that was verified last
 //! *.new                        a file that was not finished
 //! ```

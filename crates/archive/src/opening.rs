@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, RwLock};
 
-use crate::archive::{Archive, Tail};
+use crate::archive::{Archive, Tail, day_of};
 use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::index::live::Live;
@@ -76,6 +76,7 @@ impl Archive {
         firsts.extend(names::list(&self.dir, names::INDEX)?);
         let (open, bytes) = self.synced.open;
         firsts.extend((bytes > 0).then_some(open));
+        firsts.extend(&self.synced.segments);
         Ok(firsts)
     }
 
@@ -85,6 +86,7 @@ impl Archive {
         let (synced_bytes, synced_last) = self.synced_of(first);
         let (live, read) = Live::scan(&path, first);
         let (mut bytes, mut last) = (live.bytes(), live.last());
+        let day = if live.is_empty() { self.synced.day } else { day_of(live.summary().newest_ms) };
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
             let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file ends before the last record"));
@@ -106,7 +108,7 @@ impl Archive {
             file.sync()?;
         }
         let segment = Arc::new(Segment { first, path, index });
-        Ok(Last::Open(Tail { segment, file, bytes }, last))
+        Ok(Last::Open(Tail { segment, file, bytes, day }, last))
     }
 
     /// How much of this segment was on disk for certain, and the last record of that.

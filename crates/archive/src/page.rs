@@ -3,7 +3,6 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::damage::Damage;
 use crate::disk::File;
 use crate::index::Entry;
 use crate::segment::{Index, Segment};
@@ -25,22 +24,22 @@ struct Hit {
 
 pub fn page(shared: &Shared, view: &View, query: &Query) -> io::Result<Page> {
     let missing = shared.missing().filter(|missing| query.after.is_none_or(|after| after < (missing.upto, u32::MAX)));
-    let Some(missing) = missing else { return page_of_whole(shared, view, query) };
+    let Some(missing) = missing else { return page_of_whole(view, query) };
     // Only what is behind the gap is sure to be whole.
     let behind = Query { after: Some((missing.upto, u32::MAX)), ..query.clone() };
-    let page = if query.backwards { page_of_whole(shared, view, &behind)? } else { Page::default() };
+    let page = if query.backwards { page_of_whole(view, &behind)? } else { Page::default() };
     if page.records.len() < query.max || !query.backwards {
         return Err(missing.damage.clone().into());
     }
     Ok(Page { complete: false, ..page })
 }
 
-fn page_of_whole(shared: &Shared, view: &View, query: &Query) -> io::Result<Page> {
+fn page_of_whole(view: &View, query: &Query) -> io::Result<Page> {
     let (mut hits, complete) = find(view, query)?;
     if query.backwards {
         hits.reverse();
     }
-    Ok(Page { records: read(shared, view, query.owner, &hits)?, complete })
+    Ok(Page { records: read(view, query.owner, &hits)?, complete })
 }
 
 /// The records of the page in the direction of the query, and whether there are no more.
@@ -73,11 +72,11 @@ fn find(view: &View, query: &Query) -> io::Result<(Vec<Hit>, bool)> {
     Ok((hits, complete))
 }
 
-fn read(shared: &Shared, view: &View, owner: u64, hits: &[Hit]) -> io::Result<Vec<Record>> {
+/// Each record has its own checksums, so damage elsewhere in its segment does not keep it from being read.
+fn read(view: &View, owner: u64, hits: &[Hit]) -> io::Result<Vec<Record>> {
     let mut records = Vec::with_capacity(hits.len());
     for same_segment in hits.chunk_by(|one, next| one.segment == next.segment) {
         let segment = &view.segments[same_segment[0].segment];
-        refuse_damaged(shared, segment)?;
         let file = File::open(&segment.path)?;
         for hit in same_segment {
             records.push(segment.read(&file, owner, &hit.entry)?);
@@ -86,13 +85,12 @@ fn read(shared: &Shared, view: &View, owner: u64, hits: &[Hit]) -> io::Result<Ve
     Ok(records)
 }
 
+/// A record from before a gap is refused even if it is here: a record in the gap may have wiped it.
 pub fn get(shared: &Shared, view: &View, owner: u64, position: Position) -> io::Result<Option<Record>> {
-    let Some((segment, entry)) = locate(view, owner, position)? else {
-        let missing = shared.missing().filter(|missing| position.0 <= missing.upto);
-        return missing.map_or(Ok(None), |missing| Err(missing.damage.clone().into()));
-    };
-    refuse_damaged(shared, &segment)?;
-    segment.read(&File::open(&segment.path)?, owner, &entry).map(Some)
+    match shared.missing().filter(|missing| position.0 <= missing.upto) {
+        Some(missing) => Err(missing.damage.clone().into()),
+        None => find_record(view, owner, position),
+    }
 }
 
 pub fn find_record(view: &View, owner: u64, position: Position) -> io::Result<Option<Record>> {
@@ -104,8 +102,4 @@ pub fn locate(view: &View, owner: u64, position: Position) -> io::Result<Option<
     let behind = view.segments.partition_point(|segment| segment.first <= position.0);
     let Some(segment) = view.segments[..behind].last().filter(|segment| segment.last() >= position) else { return Ok(None) };
     Ok(segment.find(owner, position)?.map(|entry| (Arc::clone(segment), entry)))
-}
-
-fn refuse_damaged(shared: &Shared, segment: &Segment) -> Result<(), Damage> {
-    shared.damage_of(&segment.path).map_or(Ok(()), Err)
 }

@@ -16,7 +16,7 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// Reads no more than the page. If the page would touch a damaged segment, the error names the file.
+    /// Reads no more than the page. If the page would touch a damaged record, the error names the file.
     pub fn page(&self, query: &Query) -> Result<Page, Damage> {
         self.read(|view| page::page(&self.shared, view, query))
     }
@@ -25,7 +25,7 @@ impl Reader {
         self.read(|view| page::get(&self.shared, view, owner, (index, part)))
     }
 
-    /// As [`get`](Self::get), and also in a damaged segment if the record itself is whole.
+    /// As [`get`](Self::get), and also before a gap.
     pub fn find(&self, owner: u64, index: u64, part: u32) -> Result<Option<Record>, Damage> {
         self.read(|view| page::find_record(view, owner, (index, part)))
     }

@@ -30,7 +30,7 @@ impl Archive {
         }
         disk::sync_dir(&self.dir)?;
         // Until now, a start would take the open segment for damaged, and it could be given up again.
-        self.mark(Synced { last: self.last, open: (0, 0) })?;
+        self.mark(Synced { last: self.last, ..Synced::default() })?;
         self.set_missing(None)?;
         self.load()?;
         self.sync()?;
@@ -87,7 +87,9 @@ pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bo
         if head.check(body).is_ok() {
             at += body.len();
             end = at as u64;
-            records.push((head, body.to_vec()));
+            // A wipe may have been cut short after its mark.
+            let body = if head.wiped { vec![0; body.len()] } else { body.to_vec() };
+            records.push((head, body));
         }
     }
     let whole: u64 = records.iter().map(|(head, _)| head.whole_bytes()).sum();

@@ -147,7 +147,7 @@ impl Segment {
         })
     }
 
-    fn with_run<T>(&self, owner: u64, read: impl FnOnce(&mut dyn Run) -> io::Result<T>) -> io::Result<T> {
+    pub fn with_run<T>(&self, owner: u64, read: impl FnOnce(&mut dyn Run) -> io::Result<T>) -> io::Result<T> {
         match &self.index {
             Index::Live(live) => read(&mut reading(live).owners.get(&owner).map(Vec::as_slice).unwrap_or_default()),
             Index::Stored(stored) => match stored.run(owner)? {

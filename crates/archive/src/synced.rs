@@ -1,7 +1,7 @@
 //! The mark that says up to where the archive is on disk. It tells damage from the torn tail that a power loss leaves.
 //!
 //! ```text
-//! checksum u32 | part u32 | index u64 | open segment u64 | its synced bytes u64
+//! checksum u32 | part u32 | index u64 | open segment u64 | its synced bytes u64 | its day u64 | all segments, each u64
 //! ```
 
 use std::io;
@@ -14,17 +14,22 @@ use crate::{Position, names};
 
 const NAME: &str = "synced";
 
-const BYTES: usize = 32;
+/// Without the segments.
+const BYTES: usize = 40;
 
 /// What stands in the place of the last record while there was none. No entry of a log has this index.
 const NOTHING: Position = (u64::MAX, u32::MAX);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Synced {
     /// The last record that is on disk, even if its segment was forgotten.
     pub last: Option<Position>,
     /// The first index of the open segment, and how many of its bytes are on disk.
     pub open: (u64, u64),
+    /// The day of the open segment, in case it cannot be read.
+    pub day: u64,
+    /// The first indexes of the segments that must be there.
+    pub segments: Vec<u64>,
 }
 
 impl Synced {
@@ -38,12 +43,19 @@ impl Synced {
         if !path.exists() {
             return Ok(Self::default());
         }
-        let bytes = File::open(&path)?.read(0, BYTES + 1)?;
-        if bytes.len() != BYTES || word(&bytes, 0) != crc32fast::hash(&bytes[4..]) {
+        let file = File::open(&path)?;
+        let bytes = file.read(0, file.length()? as usize)?;
+        if bytes.len() < BYTES || word(&bytes, 0) != crc32fast::hash(&bytes[4..]) {
             return Err(Damage::new(&path, 0, "the checksum of the mark is wrong").into());
         }
+        let segments = bytes[BYTES..].chunks_exact(8).map(|first| long(first, 0)).collect();
         let last = (long(&bytes, 8), word(&bytes, 4));
-        Ok(Self { last: (last != NOTHING).then_some(last), open: (long(&bytes, 16), long(&bytes, 24)) })
+        Ok(Self {
+            last: (last != NOTHING).then_some(last),
+            open: (long(&bytes, 16), long(&bytes, 24)),
+            day: long(&bytes, 32),
+            segments,
+        })
     }
 
     /// When this returns, the mark is on disk, and so are the names of all files in the directory. File systems keep the order in
@@ -52,7 +64,8 @@ impl Synced {
         let (index, part) = self.last.unwrap_or(NOTHING);
         let mut bytes = vec![0; 4];
         bytes.extend_from_slice(&part.to_le_bytes());
-        [index, self.open.0, self.open.1].iter().for_each(|number| bytes.extend_from_slice(&number.to_le_bytes()));
+        let numbers = [index, self.open.0, self.open.1, self.day];
+        numbers.iter().chain(&self.segments).for_each(|number| bytes.extend_from_slice(&number.to_le_bytes()));
         let sum = crc32fast::hash(&bytes[4..]);
         bytes[..4].copy_from_slice(&sum.to_le_bytes());
         let path = Self::path(dir);

@@ -204,9 +204,9 @@ fn the_round_of_verifying_goes_on_after_a_start() {
 fn all_bodies_of_an_owner_are_wiped() {
     let (dir, mut archive) = example(30);
     let (own, others): (Vec<_>, Vec<_>) = records(30).into_iter().partition(|record| record.owner == 1);
-    assert_eq!(archive.wipe_owner(1).unwrap(), own.len() as u64);
-    assert_eq!(archive.wipe_owner(1).unwrap(), own.len() as u64);
-    assert_eq!(archive.wipe_owner(77).unwrap(), 0);
+    assert_eq!(archive.wipe_owner(1, 0..=u64::MAX).unwrap(), own.len() as u64);
+    assert_eq!(archive.wipe_owner(1, 0..=u64::MAX).unwrap(), own.len() as u64);
+    assert_eq!(archive.wipe_owner(77, 0..=u64::MAX).unwrap(), 0);
     assert!(page(&archive, &all(1)).unwrap().records.iter().all(|record| record.body.is_empty()));
     assert_eq!(page(&archive, &all(2)).unwrap().records.len(), others.iter().filter(|record| record.owner == 2).count());
     let files: Vec<_> = archive.segments().iter().flat_map(|info| fs::read(segment_path(dir.path(), info)).unwrap()).collect();
@@ -214,4 +214,29 @@ fn all_bodies_of_an_owner_are_wiped() {
         assert!(!files.windows(record.body.len()).any(|bytes| bytes == record.body));
     }
     assert_eq!(archive.segments(), example(30).1.segments());
+}
+
+#[test]
+fn replicas_that_forget_a_quiet_day_at_different_moments_have_the_same_segments() {
+    let ((_early_dir, mut early), (late_dir, _)) = (example(2), example(2));
+    let mut late = open(late_dir.path());
+    let tomorrow = [Record { time_ms: 86_400_000, ..record(2) }];
+    assert_eq!(early.forget_before(5000).unwrap(), 1);
+    feed(&mut early, &tomorrow);
+    feed(&mut late, &tomorrow);
+    assert_eq!(late.forget_before(5000).unwrap(), 1);
+    assert_eq!((late.segments(), content(&open(late_dir.path()))), (early.segments(), Ok(tomorrow.to_vec())));
+}
+
+#[test]
+fn the_extent_has_the_newest_records_by_age_and_by_count() {
+    let (_dir, mut archive) = example(50);
+    let own: Vec<_> = records(50).into_iter().filter(|record| record.owner == 1).collect();
+    for (start_ms, max) in (990..1520).step_by(10).flat_map(|start_ms| (0..25).map(move |max| (start_ms, max))) {
+        let count = own.iter().filter(|record| record.time_ms >= start_ms).count().min(max);
+        let after = own.iter().rev().nth(count).map(|record| (record.index, record.part));
+        assert_eq!(archive.reader().extent(1, start_ms, max as u64), Ok(crate::Extent { after, count: Some(count as u64) }));
+    }
+    archive.set_missing(Some(5)).unwrap();
+    assert_eq!(archive.reader().extent(1, 0, 9).unwrap().count, None);
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::archive::Archive;
@@ -11,7 +12,7 @@ use crate::index::Entry;
 use crate::record::{HEAD_BYTES, Head, WIPED, WIPED_AT};
 use crate::segment::Segment;
 use crate::shared::writing;
-use crate::{Query, page};
+use crate::{Query, Reader, Record, page};
 
 impl Archive {
     /// Overwrites the body of a record with zeros. When this returns, they are on disk. False if there is no such record. Wiping
@@ -33,20 +34,44 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of an owner, and gives their number. Repeat it as [`wipe`](Self::wipe).
-    pub fn wipe_owner(&mut self, owner: u64) -> io::Result<u64> {
-        let all = Query { owner, max: usize::MAX, ..Query::default() };
+    /// Wipes all records of an owner that has none outside of these indexes, and gives their number. Damage is passed over, so
+    /// repeat it as [`wipe`](Self::wipe).
+    pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
         let mut count = 0;
-        for segment in &self.shared.view().segments {
-            let select = |view: &crate::shared::View| match view.by_first(segment.first) {
-                Some(segment) => segment.select(&all, all.max).map(|selected| selected.entries),
-                None => Ok(Vec::new()),
-            };
-            let entries = self.reader().read(select)?;
-            self.wipe_in(segment, &entries)?;
+        for segment in self.segments_within(within) {
+            let entries = entries(&self.reader(), &segment, owner);
+            self.passing_damage(self.wipe_in(&segment, &entries))?;
             count += entries.len() as u64;
         }
         Ok(count)
+    }
+
+    /// The records of all owners from `lowest` on, one segment at a time, in the segments that have any of these indexes. Gaps and
+    /// damage are passed over.
+    pub fn records_of_owners(&self, lowest: u64, within: RangeInclusive<u64>) -> impl Iterator<Item = Vec<Record>> + use<> {
+        let reader = self.reader();
+        self.segments_within(within).into_iter().map(move |segment| {
+            let owners = reader.read(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()));
+            let mut records = Vec::new();
+            for (owner, _) in owners.into_iter().flatten().flatten().filter(|(owner, _)| *owner >= lowest) {
+                let read = |entry: Entry| reader.find(owner, entry.index, entry.part).ok().flatten();
+                records.extend(entries(&reader, &segment, owner).into_iter().filter_map(read));
+            }
+            records
+        })
+    }
+
+    fn segments_within(&self, indexes: RangeInclusive<u64>) -> Vec<Arc<Segment>> {
+        let overlaps = |segment: &&Arc<Segment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
+        self.shared.view().segments.iter().filter(overlaps).cloned().collect()
+    }
+
+    /// Damage is noted, so that the segment is fetched again. Other failures stay errors.
+    fn passing_damage<T: Default>(&self, result: io::Result<T>) -> io::Result<T> {
+        result.or_else(|error| {
+            self.shared.note(Damage::lasting(error)?);
+            Ok(T::default())
+        })
     }
 
     fn wipe_in(&self, segment: &Segment, entries: &[Entry]) -> io::Result<()> {
@@ -56,7 +81,7 @@ impl Archive {
         let file = File::open_to_write(&segment.path)?;
         let mut bodies = Vec::new();
         for entry in entries {
-            bodies.extend(find_body(segment, &file, entry)?);
+            bodies.extend(self.passing_damage(find_body(segment, &file, entry))?);
         }
         if bodies.is_empty() {
             return Ok(());
@@ -73,6 +98,13 @@ impl Archive {
         }
         file.sync()
     }
+}
+
+/// The entries of an owner in one segment; none if its index is lost.
+fn entries(reader: &Reader, segment: &Segment, owner: u64) -> Vec<Entry> {
+    let all = Query { owner, max: usize::MAX, ..Query::default() };
+    let selected = reader.read(|view| view.by_first(segment.first).map(|segment| segment.select(&all, all.max)).transpose());
+    selected.ok().flatten().unwrap_or_default().entries
 }
 
 /// A body that is still to be wiped.

@@ -392,7 +392,7 @@ impl Home {
     fn release(&mut self, shard: &Shard, out: &mut Vec<Output>) {
         while let Some(mut soft) = self.barrier.pop(self.ahead.committed()) {
             out.extend(soft.cleared.take().map(|(account, number)| Output::Cleared(account, number)));
-            out.extend(soft.reading.take().map(Output::Read));
+            out.extend(soft.reading.take().map(|reading| Output::Read(reading.of_committed(shard))));
             out.extend(std::mem::take(&mut soft.letters).into_iter().map(Box::new).map(Output::Letter));
             for (answer, at) in &soft.answers {
                 self.answered.note(Incarnation::of(*at).node, answer.session, answer.number);

@@ -5,7 +5,7 @@ pub mod driver;
 
 use std::sync::Arc;
 
-use conclave_muc::archive::{Kept, Wiped};
+use conclave_muc::archive::Archived;
 use conclave_muc::{Context, Listing};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
@@ -35,12 +35,8 @@ pub struct Replica {
     living: Lives,
     /// Deleted accounts that rooms may still know.
     deleted_accounts: Vec<DeletedAccount>,
-    /// Messages for the archives, since the last call of [`Replica::take_kept`].
-    kept: Vec<Kept>,
-    /// Messages whose content is wiped from the archives, since the last call of [`Replica::take_wiped`].
-    wiped: Vec<Wiped>,
-    /// The archives of destroyed rooms, since the last call of [`Replica::take_emptied`].
-    emptied: Vec<u64>,
+    /// The changes of archives since the last call of [`Replica::take_archived`].
+    archived: Vec<Archived>,
 }
 
 /// The answer to an edge that wants to attend.
@@ -76,9 +72,7 @@ impl Replica {
             offices: 0,
             living: Lives::default(),
             deleted_accounts: Vec::new(),
-            kept: Vec::new(),
-            wiped: Vec::new(),
-            emptied: Vec::new(),
+            archived: Vec::new(),
         }
     }
 
@@ -120,9 +114,7 @@ impl Replica {
             None if !folded.void => self.clock.follow(self.shard.clock, now),
             _ => self.clock.pass(self.shard.clock, now),
         }
-        self.kept.append(&mut folded.kept);
-        self.wiped.extend(folded.wiped.take());
-        self.emptied.extend(folded.emptied);
+        self.archived.append(&mut folded.archived);
         let Some(home) = &mut self.home else {
             out.extend(folded.frame.map(Output::Frame));
             return Ok(());
@@ -296,24 +288,15 @@ impl Replica {
         }
     }
 
-    /// Messages for the archives of rooms, from all entries since the last call. They come again when the log is read again.
-    pub fn take_kept(&mut self) -> Vec<Kept> {
-        std::mem::take(&mut self.kept)
-    }
-
-    /// Messages whose content is to be wiped from the archives, from all entries since the last call.
-    pub fn take_wiped(&mut self) -> Vec<Wiped> {
-        std::mem::take(&mut self.wiped)
-    }
-
-    /// The archives of destroyed rooms, from all entries since the last call. They come again when the log is read again.
-    pub fn take_emptied(&mut self) -> Vec<u64> {
-        std::mem::take(&mut self.emptied)
+    /// The changes of archives by all entries since the last call. They come again when the log is read again.
+    pub fn take_archived(&mut self) -> Vec<Archived> {
+        std::mem::take(&mut self.archived)
     }
 
     /// A question to an archive was answered from its files.
     pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<Output>) {
         if let Some(home) = &mut self.home {
+            let stanzas = reading.check_not_ended(&self.shard).and(stanzas);
             home.was_read(reading, stanzas, out);
         }
     }

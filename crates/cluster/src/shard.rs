@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
-use conclave_muc::archive::{Kept, Wiped};
+use conclave_muc::archive::{Archived, Kept};
 use conclave_muc::{Change, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 
@@ -46,8 +46,10 @@ pub struct Shard {
     /// The same moment by the clock that goes on from one home to the next; 0 below feature level 4.
     pub(crate) clock: conclave_muc::ClockTime,
     pub(crate) applied: u64,
-    /// The last entry that brought a message to the archive of a room; 0 before the first.
+    /// The last entry that changed the archive of a room; 0 before the first.
     pub(crate) archived: u64,
+    /// Whether a home of feature level 4 or later has begun, and the archives with it.
+    pub(crate) has_archives: bool,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
 }
@@ -59,12 +61,8 @@ pub struct Folded {
     pub frame: Option<Arc<Frame>>,
     /// The rooms that it changed.
     pub rooms: Vec<BareJid>,
-    /// The messages that it adds to the archives of rooms.
-    pub kept: Vec<Kept>,
-    /// The message whose content it wipes from an archive.
-    pub wiped: Option<Wiped>,
-    /// The archive of a room that was destroyed. Nobody may read it any more.
-    pub emptied: Option<u64>,
+    /// Its changes of the archives of rooms, in their order.
+    pub archived: Vec<Archived>,
     /// Whether the entry is void and changed nothing. That is so if it was decided in another epoch, or if an earlier entry of
     /// its own epoch is missing.
     pub void: bool,
@@ -76,7 +74,7 @@ impl Shard {
         self.applied
     }
 
-    /// The last entry that brought a message to the archive of a room; 0: there was none.
+    /// The last entry that changed the archive of a room; 0: there was none.
     pub fn archived(&self) -> u64 {
         self.archived
     }
@@ -118,7 +116,7 @@ impl Shard {
         self.applied = index;
         let follows = entry.epoch == self.epoch && entry.number == self.number + 1;
         let void = !matches!(entry.change, ShardChange::Activate { .. }) && !follows && !planted::is(Bug::EpochCheckOff);
-        let mut folded = Folded { frame: None, rooms: Vec::new(), kept: Vec::new(), wiped: None, emptied: None, void };
+        let mut folded = Folded { frame: None, rooms: Vec::new(), archived: Vec::new(), void };
         if void {
             return folded;
         }
@@ -132,8 +130,10 @@ impl Shard {
                 if entry.notes_use {
                     self.begin_to_note_use();
                 }
-                if entry.archives {
-                    folded.kept = self.begin_to_archive();
+                // Later, a room may have messages from a time in which it was not to archive them.
+                if entry.archives && !self.has_archives {
+                    self.has_archives = true;
+                    folded.archived.extend(self.begin_to_archive().into_iter().map(Archived::Kept));
                 }
             }
             ShardChange::Room { room, origin, change } => {
@@ -177,7 +177,7 @@ impl Shard {
                 self.answer(Some(origin), index, &mut frame);
             }
         }
-        self.archived = folded.kept.iter().map(|kept| kept.index).fold(self.archived, u64::max);
+        self.archived = folded.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged);
         if !frame.nodes.is_empty() {
             let frame = Arc::new(frame);
@@ -210,11 +210,7 @@ impl Shard {
         let known = self.rooms.remove(jid).or_else(|| self.graves.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone()));
         self.dirty.room(jid, &room);
-        let archive = room.archive().filter(|_| matches!(entry.change, Change::Destroy(_)));
-        let effects = room.apply(entry);
-        folded.emptied = folded.emptied.or(archive.filter(|_| room.is_absent()));
-        folded.kept.extend(room.kept(entry, &effects));
-        folded.wiped = folded.wiped.take().or_else(|| room.wiped(entry));
+        let effects = room.apply_and_archive(entry, &mut folded.archived);
         self.note_seats(jid, &effects);
         let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
         let mut seats = self.seating.remove(jid).unwrap_or_default();

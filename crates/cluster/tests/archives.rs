@@ -1,4 +1,4 @@
-//! The archives of rooms from before feature level 4, which begin together.
+//! The archives of rooms at their home: when they begin, and how questions fit into the order of the log.
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::replica::driver::{Leader, Moment, Output, ReplicaDriver};
-use conclave_xmpp::Timestamp;
+use conclave_xmpp::{Element, Timestamp, ns};
 
 use bench::*;
 
@@ -23,13 +23,13 @@ fn each_room_has_an_archive_of_its_own() {
             bench.commit_all();
         }
     }
-    assert!(bench.replica.take_kept().is_empty());
+    assert!(bench.kept().is_empty());
     bench.replica.set(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: 4 });
     bench.begin_again(0);
     bench.commit_all();
     bench.ask_by(HERE, "ann", "s@c", say("three"));
     bench.commit_all();
-    let kept = bench.replica.take_kept();
+    let kept = bench.kept();
     assert!(kept.is_sorted_by_key(|kept| kept.index), "an archive takes no other order");
     let mut archives: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     kept.iter().for_each(|kept| archives.entry(kept.message.room.to_string()).or_default().push(kept.archive));
@@ -58,4 +58,36 @@ fn a_home_begins_another_office_when_the_feature_level_rises() {
     assert_eq!(proposed(&mut driver, 2), 0);
     driver.set(settings(4), Arc::default());
     assert_eq!(proposed(&mut driver, 3), 1);
+}
+
+fn set(payload: Element) -> Element {
+    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "q").with_child(payload)
+}
+
+#[test]
+fn a_question_comes_after_all_that_is_in_flight() {
+    let mut bench = Bench::new();
+    let question = || set(Element::new("query", ns::MAM));
+    let ban = Element::new("item", ns::MUC_ADMIN).with("jid", "bob@h").with("affiliation", "outcast");
+    let ban = set(Element::new("query", ns::MUC_ADMIN).with_child(ban));
+    for (who, stanza) in
+        [("ann", join("Ann")), ("ann", open()), ("ann", say("one")), ("bob", question()), ("ann", ban), ("bob", question())]
+    {
+        assert_eq!(bench.ask(who, stanza), [""; 0]);
+    }
+    let sent = bench.commit_all();
+    assert_eq!(sent.iter().filter(|sent| sent.starts_with("read: ") && sent.contains("<body>one")).count(), 1, "{sent:?}");
+    assert!(sent.iter().any(|sent| sent.contains("you are banned")), "{sent:?}");
+}
+
+#[test]
+fn a_new_home_does_not_archive_what_was_said_off_the_record() {
+    let mut bench = Bench::new();
+    let archiving = |value| configure("muc#roomconfig_enablearchiving", value);
+    for stanza in [join("Ann"), archiving("0"), say("psst"), archiving("1")] {
+        bench.ask("ann", stanza);
+        bench.commit_all();
+    }
+    bench.begin_again(0);
+    assert!(bench.kept().is_empty());
 }

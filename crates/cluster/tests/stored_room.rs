@@ -162,6 +162,7 @@ fn stanza() -> impl Strategy<Value = String> {
         ("changesubject", "1"),
         ("reservednick", "1"),
         ("publicroom", "1"),
+        ("keeparchive", "1"),
         ("slow_mode_duration", "1"),
         ("slow_mode_duration", "0"),
     ]);

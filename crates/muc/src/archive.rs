@@ -1,65 +1,26 @@
 //! The archive of a room (XEP-0313): what goes into it, what a client may ask of it, and how the answer looks. Where the messages
 //! lie is no business of this crate: it reads them from a [`Source`].
 
-use std::convert::Infallible;
-use std::sync::Arc;
+mod kept;
+mod source;
 
-use compact_str::CompactString;
 use conclave_xmpp::{
     BareJid, Condition, Element, Encoded, Fragment, FullJid, Iq, Jid, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp,
     ns,
 };
 
-use crate::affiliation::Affiliation;
-use crate::effect::Message;
 pub use crate::features::archive::SINCE_LEVEL;
 use crate::render::occupant_id;
-use crate::role::Role;
+pub use crate::stanza_id::place_of;
+pub use kept::{Archived, Kept, Sender, Tombstone};
+use source::Retained;
+pub use source::{Extent, InMemory, Page, Retention, Source, Wanted};
 
 /// Bytes of the messages of one page together. A page with more ends early, so that one answer never fills a client's queue.
 const PAGE_BYTES_MAX: usize = 256 * 1024;
 
 /// Messages that the room looks at for one page of those of a single sender, at most. Ten thousand take some hundredths of a second.
 const LOOKED_AT_MAX: usize = 10_000;
-
-/// A message of a room's archive.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Kept {
-    /// The archive. A room that is made anew has another one than the room of the same name before.
-    pub archive: u64,
-    /// The place of the message in the log. No other message of the archive has it.
-    pub index: u64,
-    /// The message.
-    pub message: Arc<Message>,
-    /// Who sent it. `None`: the room itself, or nobody knows any more.
-    pub sender: Option<Sender>,
-}
-
-/// The sender of a message, as it was then.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Sender {
-    /// Its account.
-    pub jid: BareJid,
-    /// Its affiliation.
-    pub affiliation: Affiliation,
-    /// Its role.
-    pub role: Role,
-    /// Whether the room showed the account to everybody.
-    pub shown: bool,
-}
-
-/// A message of an archive whose content is wiped because somebody has retracted it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Wiped {
-    /// The archive.
-    pub archive: u64,
-    /// The place of the message in the log.
-    pub index: u64,
-    /// The id of the message. If the message there has another one, nothing is wiped.
-    pub id: CompactString,
-    /// The occupant id of whoever retracts. Nothing is wiped if somebody else has sent the message. `None`: a moderator may.
-    pub author: Option<Arc<str>>,
-}
 
 /// A question to an archive, by somebody who may ask it.
 #[derive(Clone, PartialEq, Debug)]
@@ -74,6 +35,8 @@ pub struct Query {
     pub asker: FullJid,
     /// Whether the asker sees who sent what.
     pub sees_jids: bool,
+    /// Which messages the archive still shows.
+    pub retention: Retention,
     /// What is asked.
     pub asked: Asked,
 }
@@ -134,104 +97,12 @@ pub enum Place {
     Last,
 }
 
-/// Messages that a source is asked for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Wanted {
-    /// Only those behind this place in the log.
-    pub after: Option<u64>,
-    /// Only those in front of this place in the log.
-    pub before: Option<u64>,
-    /// None from before this time.
-    pub since: Option<Timestamp>,
-    /// None from after this time.
-    pub until: Option<Timestamp>,
-    /// Whether the newest of them are wanted, not the oldest.
-    pub newest: bool,
-    /// How many, at most.
-    pub max: usize,
-}
-
-/// The answer of a source.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Page {
-    /// The messages, the oldest first.
-    pub messages: Vec<Kept>,
-    /// Whether these are all that there are.
-    pub complete: bool,
-}
-
-/// Where the messages of an archive lie.
-pub trait Source {
-    /// What it says if it cannot read them.
-    type Damage;
-    /// Some of the messages.
-    fn page(&self, wanted: &Wanted) -> Result<Page, Self::Damage>;
-    /// The message at this place in the log.
-    fn at(&self, index: u64) -> Result<Option<Kept>, Self::Damage>;
-    /// How many messages there are.
-    fn count(&self) -> u64;
-}
-
-impl Kept {
-    /// What is left of a message whose content was wiped.
-    #[must_use]
-    pub fn wiped(&self) -> Kept {
-        let message = Message {
-            nick: None,
-            occupant_id: None,
-            id: None,
-            lang: None,
-            content: Fragment::default(),
-            ..(*self.message).clone()
-        };
-        Kept { message: Arc::new(message), sender: None, ..self.clone() }
-    }
-
-    /// Whether this is the message that is to be wiped.
-    pub fn is_of(&self, wiped: &Wiped) -> bool {
-        let is_own = |author: &Arc<str>| self.message.occupant_id.as_ref() == Some(author);
-        (self.archive, self.index) == (wiped.archive, wiped.index)
-            && self.message.stanza_id == wiped.id
-            && wiped.author.as_ref().is_none_or(is_own)
-    }
-}
-
-/// Messages of one archive that are in memory, in their order.
-pub struct InMemory<'a>(pub &'a [Kept]);
-
-impl Source for InMemory<'_> {
-    type Damage = Infallible;
-
-    fn page(&self, wanted: &Wanted) -> Result<Page, Infallible> {
-        let mut found: Vec<&Kept> = self.0.iter().filter(|kept| wanted.takes(kept)).collect();
-        let complete = found.len() <= wanted.max;
-        if !complete {
-            let left = if wanted.newest { found.len() - wanted.max } else { 0 };
-            found = found[left..left + wanted.max].to_vec();
-        }
-        Ok(Page { messages: found.into_iter().cloned().collect(), complete })
-    }
-
-    fn at(&self, index: u64) -> Result<Option<Kept>, Infallible> {
-        Ok(self.0.iter().find(|kept| kept.index == index).cloned())
-    }
-
-    fn count(&self) -> u64 {
-        self.0.len() as u64
-    }
-}
-
-/// The place in the log that a stanza id names. An id of another room names one, too, so the message there has to be compared.
-pub fn place_of(id: &str) -> Option<u64> {
-    let digits = id.get(..16).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
-    u64::from_str_radix(digits, 16).ok()
-}
-
 /// The answer to a question: the messages, and behind them the result, or an error alone.
 ///
 /// # Errors
 /// Those of the source. Nothing of the answer may leave then.
-pub fn answer<S: Source>(query: &Query, source: &S) -> Result<Vec<Encoded>, S::Damage> {
+pub fn answer<S: Source>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Damage> {
+    let source = &Retained { all, extent: all.extent(query.retention)? };
     let selection = match &query.asked {
         Asked::Metadata => return metadata(query, source).map(|answer| vec![answer]),
         Asked::Messages(selection) => selection,
@@ -244,12 +115,11 @@ pub fn answer<S: Source>(query: &Query, source: &S) -> Result<Vec<Encoded>, S::D
     if selection.flipped {
         answer.reverse();
     }
-    let is_all = selection.takes_all();
-    answer.push(query.iq.result(Some(&fin(&found, is_all.then(|| source.count())))));
+    answer.push(query.iq.result(Some(&fin(&found, source.extent.count.filter(|_| selection.takes_all())))));
     Ok(answer)
 }
 
-fn metadata<S: Source>(query: &Query, source: &S) -> Result<Encoded, S::Damage> {
+fn metadata<S: Source>(query: &Query, source: &Retained<S>) -> Result<Encoded, S::Damage> {
     let end = |newest| source.page(&Wanted { newest, max: 1, ..Wanted::default() });
     let element = |name, kept: &Kept| {
         let stamp = kept.message.time.to_string();
@@ -263,7 +133,7 @@ fn metadata<S: Source>(query: &Query, source: &S) -> Result<Encoded, S::Damage> 
 
 type Found<S> = Result<Result<Page, StanzaError>, <S as Source>::Damage>;
 
-fn find<S: Source>(query: &Query, selection: &Selection, source: &S) -> Found<S> {
+fn find<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -> Found<S> {
     // Every id that a client names must be there, or its next page would not follow the one before.
     let mut missing = None;
     let mut place = |id: &str| -> Result<Option<Kept>, S::Damage> {
@@ -313,7 +183,7 @@ fn find<S: Source>(query: &Query, selection: &Selection, source: &S) -> Found<S>
 }
 
 /// Looks through the archive page by page, because it is not sorted by senders.
-fn of_one_sender<S: Source>(query: &Query, selection: &Selection, mut wanted: Wanted, source: &S) -> Found<S> {
+fn of_one_sender<S: Source>(query: &Query, selection: &Selection, mut wanted: Wanted, source: &Retained<S>) -> Found<S> {
     let (mut found, mut looked_at) = (Vec::new(), 0);
     wanted.max = selection.max.max(100);
     loop {
@@ -362,17 +232,6 @@ fn cut(mut page: Page, newest: bool, max: usize) -> Page {
     page
 }
 
-impl Wanted {
-    /// Whether a message is within the bounds.
-    pub fn takes(&self, kept: &Kept) -> bool {
-        let time = kept.message.time;
-        self.after.is_none_or(|after| kept.index > after)
-            && self.before.is_none_or(|before| kept.index < before)
-            && self.since.is_none_or(|since| time >= since)
-            && self.until.is_none_or(|until| time <= until)
-    }
-}
-
 /// An address of the room means the nick. Any other one means the account, and counts only where the asker sees it.
 fn is_of(query: &Query, selection: &Selection, kept: &Kept) -> bool {
     let Some(with) = &selection.with else { return true };
@@ -399,7 +258,7 @@ fn result(query: &Query, selection: &Selection, kept: &Kept) -> Encoded {
     open(&mut out, &Element::new("forwarded", ns::FORWARD), ns::MAM);
     Element::new("delay", ns::DELAY).with("stamp", &message.time.to_string()).write(&mut out, ns::FORWARD);
     if is_wiped {
-        // XEP-0313 §3: a message that was retracted may be left out, but not its id and its time.
+        // XEP-0313 §3: a message whose tombstone cannot be read keeps its id and its time.
         out.push_str("</forwarded></result>");
         return finished(&out);
     }

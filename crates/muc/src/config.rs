@@ -3,8 +3,8 @@
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::features::{
-    capacity, configure, disco, history, members_only, mention, password, presence, private_message, register, room_info,
-    slow_mode, subject,
+    capacity, configure, disco, history, members_only, mention, password, presence, private_message, register, retention,
+    room_info, slow_mode, subject,
 };
 use crate::request::Service;
 use crate::role::Role;
@@ -48,6 +48,12 @@ pub struct RoomConfig {
     pub default_history: u32,
     /// Whether messages may be archived.
     pub archiving: bool,
+    /// Days for which the archive shows a message; 0 means as long as the service keeps it. Since feature level 4.
+    pub archive_days: u32,
+    /// Messages that the archive shows, at most; 0 means all. Since feature level 4.
+    pub archive_messages: u32,
+    /// Whether the archive stays with the grave when the room is destroyed. Since feature level 4.
+    pub keeps_archive: bool,
     /// Whether an account with a reserved nick must use it.
     pub enforce_nick: bool,
     /// Whether members who are not in the room get messages that mention them (XEP-0452). Since feature level 4.
@@ -126,6 +132,9 @@ impl Default for RoomConfig {
             history_length: HISTORY_DEFAULT,
             default_history: HISTORY_DEFAULT,
             archiving: true,
+            archive_days: 0,
+            archive_messages: 0,
+            keeps_archive: false,
             enforce_nick: false,
             forward_mentions: false,
             contacts: Vec::new(),
@@ -171,6 +180,9 @@ pub const FIELDS: &[ConfigField] = &[
     history::LENGTH,
     history::DEFAULT,
     configure::ARCHIVING,
+    retention::DAYS,
+    retention::MESSAGES,
+    retention::KEEP,
     register::ENFORCE,
     disco::OCCUPANTS,
     room_info::CONTACTS,

@@ -75,6 +75,8 @@ pub struct Service {
     pub occupants_max: u32,
     /// Messages of history that a room may keep, at most.
     pub history_max: u32,
+    /// Days for which archives keep messages; 0 means for ever.
+    pub archive_days: u32,
     /// Bytes of a groupchat stanza, at most.
     pub groupchat_bytes_max: usize,
     /// Messages that a room accepts in a second; 0 means any number.
@@ -102,6 +104,7 @@ impl Default for Service {
             publicity_restricted: false,
             occupants_max: u32::MAX,
             history_max: u32::MAX,
+            archive_days: 0,
             groupchat_bytes_max: usize::MAX,
             room_messages_per_second: 0,
             lock_milliseconds: 0,

@@ -225,8 +225,10 @@ impl Room {
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         let mut effects = self.apply_change(entry);
+        let kept = self.kept_archive(entry.time).map(|kept| kept.archive);
         if let Some(existing) = self.existing.as_deref_mut() {
             self.grave = None;
+            existing.archive = existing.archive.or(kept);
             if !is_talk {
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }

@@ -67,9 +67,9 @@ fn a_message_comes_back_as_it_was_said() {
         &mut stage,
         &ask("owner", ""),
         &expect![[r#"
-        owner < <message from='r@c'><result xmlns='urn:xmpp:mam:2' queryid='q' id='000000000000000371e85416'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Owner' id='000000000000000371e85416' type='groupchat'><body>hi</body><x #='user'><item affiliation='owner' jid='owner@h' role='moderator'/></x></message></forwarded></result></message>
-        owner < <iq from='r@c' id='m' type='result'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><first>000000000000000371e85416</first><last>000000000000000371e85416</last><count>1</count></set></fin></iq>
-    "#]],
+            owner < <message from='r@c'><result xmlns='urn:xmpp:mam:2' queryid='q' id='000000000000000371e8c779dae638b1'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Owner' id='000000000000000371e8c779dae638b1' type='groupchat'><body>hi</body><x #='user'><item affiliation='owner' jid='owner@h' role='moderator'/></x></message></forwarded></result></message>
+            owner < <iq from='r@c' id='m' type='result'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><first>000000000000000371e8c779dae638b1</first><last>000000000000000371e8c779dae638b1</last><count>1</count></set></fin></iq>
+        "#]],
     );
 }
 
@@ -116,6 +116,14 @@ fn pages_follow_each_other_without_gap_and_repeat() {
     .assert_eq(&said);
 }
 
+/// An id that another room has given at a place in its log where [`talked`] has a message, too.
+fn of_another_room() -> String {
+    let mut stage = Stage::new();
+    stage.service.secret = [8; 32];
+    stage.play(&(join("owner", "Owner") + &say("owner", "<body>a</body>").repeat(3)));
+    stage.kept[2].message.stanza_id.to_string()
+}
+
 #[test]
 fn what_makes_no_sense_is_named() {
     let mut stage = talked();
@@ -123,6 +131,10 @@ fn what_makes_no_sense_is_named() {
     let said: String = [
         form("start", "yesterday"),
         form("with", "@"),
+        form("withtext", "tea"),
+        page(&format!("<before>{}</before>", stage.kept[0].message.stanza_id)),
+        page(&format!("<after>{}</after>", stage.kept[5].message.stanza_id)),
+        page(&format!("<after>{}</after>", of_another_room())),
         form("before-id", "nobody's"),
         form("ids", &other),
         page("<max>many</max>"),
@@ -138,6 +150,10 @@ fn what_makes_no_sense_is_named() {
     expect![[r#"
          type='modify'><bad-request/><text>start takes a time such as 2026-01-31T14:05:09Z</text>
          type='modify'><bad-request/><text>with "@" is not a JID: nodepart empty despite the presence of a @</text>
+         type='cancel'><feature-not-implemented/><text>an archive has no filter "withtext"</text>
+         complete='true'><set><count>6</count></set>
+         complete='true'><set><count>6</count></set>
+         type='cancel'><item-not-found/><text>there is no message "0000000000000004ba29a1b03d6bd131" in this archive</text>
          type='cancel'><item-not-found/><text>there is no message "nobody's" in this archive</text>
          type='cancel'><item-not-found/><text>there is no message "000000000000000600000000" in this archive</text>
          type='modify'><bad-request/><text>max of the result set is no number</text>
@@ -195,7 +211,7 @@ fn a_room_of_the_same_name_does_not_have_the_archive_of_the_former_one() {
     let mut stage = talked();
     let former = stage.kept[0].archive;
     stage.play("ann: <presence to='r@c/Ann' type='unavailable'/>\nowner: <presence to='r@c/Owner' type='unavailable'/>");
-    assert!(stage.room.is_absent());
+    assert!(stage.room.is_absent() && stage.kept.is_empty());
     stage.play(&join("ann", "Ann"));
     assert!(!stage.play(&ask("ann", "")).contains("<body>"));
     stage.play(&say("ann", "<body>new</body>"));
@@ -215,4 +231,50 @@ fn the_archive_begins_with_what_newcomers_are_shown() {
     assert_eq!(stage.kept.iter().map(|kept| kept.archive).collect::<Vec<_>>(), [first; 6]);
     assert!(found(&mut stage, "ann", "").starts_with("abcdef complete='true'"));
     assert!(!stage.room.lacks_archive() && stage.room.begin_archive().is_empty());
+}
+
+#[test]
+fn a_page_has_a_limit_of_messages_and_one_of_bytes() {
+    for (bytes, messages) in [(1, 250), (1900, 137)] {
+        let mut stage = Stage::opened();
+        stage.play(&say("owner", &format!("<body>{}</body>", "a".repeat(bytes))).repeat(300));
+        let answer = stage.play(&ask("owner", &page("<max>10000</max>")));
+        assert_eq!((answer.matches("<body>").count(), answer.contains("complete=")), (messages, false));
+    }
+}
+
+#[test]
+fn messages_that_are_too_many_or_too_old_are_hidden_at_once() {
+    let day_after_d = Timestamp(1_700_000_003_000 + 86_400_000);
+    for (field, service_days) in [
+        (("muc#roomconfig_archivemessages", "3"), 0),
+        (("muc#roomconfig_archivedays", "1"), 0),
+        (("muc#roomconfig_historylength", "3"), 1),
+    ] {
+        let mut stage = talked();
+        (stage.now, stage.service.archive_days) = (day_after_d, service_days);
+        stage.play(&configure(&[field]));
+        assert_eq!(
+            found(&mut stage, "ann", ""),
+            "def complete='true'><set><first>#3</first><last>#5</last><count>3</count></set>"
+        );
+        let hidden = form("ids", &stage.kept[2].message.stanza_id);
+        assert!(found(&mut stage, "ann", &hidden).contains("<item-not-found/>"));
+        assert_eq!(stage.play(&join("bob", "Bob")).matches("<body>").count(), 3);
+    }
+}
+
+#[test]
+fn only_admins_of_the_service_get_back_an_archive_that_was_kept() {
+    for (keeps, days, who, is_back) in [("1", 0, "admin", true), ("0", 0, "admin", false), ("1", 32, "ann", false)] {
+        let mut stage = talked();
+        stage.play(&configure(&[("muc#roomconfig_persistentroom", "1"), ("muc#roomconfig_keeparchive", keeps)]));
+        stage.play(
+            "owner: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>",
+        );
+        assert_eq!(stage.kept.is_empty(), keeps == "0");
+        stage.now = stage.now.plus(days * 86_400_000);
+        assert!(stage.play(&join(who, "New")).contains("code='201'"));
+        assert_eq!(found(&mut stage, who, "").starts_with("abcdef"), is_back);
+    }
 }

@@ -83,7 +83,7 @@ fn a_room_is_made_as_a_whole_or_not_at_all() {
         ],
     );
     expect![[r#"
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, reservednick, showoccupants, contactjid, logs</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>muc#roomconfig_membersonly takes 0, 1, false or true</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><not-acceptable/><text>a room that begins without occupants has to be persistent, or it would end at once</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>"friend" is no affiliation; there are owner, admin, member, outcast and none</text></error></iq>
@@ -136,12 +136,12 @@ fn the_room_itself_speaks_and_says_nothing_twice() {
     let said =
         serve(&mut stage, &[say("tea & cake", Some("7")), say("tea & cake", Some("7")), say("more", None), say(" ", None)]);
     expect![[r#"
-        bob < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/></message>
-        owner < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/></message>
+        bob < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99679d55deb41a' by='r@c'/></message>
+        owner < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99679d55deb41a' by='r@c'/></message>
         SERVICE < <iq from='r@c' id='service' type='result'/>
         SERVICE < <iq from='r@c' id='service' type='result'/>
-        bob < <message from='r@c' id='000000000000000513fa72e6' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/></message>
-        owner < <message from='r@c' id='000000000000000513fa72e6' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/></message>
+        bob < <message from='r@c' id='000000000000000513fa645b2ee2b4c7' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa645b2ee2b4c7' by='r@c'/></message>
+        owner < <message from='r@c' id='000000000000000513fa645b2ee2b4c7' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa645b2ee2b4c7' by='r@c'/></message>
         SERVICE < <iq from='r@c' id='service' type='result'/>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>the message has no text</text></error></iq>
     "#]].assert_eq(&said);
@@ -151,8 +151,8 @@ fn the_room_itself_speaks_and_says_nothing_twice() {
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-        ann < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        ann < <message from='r@c' id='000000000000000513fa72e6' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        ann < <message from='r@c' id='7' type='groupchat'><body>tea &amp; cake</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99679d55deb41a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        ann < <message from='r@c' id='000000000000000513fa645b2ee2b4c7' type='groupchat'><body>more</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa645b2ee2b4c7' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
         ann < <message from='r@c' type='groupchat'><subject/></message>
     "#]].assert_eq(&stage.play(&join("ann", "Ann")));
     // The room remembers the ids even if it keeps no history, and the last 64 of them.
@@ -194,7 +194,7 @@ fn the_service_moderates_without_being_there() {
         SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item jid='ann@h' affiliation='queen'/></query><error type='modify'><bad-request/><text>"queen" is no affiliation; there are owner, admin, member, outcast and none</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><conflict/><text>a room must keep an owner</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item jid='admin@h' affiliation='outcast'/></query><error type='cancel'><not-allowed/><text>this is an admin of the service, who may enter every room</text></error></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, reservednick, showoccupants, contactjid, logs</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>

@@ -43,14 +43,14 @@ fn entering_again_by_another_nick_changes_it_and_sends_everything() {
         &mut stage,
         &join("ann", "Anna"),
         &expect![[r#"
-        ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/><status code='110'/></x></presence>
-        owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/></x></presence>
-        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-        owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/></x></presence>
-        ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/><status code='110'/></x></presence>
-        ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        ann < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
+            ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/><status code='110'/></x></presence>
+            owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/></x></presence>
+            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+            owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/></x></presence>
+            ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/><status code='110'/></x></presence>
+            ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b9996eab033d577' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            ann < <message from='r@c' type='groupchat'><subject/></message>
+        "#]],
     );
     // One of two sessions takes another nick, and the other session stays.
     stage.play(&join("ann/2", "Anna"));

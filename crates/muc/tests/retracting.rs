@@ -5,7 +5,7 @@
 mod stage;
 
 use expect_test::expect;
-use stage::{Stage, check, join};
+use stage::{Stage, check, configure, join};
 
 /// Ann has said one thing, and Bob another.
 fn talked() -> (Stage, [String; 2]) {
@@ -37,9 +37,10 @@ fn moderate_as_before(who: &str, id: &str) -> String {
     )
 }
 
-/// The texts that the archive has.
+/// The texts that the archive has; a tombstone has none.
 fn archived(stage: &Stage) -> Vec<String> {
-    stage.kept.iter().map(|kept| kept.message.content.as_str().to_owned()).collect()
+    let contents = stage.kept.iter().map(|kept| kept.message.content.as_str());
+    contents.map(|content| if content.starts_with("<retracted ") { "" } else { content }.to_owned()).collect()
 }
 
 #[test]
@@ -52,7 +53,6 @@ fn people_retract_what_they_said_and_nothing_else() {
     assert_eq!(archived(&stage)[..2], ["", "<body>buy now</body>"]);
     let entered = stage.play(&join("carl", "Carl"));
     assert!(!entered.contains("oops") && entered.contains("buy now"), "{entered}");
-    // Nobody can tell who has sent what the room no longer shows to newcomers. The archive can.
     stage.play(&retract("ann", &format!("{:016x}00000000", stage.kept[1].index)));
     assert_eq!(archived(&stage)[1], "<body>buy now</body>");
 }
@@ -97,4 +97,58 @@ fn a_room_of_an_earlier_level_says_so() {
     assert!(stage.play(&moderate("owner", &advertisement)).contains("upgrade the cluster first"));
     stage.play(&retract("ann", &oops));
     assert_eq!(archived(&stage)[0], "<body>oops</body>", "it passes as any message does");
+}
+
+#[test]
+fn the_room_knows_the_sender_of_a_message_that_it_no_longer_shows() {
+    let (mut stage, [oops, advertisement]) = talked();
+    stage.play(&configure(&[("muc#roomconfig_historylength", "0")]));
+    let both = retract("ann", &oops)
+        .replace("</message>", &format!("<retract id='{advertisement}' xmlns='urn:xmpp:message-retract:1'/></message>"));
+    for script in [retract("ann", &advertisement), both] {
+        assert!(stage.play(&script).contains("only your own messages"));
+    }
+    let made_up = format!("{}{}", &oops[..16], &advertisement[16..]);
+    assert!(stage.play(&moderate("owner", &made_up)).contains("<item-not-found/>"));
+    stage.play(&(retract("ann", &oops) + &moderate("owner", &advertisement)));
+    assert_eq!(archived(&stage)[..2], ["", ""]);
+    assert_eq!([0, 1].map(|number| stage.kept[number].message.nick.as_ref().unwrap().as_str()), ["Ann", "Bob"]);
+}
+
+#[test]
+fn the_archive_shows_tombstones_in_both_versions() {
+    let (mut stage, [oops, advertisement]) = talked();
+    stage.now = stage.now.plus(60_000);
+    stage.play(&format!(
+        "ann: <message to='r@c' type='groupchat' id='r'><apply-to id='{oops}' xmlns='urn:xmpp:fasten:0'>\
+         <retract xmlns='urn:xmpp:message-retract:0'/></apply-to></message>"
+    ));
+    stage.play(&moderate("owner", &advertisement));
+    let page = stage.play("ann: <iq id='q' type='set' to='r@c'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    expect![[r#"
+        ann < <message from='r@c'><result xmlns='urn:xmpp:mam:2' id='000000000000000513fab97cdd5a2385'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Ann' id='1' type='groupchat'><retracted xmlns='urn:xmpp:message-retract:1' stamp='2023-11-14T22:14:20.000Z' id='r'/><retracted xmlns='urn:xmpp:message-retract:0' stamp='2023-11-14T22:14:20.000Z'/></message></forwarded></result></message>
+        ann < <message from='r@c'><result xmlns='urn:xmpp:mam:2' id='0000000000000006b964c57ba90878b7'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Bob' id='2' type='groupchat'><retracted xmlns='urn:xmpp:message-retract:1' stamp='2023-11-14T22:14:20.000Z' id='00000000000000085d007e2c0e28461c'><moderated xmlns='urn:xmpp:message-moderate:1' by='r@c/Owner'></moderated><reason>spam</reason></retracted><moderated xmlns='urn:xmpp:message-moderate:0' by='r@c/Owner'><retracted xmlns='urn:xmpp:message-retract:0' stamp='2023-11-14T22:14:20.000Z'/><reason>spam</reason></moderated></message></forwarded></result></message>
+    "#]].assert_eq(&page.split_inclusive('\n').take(2).collect::<String>());
+}
+
+#[test]
+fn nobody_but_the_room_announces_a_moderation() {
+    let (mut stage, _) = talked();
+    for forged in [
+        "<retract id='x' xmlns='urn:xmpp:message-retract:1'><moderated xmlns='urn:xmpp:message-moderate:1'/></retract>",
+        "<apply-to id='x' xmlns='urn:xmpp:fasten:0'><moderated xmlns='urn:xmpp:message-moderate:0'/></apply-to>",
+        "<retracted id='x' xmlns='urn:xmpp:message-retract:1'/>",
+    ] {
+        let sent = stage.play(&format!("ann: <message to='r@c' type='groupchat'>{forged}</message>"));
+        assert!(sent.contains("<forbidden/>") && !sent.contains("bob <"), "{sent}");
+    }
+}
+
+#[test]
+fn newcomers_are_not_shown_a_subject_that_was_retracted() {
+    let mut stage = Stage::opened();
+    stage.play("owner: <message to='r@c' type='groupchat'><subject>buy now</subject></message>");
+    let id = stage.kept[0].message.stanza_id.clone();
+    stage.play(&moderate("owner", &id));
+    assert!(!stage.play(&join("ann", "Ann")).contains("buy now"));
 }

@@ -61,10 +61,10 @@ fn whoever_is_detached_is_still_there_for_everybody() {
         &mut stage,
         "bob: <message to='r@c' type='groupchat' id='3'><body>hi</body></message>",
         &expect![[r#"
-            ann < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message>
-            bob < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message>
-            eve < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message>
-            owner < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423acdc' by='r@c'/></message>
+            ann < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+            bob < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+            eve < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+            owner < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
         "#]],
     );
 }
@@ -81,7 +81,7 @@ fn the_same_client_that_enters_again_is_seen_by_itself_alone() {
             ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
             ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
             ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <message from='r@c/Bob' id='1' type='groupchat'><body>missed</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964ec0d' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            ann < <message from='r@c/Bob' id='1' type='groupchat'><body>missed</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964c57ba90878b7' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
             ann < <message from='r@c' type='groupchat'><subject/></message>
         "#]],
     );
@@ -332,22 +332,22 @@ fn a_persistent_room_waits_for_the_next_who_enters() {
         &mut stage,
         &(join("ann", "Mel") + &join("ann", "Ann")),
         &expect![[r#"
-        ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved for somebody else</text></error></presence>
-        ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-        ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964ec0d' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        ann < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-    "#]],
+            ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved for somebody else</text></error></presence>
+            ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
+            ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            ann < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        "#]],
     );
     check(
         &mut stage,
         &join("owner", "Owner"),
         &expect![[r#"
-        owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
-        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-        owner < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/><status code='110'/></x></presence>
-        owner < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964ec0d' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        owner < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-    "#]],
+            owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
+            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+            owner < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/><status code='110'/></x></presence>
+            owner < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            owner < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        "#]],
     );
     // The room becomes temporary, and ends with its last occupant.
     stage.play(&configure(&[("muc#roomconfig_persistentroom", "0")]));

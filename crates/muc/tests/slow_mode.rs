@@ -31,9 +31,9 @@ fn people_wait_and_are_told_for_how_long() {
         &mut stage,
         &say("ann", "one"),
         &expect![[r#"
-        ann < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/></message>
-        owner < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/></message>
-    "#]],
+            ann < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+            owner < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+        "#]],
     );
     later(&mut stage, 4500);
     check(

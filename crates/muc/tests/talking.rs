@@ -15,16 +15,16 @@ fn talk_is_reflected_and_replayed() {
         &mut stage,
         "ann: <message type='groupchat' to='r@c' id='m1'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' by='r@c' id='forged'/><x xmlns='http://jabber.org/protocol/muc#user'/></message>",
         &expect![[r#"
-            ann < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/></message>
-            owner < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/></message>
+            ann < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/></message>
+            owner < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/></message>
         "#]],
     );
     check(
         &mut stage,
         "ann: <message type='groupchat' to='r@c'><body>two</body></message>",
         &expect![[r#"
-            ann < <message from='r@c/Ann' id='000000000000000513fa72e6' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/></message>
-            owner < <message from='r@c/Ann' id='000000000000000513fa72e6' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/></message>
+            ann < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+            owner < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
         "#]],
     );
     check(
@@ -39,9 +39,9 @@ fn talk_is_reflected_and_replayed() {
         &mut stage,
         "owner: <message type='groupchat' to='r@c' id='t'><subject>news</subject></message>",
         &expect![[r#"
-        ann < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964ec0d' by='r@c'/></message>
-        owner < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964ec0d' by='r@c'/></message>
-    "#]],
+            ann < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/></message>
+            owner < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/></message>
+        "#]],
     );
     check(
         &mut stage,
@@ -59,9 +59,9 @@ fn talk_is_reflected_and_replayed() {
             ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
             owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
             bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x></presence>
-            bob < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b99c912' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            bob < <message from='r@c/Ann' id='000000000000000513fa72e6' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa72e6' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            bob < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964ec0d' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            bob < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            bob < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+            bob < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
         "#]],
     );
     for (history, expected) in

@@ -7,17 +7,17 @@ mod accepting;
 mod copying;
 mod fetching;
 mod files;
+mod records;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use conclave_archive::{Reader, Record};
-use conclave_muc::archive::{Kept, Query, Wiped, answer};
+use conclave_muc::archive::{Archived, Query, answer};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tracing::error;
@@ -26,8 +26,8 @@ pub use accepting::accept_loss;
 pub use copying::{Copied, Copying};
 pub use fetching::ArchivesServer;
 use files::Files;
+pub(crate) use records::{Wipe, is_message, records_of};
 use source::Room;
-pub(crate) use source::{is_of, record_of};
 
 /// The directory of all archives, in that of a node.
 pub const DIR: &str = "archive";
@@ -56,10 +56,6 @@ enum Job {
     Begin { shard: u16, archived: u64 },
     /// Messages of committed entries.
     Keep { shard: u16, records: Vec<Record> },
-    /// The content of a message is to be wiped.
-    Wipe { shard: u16, wiped: Wiped },
-    /// The content of all messages of a room is to be wiped.
-    Empty { shard: u16, archive: u64 },
     /// Messages from before this time may go, and the next file is to be checked.
     Tend { shard: u16, before: Option<Timestamp> },
     /// Everything so far is to be on disk before `then` is called.
@@ -72,7 +68,7 @@ enum Job {
     Lacks(oneshot::Sender<Vec<(u16, Lack)>>),
     /// A segment has come from another replica.
     Adopt { shard: u16, name: String, file: PathBuf, adopted: oneshot::Sender<Result<(), String>> },
-    /// Everything up to this entry has come, or, with `None`, everything that was damaged.
+    /// Everything up to this entry has come, or, with `None`, some segments.
     Complete { shard: u16, upto: Option<u64>, done: oneshot::Sender<()> },
     /// No replica of this shard is here any more.
     Forget { shard: u16 },
@@ -114,19 +110,9 @@ impl Archives {
         self.give(Job::Begin { shard, archived });
     }
 
-    /// Keeps messages. After a start the log brings some again, which the archive knows.
-    pub fn keep(&self, shard: u16, kept: &[Kept]) {
-        self.give(Job::Keep { shard, records: kept.iter().map(record_of).collect() });
-    }
-
-    /// Wipes the content of a message, if it is the one that is meant. After a start, the log asks for some again.
-    pub fn wipe(&self, shard: u16, wiped: Wiped) {
-        self.give(Job::Wipe { shard, wiped });
-    }
-
-    /// Wipes the content of all messages of a room that was destroyed.
-    pub fn empty(&self, shard: u16, archive: u64) {
-        self.give(Job::Empty { shard, archive });
+    /// Writes the changes of an entry. After a start the log brings some again, which the archive knows.
+    pub fn keep(&self, shard: u16, archived: &[Archived]) {
+        self.give(Job::Keep { shard, records: records_of(archived) });
     }
 
     /// Forgets messages from before a time, and reads one file to see whether it is whole. The files take turns.
@@ -155,7 +141,7 @@ impl Archives {
             error!(name: "archive_damaged", shard, "an archive cannot be read: {damage}");
             StanzaError::new(Condition::InternalServerError)
                 .kind(ErrorKind::Wait)
-                .text("this part of the archive is missing here, and is being fetched; try again later")
+                .text("this part of the archive is missing here or damaged; try again later, when another node may have given it")
         })
     }
 
@@ -185,25 +171,22 @@ impl Drop for Vital {
 
 fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let _vital = Vital;
-    let mut wiped: BTreeMap<u16, Vec<Wiped>> = BTreeMap::new();
     loop {
         let next = jobs.try_recv();
-        // Each wipe waits for the disk. So they are done together, before anybody sees the archive, or when there is nothing else to do.
-        if !matches!(next, Ok(Job::Keep { .. } | Job::Wipe { .. })) {
-            std::mem::take(&mut wiped).into_iter().for_each(|(shard, wiped)| files.wipe(shard, wiped));
+        // Wipes are done before anybody sees the archive, or when there is nothing else to do.
+        if !matches!(next, Ok(Job::Keep { .. })) {
+            files.finish_wiping();
         }
         let Ok(job) = next.or_else(|_| jobs.recv()) else { return };
         match job {
             Job::Begin { shard, archived } => files.begin(shard, archived),
             Job::Keep { shard, records } => files.keep(shard, &records),
-            Job::Wipe { shard, wiped: one } => wiped.entry(shard).or_default().push(one),
-            Job::Empty { shard, archive } => files.empty(shard, archive),
             Job::Tend { shard, before } => files.tend(shard, before),
             Job::Sync { shard, then } => {
                 files.sync(shard);
                 then();
             }
-            // Whoever asked may have left.
+            // The asker may have left.
             Job::Read { shard, reader } => drop(reader.send(files.reader(shard))),
             Job::Find { shard, found } => drop(found.send(files.find(shard))),
             Job::Lacks(answer) => drop(answer.send(files.lacks())),

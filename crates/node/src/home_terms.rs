@@ -20,8 +20,6 @@ pub struct HomeTerms {
     pub home: HomeSettings,
     /// How many rooms there may be.
     pub rooms_max: usize,
-    /// For how many days archives keep messages; 0 for ever.
-    pub archive_days: u32,
 }
 
 /// Follows the service's settings in meta from now on. Occupant ids are made with `secret`.
@@ -67,6 +65,7 @@ impl HomeTerms {
             publicity_restricted: terms.public_rooms == WhoMay::Admins,
             occupants_max: limits.occupants_per_room_max,
             history_max: limits.history_max,
+            archive_days: limits.archive_days,
             groupchat_bytes_max: limits.groupchat_bytes_max,
             room_messages_per_second: limits.room_messages_per_second,
             lock_milliseconds: u64::from(limits.room_lock_seconds_max) * 1000,
@@ -83,7 +82,6 @@ impl HomeTerms {
                 feature_level,
             },
             rooms_max: limits.rooms_max,
-            archive_days: limits.archive_days,
         }
     }
 }

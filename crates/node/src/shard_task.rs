@@ -24,7 +24,7 @@ use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
-use tracing::{debug, info, warn};
+use tracing::{info, warn};
 
 use crate::archives::Archives;
 use crate::home_terms::HomeTerms;
@@ -99,7 +99,6 @@ pub fn start(shared: Shared, shard: u16, group: Group, applied: Applied) {
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
         rooms_counted: 0,
-        archive_days: terms.archive_days,
         tend_at: Instant::now() + TEND,
     };
     vital::spawn("a shard's replica", task.run(receiver, applied));
@@ -124,16 +123,12 @@ struct ShardTask {
     /// at once.
     bounced: VecDeque<Bounce>,
     rooms_counted: usize,
-    archive_days: u32,
     /// When the archive is looked after next.
     tend_at: Instant,
 }
 
 /// How often an archive is looked after. With a file of 32 MiB each time, a week is enough for 5 GB.
 const TEND: Duration = Duration::from_secs(60 * 60);
-
-/// A day, in milliseconds.
-const DAY_MS: u64 = 86_400_000;
 
 impl ShardTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<ToShard>, mut applied: Applied) {
@@ -164,8 +159,8 @@ impl ShardTask {
                 }
                 Ok(()) = meta.changed() => self.note_meta(),
                 Ok(()) = terms.changed() => {
-                    let HomeTerms { home, service, rooms_max, archive_days } = terms.borrow_and_update().clone();
-                    (self.rooms_max, self.archive_days) = (rooms_max, archive_days);
+                    let HomeTerms { home, service, rooms_max } = terms.borrow_and_update().clone();
+                    self.rooms_max = rooms_max;
                     self.driver.set(home, service);
                 }
                 Ok(()) = me.changed() => {
@@ -233,7 +228,7 @@ impl ShardTask {
     /// Before which time the archive may forget messages. A clock that is ahead must not delete anything, so the time of the log counts, too.
     fn forgotten_before(&self) -> Option<Timestamp> {
         let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
-        (self.archive_days > 0).then(|| now.minus(u64::from(self.archive_days) * DAY_MS))
+        self.shared.terms.borrow().service.archives_since(now)
     }
 
     fn note_figures(&self) {
@@ -275,7 +270,7 @@ impl ShardTask {
                 Output::Bounce(bounce) => self.bounced.push_back(bounce),
                 Output::Letter(letter) => {
                     if self.shared.letters.try_send(*letter).is_err() {
-                        debug!(shard = self.shard, "too many invitations are under way at once; one is lost");
+                        warn!(shard = self.shard, "too many invitations are under way at once; one is lost");
                     }
                 }
                 Output::Cleared(account, number) => {

@@ -60,7 +60,7 @@ pub fn run(cluster: &Cluster, out: &mut impl Write) -> Result<(), ClusterError> 
             if *wait { stopping::await_removed(*number, *timeout, node, out) } else { Ok(()) }
         }
         ClusterCommand::Upgrade => upgrade(node, out).map_err(ClusterError::Ask),
-        ClusterCommand::AcceptLoss => accept_loss(node, out),
+        ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),
     }
 }
 
@@ -91,13 +91,17 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
 }
 
 /// The command that error messages about damaged files name.
-fn accept_loss(node: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), ClusterError> {
     let (dir, failed) = (directory(node)?, |error: &dyn std::fmt::Display| ClusterError::Directory(error.to_string()));
-    let loss = conclave_raft::accept_loss(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
+    let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
+    let loss = loss.transpose().map_err(|error| failed(&error))?;
+    // While this is open, the node cannot start.
     let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
-    let lost = archives::accept_loss(&dir, &stopped).map_err(|error| failed(&error))?;
-    if lost.is_empty() || !loss.lost.is_empty() {
-        say(out, &loss.to_string())?;
+    let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
+    match loss {
+        Some(loss) if lost.is_empty() || !loss.lost.is_empty() => say(out, &loss.to_string())?,
+        None if lost.is_empty() => say(out, "The archives are whole; nothing was given up.")?,
+        _ => {}
     }
     lost.iter().try_for_each(|damage| say(out, &format!("Given up in the archive of a room: {damage}")))
 }

@@ -65,7 +65,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         conclave: garden@conference.localhost: there is such a room already
         (failed)
         > room create hill colour=red
-        conclave: hill@conference.localhost: colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, reservednick, showoccupants, contactjid, logs
+        conclave: hill@conference.localhost: colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs
         (failed)
         > room set garden roomdesc=Tea whois=anyone
         garden@conference.localhost changed

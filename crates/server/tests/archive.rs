@@ -19,10 +19,16 @@ use serving::{Serving, WITHOUT_TLS};
 const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\
      <x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x></query></iq>";
 
-fn add_account(node: &Serving) {
+/// Returns the owner, who is in the room.
+fn make_room(node: &Serving) -> Client {
     let mut add = Command::new(env!("CARGO_BIN_EXE_conclave"));
     add.args(["user", "add", "user", "--dir"]).arg(&node.dir).env("CONCLAVE_PASSWORD", "password");
     assert!(add.status().unwrap().success());
+    let mut owner = log_in(node);
+    owner.enter("annals", "Ada");
+    owner.send(OPEN);
+    owner.until("type='result'/>");
+    owner
 }
 
 fn log_in(node: &Serving) -> Client {
@@ -51,11 +57,7 @@ fn files(data: &Path) -> BTreeMap<String, Vec<u8>> {
 fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     let machine = tempfile::tempdir().unwrap();
     let mut node = Serving::start(machine.path(), WITHOUT_TLS);
-    add_account(&node);
-    let mut owner = log_in(&node);
-    owner.enter("annals", "Ada");
-    owner.send(OPEN);
-    owner.until("type='result'/>");
+    let mut owner = make_room(&node);
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
     assert_eq!(texts(&mut owner), "night rain door");
     node.signal(Signal::KILL);
@@ -90,17 +92,17 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     }
 }
 
-#[test]
-fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
+/// Starts the node of one of two machines. The first one founds the cluster.
+fn two_machines() -> impl Fn(usize) -> Serving {
     let host = own_host();
     let held: Vec<_> = (0..4).map(|_| free_port(host).unwrap()).collect();
     let ports: Vec<_> = held.iter().map(|port| port.local_addr().unwrap()).collect();
     drop(held);
     let root = tempfile::tempdir().unwrap();
     std::fs::write(root.path().join("secret"), "0123456789abcdef".repeat(4)).unwrap();
-    let start = |machine: usize| {
+    move |machine: usize| {
         let dir = root.path().join(machine.to_string());
-        std::fs::create_dir(&dir).unwrap();
+        std::fs::create_dir_all(&dir).unwrap();
         let (peers, door) = (ports[2 * machine], ports[2 * machine + 1]);
         let settings = format!(
             "{WITHOUT_TLS}peer_listen = \"{peers}\"\npeer_advertise = \"{peers}\"\nenter_listen = \"{door}\"\nseeds = [\"{}\"]\n\
@@ -108,14 +110,20 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
             ports[1],
             root.path().join("secret")
         );
-        Serving::start(&dir, &settings)
-    };
-    let first = start(0);
-    add_account(&first);
-    let mut owner = log_in(&first);
-    owner.enter("annals", "Ada");
-    owner.send(OPEN);
-    owner.until("type='result'/>");
+        Serving::spawn(&dir, &settings, &[])
+    }
+}
+
+fn listening(node: Serving) -> Serving {
+    node.await_said("listening for clients on ");
+    node
+}
+
+#[test]
+fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
+    let start = two_machines();
+    let first = listening(start(0));
+    let mut owner = make_room(&first);
     (0..20).for_each(|number| owner.say("annals", &format!("word {number}")));
     // The second node must get the state, and not the log. So the log has to forget, which takes a checkpoint.
     let began = Instant::now();
@@ -125,7 +133,7 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
     }
     let (said, kept) = (texts(&mut owner), files(&first.dir));
     assert!(!kept.is_empty());
-    let second = start(1);
+    let second = listening(start(1));
     // The first node is to go at once. It stays until the second one has the archive.
     let mut remove = Command::new(env!("CARGO_BIN_EXE_conclave"));
     let removed =
@@ -136,4 +144,72 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
     assert!(log.contains("will be fetched") && log.contains("the archive is whole again"), "{log}");
     first.signal(Signal::KILL);
     assert_eq!(texts(&mut log_in(&second)), said);
+}
+
+/// The only segment of a node, when a checkpoint has synced all of it. Before that, the log would bring its messages again.
+fn synced_segment(node: &Serving) -> std::path::PathBuf {
+    let began = Instant::now();
+    loop {
+        for (name, bytes) in files(&node.dir) {
+            let path = node.dir.join("archive").join(name);
+            let mark = std::fs::read(path.with_file_name("synced")).unwrap_or_default();
+            if bytes.windows(4).any(|part| part == b"door") && mark.get(24..32) == Some(&(bytes.len() as u64).to_le_bytes()) {
+                return path;
+            }
+        }
+        assert!(began.elapsed() < 3 * LIMIT, "no checkpoint: {}", node.said());
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
+    let start = two_machines();
+    let first = listening(start(0));
+    let mut owner = make_room(&first);
+    ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
+    let mut second = listening(start(1));
+    let paths = [&first, &second].map(synced_segment);
+    let whole = std::fs::read(&paths[0]).unwrap();
+    let mut flipped = whole.clone();
+    flipped[whole.windows(4).position(|part| part == b"rain").unwrap()] ^= 1;
+    for damaged in [Some(&flipped[..]), Some(&whole[..100]), None] {
+        drop(second);
+        damaged.map_or_else(|| std::fs::remove_file(&paths[1]), |bytes| std::fs::write(&paths[1], bytes)).unwrap();
+        second = start(1);
+        assert!(second.await_said("an archive is damaged: ").contains(".seg, byte "));
+        second.await_said("the archive is whole again");
+        assert_eq!(std::fs::read(&paths[1]).unwrap(), whole);
+    }
+
+    let dirs = [first, second].map(|node| node.dir.clone());
+    paths.iter().for_each(|path| std::fs::write(path, &flipped).unwrap());
+    let nodes = [0, 1].map(&start).map(listening);
+    let mut owner = log_in(&nodes[0]);
+    owner.enter("annals", "Ada");
+    owner.say("annals", "still");
+    owner.send("<iq type='set' id='m' to='annals@conference.localhost'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    owner.until("is missing here or damaged");
+    drop(nodes);
+    for dir in dirs {
+        let mut accept = Command::new(env!("CARGO_BIN_EXE_conclave"));
+        let said = accept.args(["cluster", "accept-loss", "--archives", "--dir"]).arg(dir).output().unwrap();
+        assert!(said.stdout.starts_with(b"Given up in the archive"), "{said:?}");
+    }
+    let nodes = [0, 1].map(&start).map(listening);
+    assert_eq!(texts(&mut log_in(&nodes[0])), "night door still");
+}
+
+#[test]
+fn no_checkpoint_passes_an_archive_whose_disk_is_full() {
+    let (machine, settings) = (tempfile::tempdir().unwrap(), format!("{WITHOUT_TLS}shards = 1\n"));
+    let mut node = Serving::start(machine.path(), &settings);
+    let mut owner = make_room(&node);
+    std::os::unix::fs::symlink("/dev/full", node.dir.join("archive/0/synced.new")).unwrap();
+    owner.send("<message type='groupchat' to='annals@conference.localhost'><body>night</body></message>");
+    assert!(node.await_said("could not sync an archive").contains("No space left"));
+    assert_eq!(node.wait().code(), Some(74));
+    // Only the log can bring the message back, and only if no checkpoint has passed it.
+    std::fs::remove_dir_all(node.dir.join("archive")).unwrap();
+    assert_eq!(texts(&mut log_in(&Serving::start(machine.path(), &settings))), "night");
 }

@@ -84,7 +84,14 @@ fn each_byte_of_a_closed_segment() {
         let damage = archive.verify(&info.name).unwrap_err();
         assert_eq!((&damage.file, damage.byte), (&path, begin_of(&bounds, at)), "{what}: {damage}");
         assert_eq!((archive.damaged()[0].file.clone(), archive.segments()), (path, others.clone()), "{what}");
-        assert!(page(&archive, &all(1)).is_err(), "{what}");
+        if what.contains("flipped") {
+            let is_refused = |record: &&Record| archive.reader().get(record.owner, record.index, record.part).is_err();
+            assert_eq!(
+                records(COUNT).iter().filter(is_refused).count(),
+                usize::from(at >= bounds[1]),
+                "{what}: it costs one record"
+            );
+        }
     });
 }
 
@@ -145,10 +152,13 @@ fn each_byte_of_the_mark() {
 #[test]
 fn files_that_are_gone() {
     let (dir, archive) = example(COUNT);
-    for info in archive.segments() {
+    for (info, with_index) in archive.segments().into_iter().flat_map(|info| [(info.clone(), false), (info, true)]) {
         let copy = copy_dir(dir.path());
         let path = segment_path(copy.path(), &info);
         fs::remove_file(&path).unwrap();
+        if with_index && info.closed {
+            fs::remove_file(path.with_extension(names::INDEX)).unwrap();
+        }
         let named = check(copy.path(), &info.name);
         assert!(!named.is_empty() && named.iter().all(|damage| damage.file == path), "{named:?}");
         let archive = open(copy.path());

@@ -83,9 +83,11 @@ impl Ahead {
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
-        // The index of the entry is not known yet. No decision on this copy depends on the index or on the origin.
+        // The entry gets a later index if Raft logs one of its own before it. So nothing that is logged or read may take an index
+        // from this copy.
+        let index = shard.applied + self.in_flight.len() as u64;
         let change = since_then(room, change);
-        room.apply(&Entry { index: 0, time, origin: None, notes_use: true, archives: false, change });
+        room.apply(&Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change });
     }
 
     /// Notes that the last proposed entry changes the bound sessions.
@@ -108,7 +110,7 @@ impl Ahead {
     }
 }
 
-/// Adapts a change to this copy of a room. If a session was detached by an entry in flight, its seat here does not have the index
+/// Adapts a change to this copy of a room. If a session was detached by an entry in flight, its seat here may not have the index
 /// of that entry.
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {

@@ -1,12 +1,13 @@
 //! Questions to the archives of rooms. The home proves that it leads, and then has its owner read the files. Nothing is logged.
 
 use conclave_muc::archive::Query;
-use conclave_xmpp::{Attachment, Encoded, Session, Stanza, StanzaError};
+use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError};
 
 use super::asking::{Asking, direct};
 use super::{Home, Output};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::home::barrier::Soft;
+use crate::shard::Shard;
 
 /// A question that the owner of the home is to answer from the files of the archive.
 #[derive(Clone, PartialEq, Debug)]
@@ -17,6 +18,24 @@ pub struct Reading {
     number: u64,
     /// The attachment of the session when it asked.
     at: Attachment,
+}
+
+impl Reading {
+    /// The archive may have begun with an entry that was in flight when the room judged the question.
+    pub(super) fn of_committed(mut self, shard: &Shard) -> Reading {
+        self.query.archive = self.archive_in(shard).unwrap_or(self.query.archive);
+        self
+    }
+
+    /// Refuses the answer if the room has ended meanwhile. Its messages may have been wiped while they were read.
+    pub(crate) fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
+        let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
+        same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room has ended meanwhile"))
+    }
+
+    fn archive_in(&self, shard: &Shard) -> Option<u64> {
+        shard.room(&self.query.room)?.archive()
+    }
 }
 
 impl Home {

@@ -80,10 +80,10 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
     let head = wire::shard::decode_head(value)?;
     // A replica would look for more in vain.
     let archived = head.archived.min(upto.unwrap_or(0));
-    Ok(wire::shard::encode_head(&wire::shard::Head { archived, ..head }))
+    Ok(wire::shard::encode_head(&wire::shard::Head { archived, has_archives: head.has_archives && upto.is_some(), ..head }))
 }
 
-/// The last entry that brought a message to the archive of a shard, if this record of the shard's state has it.
+/// The last entry that changed the archive of a shard, if this record of the shard's state has it.
 pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
     wire::shard::decode_head(value).ok().filter(|_| key == HEAD).map(|head| head.archived)
 }

@@ -10,7 +10,7 @@ mod requests;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use conclave_muc::archive::{Kept, Wiped};
+use conclave_muc::archive::Archived;
 use conclave_muc::{Letter, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
@@ -164,19 +164,9 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         Ok(())
     }
 
-    /// Messages for the archives of rooms, from all entries since the last call.
-    pub fn take_kept(&mut self) -> Vec<Kept> {
-        self.replica.take_kept()
-    }
-
-    /// Messages whose content is to be wiped from the archives, from all entries since the last call.
-    pub fn take_wiped(&mut self) -> Vec<Wiped> {
-        self.replica.take_wiped()
-    }
-
-    /// The archives of rooms that were destroyed, from all entries since the last call.
-    pub fn take_emptied(&mut self) -> Vec<u64> {
-        self.replica.take_emptied()
+    /// The changes of archives by all entries since the last call. They come again when the log is read again.
+    pub fn take_archived(&mut self) -> Vec<Archived> {
+        self.replica.take_archived()
     }
 
     /// A question to an archive was answered from its files, or they cannot be read.

@@ -60,7 +60,7 @@ mod tests {
 
     fn room(number: usize, until: u64) -> Room {
         let jid = BareJid::parse(&format!("r{number}@c")).unwrap();
-        Room::buried(jid, Arc::new(Grave { until: Timestamp(until), alternate: None, reason: None }))
+        Room::buried(jid, Arc::new(Grave { until: Timestamp(until), alternate: None, reason: None, kept: None }))
     }
 
     fn over(graves: &mut Graves, now: u64) -> Vec<String> {

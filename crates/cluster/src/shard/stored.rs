@@ -44,8 +44,8 @@ impl Dirty {
 
 impl Shard {
     fn head(&self) -> Vec<u8> {
-        let Shard { epoch, number, time, clock, archived, .. } = *self;
-        wire::shard::encode_head(&wire::shard::Head { epoch, number, time, clock, archived })
+        let Shard { epoch, number, time, clock, archived, has_archives, .. } = *self;
+        wire::shard::encode_head(&wire::shard::Head { epoch, number, time, clock, archived, has_archives })
     }
 
     /// The records that have changed since the last call. The log's checkpoints ask for them.
@@ -91,9 +91,9 @@ impl Shard {
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {
-                let wire::shard::Head { epoch, number, time, clock, archived } = wire::shard::decode_head(value)?;
+                let wire::shard::Head { epoch, number, time, clock, archived, has_archives } = wire::shard::decode_head(value)?;
                 (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
-                (shard.time, shard.clock) = (time, clock);
+                (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
             } else if let Some(session) = key.strip_prefix(REPEATS) {
                 let session = session.try_into().map_err(|_| Undecodable::lacks("the eight bytes of a session's id"))?;
                 shard.repeats.put(u64::from_be_bytes(session), wire::shard::decode_repeats(value)?);

@@ -4,8 +4,8 @@ use conclave_muc::change::InviteToken;
 use conclave_muc::effect::Message as Said;
 use conclave_muc::versions::{AffiliationVersions, Follows, PresenceChange, PresenceVersions, Reaffiliated, Version, Versions};
 use conclave_muc::{
-    Actor, Affiliate, Affiliation, ClockTime, End, Given, Grave, Hat, Moderated, Muted, Occupant, Role, RoomConfig, RoomState,
-    Seat, Speaker, Subject, VCard,
+    Actor, Affiliate, Affiliation, ClockTime, End, Given, Grave, Hat, KeptArchive, Moderated, Muted, Occupant, Role, RoomConfig,
+    RoomState, Seat, Speaker, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Timestamp};
 use prost::Message;
@@ -61,7 +61,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<Head> {
         config: decode_config(Message::decode(&head.config[..]).map_err(Undecodable::garbled)?)?,
         locked: head.locked_ms.map(Timestamp),
         locked_until: head.locked_until_ms.map(Timestamp),
-        occupant_key: head.occupant_key.try_into().map_err(|_| Undecodable::lacks("the 32 bytes of a room's key"))?,
+        occupant_key: read_key(head.occupant_key)?,
         announced: head.announced,
         used: head.used_ms.map(Timestamp),
         archive: head.archive,
@@ -70,6 +70,10 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<Head> {
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
         speakers: head.speakers.into_iter().map(|one| Speaker { id: one.id.into(), spoke: ClockTime(one.spoke_ms) }).collect(),
     })
+}
+
+fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {
+    key.try_into().map_err(|_| Undecodable::lacks("the 32 bytes of a room's key"))
 }
 
 fn wire_muted((jid, muted): (&BareJid, &Muted)) -> proto::Muted {
@@ -101,6 +105,8 @@ pub(crate) fn encode_grave(jid: &BareJid, grave: &Grave) -> Vec<u8> {
         until_ms: grave.until.0,
         alternate: grave.alternate.as_ref().map(BareJid::to_string),
         reason: grave.reason.clone(),
+        archive: grave.kept.map(|kept| kept.archive),
+        occupant_key: grave.kept.map(|kept| kept.occupant_key.to_vec()).unwrap_or_default(),
     }
     .encode_to_vec()
 }
@@ -108,7 +114,9 @@ pub(crate) fn encode_grave(jid: &BareJid, grave: &Grave) -> Vec<u8> {
 pub(crate) fn decode_grave(bytes: &[u8]) -> Decoded<(BareJid, Grave)> {
     let grave = proto::Grave::decode(bytes).map_err(Undecodable::garbled)?;
     let alternate = grave.alternate.as_deref().map(BareJid::from_stored);
-    Ok((BareJid::from_stored(&grave.jid), Grave { until: Timestamp(grave.until_ms), alternate, reason: grave.reason }))
+    let kept =
+        grave.archive.map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(grave.occupant_key)? })).transpose()?;
+    Ok((BareJid::from_stored(&grave.jid), Grave { until: Timestamp(grave.until_ms), alternate, reason: grave.reason, kept }))
 }
 
 fn read_token(bytes: &[u8]) -> Decoded<InviteToken> {

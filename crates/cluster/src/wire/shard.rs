@@ -23,20 +23,23 @@ pub struct Head {
     pub time: Timestamp,
     /// The clock of the newest entry; 0 below feature level 4.
     pub clock: ClockTime,
-    /// The last entry that brought a message to an archive; 0: there was none.
+    /// The last entry that changed an archive; 0: there was none.
     pub archived: u64,
+    /// Whether the archives have begun.
+    pub has_archives: bool,
 }
 
 /// Encodes the head.
 pub fn encode_head(head: &Head) -> Vec<u8> {
-    let Head { epoch, number, time, clock, archived } = *head;
-    proto::Head { epoch, number, time_ms: time.0, clock_ms: clock.0, archived }.encode_to_vec()
+    let Head { epoch, number, time, clock, archived, has_archives } = *head;
+    proto::Head { epoch, number, time_ms: time.0, clock_ms: clock.0, archived, has_archives }.encode_to_vec()
 }
 
 /// Reads the head.
 pub fn decode_head(bytes: &[u8]) -> Result<Head, Undecodable> {
-    let proto::Head { epoch, number, time_ms, clock_ms, archived } = Message::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(Head { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived })
+    let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives } =
+        Message::decode(bytes).map_err(Undecodable::garbled)?;
+    Ok(Head { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives })
 }
 
 /// Encodes the remembered requests of a session.

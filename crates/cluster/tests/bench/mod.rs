@@ -128,6 +128,12 @@ impl Bench {
         self.sort(out)
     }
 
+    /// The messages of all archives.
+    pub fn kept(&mut self) -> &[Kept] {
+        self.replica.take_archived().into_iter().for_each(|change| change.apply_to(&mut self.kept));
+        &self.kept
+    }
+
     /// Commits the oldest proposal.
     pub fn commit(&mut self) -> Vec<String> {
         let entry = self.log.pop_front().expect("something is proposed");
@@ -146,8 +152,8 @@ impl Bench {
                 Output::Frame(frame) => delivered.extend(sent(&frame)),
                 Output::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
                 Output::Read(reading) => {
-                    self.kept.extend(self.replica.take_kept());
-                    let Ok(answer) = archive::answer(&reading.query, &InMemory(&self.kept));
+                    let Ok(answer) = archive::answer(&reading.query, &InMemory(self.kept()));
+                    delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
                     let mut out = Vec::new();
                     self.replica.was_read(reading, Ok(answer), &mut out);
                     delivered.extend(self.sort(out));

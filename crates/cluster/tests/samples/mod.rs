@@ -209,6 +209,9 @@ pub fn changes_of_level_4() -> Vec<Change> {
         logs: "https://h/den".into(),
         shows_occupants: true,
         slow_mode_seconds: 20,
+        archive_days: 7,
+        archive_messages: 100,
+        keeps_archive: true,
         ..config()
     };
     let configuration = Configuration { config: Box::new(config), removed: Vec::new(), roles: Vec::new(), ranks: None };

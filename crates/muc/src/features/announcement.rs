@@ -50,7 +50,7 @@ pub(crate) fn apply(room: &mut Room, announcement: &Announcement, entry: &Entry)
         nick: None,
         occupant_id: None,
         id: announcement.id.clone(),
-        stanza_id: message::stanza_id(existing, true, entry),
+        stanza_id: existing.stanza_id(entry, true, None),
         lang: None,
         content: announcement.content.clone(),
         time: entry.time,

@@ -1,13 +1,15 @@
 //! XEP-0313, the archive: which messages go into it, and who may read it.
 
-use conclave_xmpp::{DataForm, Element, Field, FieldKind, FormError, FormKind, Iq, IqKind, Jid, Timestamp, ns};
+use conclave_xmpp::{Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, Iq, IqKind, Jid, Timestamp, ns};
 
 use crate::affiliation::Affiliation;
-use crate::archive::{self, Asked, InMemory, Kept, Place, Query, Selection, Sender, place_of};
+use crate::archive::{self, Archived, Asked, InMemory, Kept, Place, Query, Selection, Sender, place_of};
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
+use crate::features::{retention, retraction};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
+use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
 
 /// The feature level since which rooms have archives.
@@ -19,7 +21,7 @@ const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 250;
 
 /// The disco features of a room with an archive.
-pub(crate) const FEATURES: [&str; 2] = [ns::MAM, "urn:xmpp:mam:2#extended"];
+pub(crate) const FEATURES: [&str; 3] = [ns::MAM, "urn:xmpp:mam:2#extended", "urn:xmpp:message-retract:1#tombstone"];
 
 /// Whether the room has an archive, or would have one with its next message.
 pub(crate) fn is_there(existing: &Existing, context: &Context) -> bool {
@@ -46,12 +48,14 @@ pub(crate) fn decide(
     };
     let jid = request.session.jid.to_bare();
     let is_admin = existing.authority(&jid, &context.service) >= Affiliation::Admin;
+    let is_moderator = room.occupant_of(&request.session).is_some_and(|(_, occupant)| occupant.role == Role::Moderator);
     let query = Query {
         room: room.jid().clone(),
         archive: existing.archive.unwrap_or_default(),
         iq: Iq { payloads: Vec::new(), ..iq.clone() },
         asker: request.session.jid.clone(),
-        sees_jids: is_admin,
+        sees_jids: is_admin || is_moderator,
+        retention: retention::in_force(&existing.config, context),
         asked,
     };
     if existing.archive.is_some() {
@@ -62,7 +66,7 @@ pub(crate) fn decide(
     Ok(Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect()))
 }
 
-/// Whoever may enter now may read what was said before.
+/// Everybody who may enter now may read what was said before.
 fn check_may_read(room: &Room, existing: &Existing, request: &Request, context: &Context) -> Result<(), Refusal> {
     let is_in = room.occupant_of(&request.session).is_some();
     match existing.authority(&request.session.jid.to_bare(), &context.service) {
@@ -77,21 +81,34 @@ fn check_may_read(room: &Room, existing: &Existing, request: &Request, context: 
     }
 }
 
-/// The form with all fields that the archive knows.
+/// The fields of a query that take one value.
+const FILTERS: [(&str, FieldKind, &str); 5] = [
+    ("with", FieldKind::JidSingle, "Only messages of this sender"),
+    ("start", FieldKind::TextSingle, "Not before this time"),
+    ("end", FieldKind::TextSingle, "Not after this time"),
+    ("before-id", FieldKind::TextSingle, "Only before the message with this id"),
+    ("after-id", FieldKind::TextSingle, "Only after the message with this id"),
+];
+
+/// The form with all fields that the archive knows. §4.1.5: `ids` is a list that takes any value (XEP-0122).
 fn offered() -> Element {
-    let field = |kind, var, label| Field::multi(kind, var, []).label(label);
-    let form = DataForm::new(FormKind::Form, ns::MAM)
-        .field(field(FieldKind::JidSingle, "with", "Only messages of this sender"))
-        .field(field(FieldKind::TextSingle, "start", "Not before this time"))
-        .field(field(FieldKind::TextSingle, "end", "Not after this time"))
-        .field(field(FieldKind::TextSingle, "before-id", "Only in front of the message with this id"))
-        .field(field(FieldKind::TextSingle, "after-id", "Only behind the message with this id"))
-        .field(field(FieldKind::TextMulti, "ids", "Only the messages with these ids"));
-    Element::new("query", ns::MAM).with_child(form.to_element())
+    let fields = FILTERS.map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
+    let form = fields.into_iter().fold(DataForm::new(FormKind::Form, ns::MAM), DataForm::field);
+    let open = Element::new("validate", ns::DATA_VALIDATE)
+        .with("datatype", "xs:string")
+        .with_child(Element::new("open", ns::DATA_VALIDATE));
+    let ids = Element::new("field", ns::DATA).with("type", "list-multi").with("var", "ids").with_child(open);
+    Element::new("query", ns::MAM).with_child(form.to_element().with_child(ids))
 }
 
 fn selection(query: &Element) -> Result<Selection, Refusal> {
     let form = query.child("x", ns::DATA).map(|x| DataForm::submitted(x, ns::MAM)).transpose()?;
+    // §4.1.5: an answer that ignored a filter would look like one that obeys it.
+    let is_unknown =
+        |field: &&Field| field.var != "FORM_TYPE" && field.var != "ids" && FILTERS.iter().all(|(var, ..)| *var != field.var);
+    if let Some(unknown) = form.iter().flat_map(|form| &form.fields).find(is_unknown) {
+        return Err(Refusal::new(Condition::FeatureNotImplemented, format!("an archive has no filter {:?}", unknown.var)));
+    }
     let field = |var: &str| match &form {
         Some(form) => form.get(var),
         None => Ok(None),
@@ -134,7 +151,7 @@ fn page(set: Option<&Element>) -> Result<(usize, Place), Refusal> {
     let max = max.transpose().map_err(|_| Refusal::bad_request("max of the result set is no number"))?;
     if text("index").is_some() {
         return Err(Refusal::new(
-            conclave_xmpp::Condition::FeatureNotImplemented,
+            Condition::FeatureNotImplemented,
             "an archive is not read by numbers: use before and after with ids",
         ));
     }
@@ -175,8 +192,19 @@ impl Room {
         self.existing.as_deref()?.archive
     }
 
-    /// What a committed entry, which had these effects, adds to the archive.
-    pub fn kept(&self, entry: &Entry, effects: &[Effect]) -> Option<Kept> {
+    /// Does the same as [`Room::apply`], and adds the changes of the archive to `archived`.
+    pub fn apply_and_archive(&mut self, entry: &Entry, archived: &mut Vec<Archived>) -> Vec<Effect> {
+        let (archive, tombstone) = (self.archive(), retraction::tombstone(self, entry));
+        let effects = self.apply(entry);
+        archived.extend(self.kept(entry, &effects).map(Archived::Kept));
+        archived.extend(tombstone.map(Archived::Retracted));
+        let ended = archive.filter(|_| self.is_absent() && self.kept_archive(entry.time).is_none());
+        archived.extend(ended.map(|archive| Archived::Ended { archive, index: entry.index, time: entry.time }));
+        effects
+    }
+
+    /// The message that an entry with these effects adds to the archive.
+    fn kept(&self, entry: &Entry, effects: &[Effect]) -> Option<Kept> {
         let existing = self.existing.as_deref().filter(|existing| entry.archives && existing.config.archiving)?;
         let archive = existing.archive.filter(|_| is_for_ever(&entry.change))?;
         let message = effects.iter().find_map(|effect| match effect {

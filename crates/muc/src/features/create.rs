@@ -24,6 +24,11 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     check_not_full(context)?;
     // If the creator enters with a password, the room has this password from the start.
     let secret = password::given(stanza).filter(|secret| !secret.is_empty());
+    if secret.as_ref().is_some_and(|secret| secret.chars().count() > password::SECRET_CHARS_MAX) {
+        return Err(
+            Refusal::too_much(format!("a password has at most {} characters", password::SECRET_CHARS_MAX)).by(By::Service)
+        );
+    }
     let lang = stanza.head.lang.as_deref().unwrap_or_default().to_owned();
     let config = RoomConfig { secret, lang, ..RoomConfig::at_creation(service) };
     let occupant_key = occupant_key(room, context);
@@ -42,7 +47,8 @@ fn check_not_full(context: &Context) -> Result<(), Refusal> {
 }
 
 fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
-    keyed_hash(&context.service.secret, &format!("{} {}", room.jid(), context.now.0))
+    let new = || keyed_hash(&context.service.secret, &format!("{} {}", room.jid(), context.now.0));
+    room.kept_archive(context.now).map_or_else(new, |kept| kept.occupant_key)
 }
 
 /// The service makes a room with its configuration and affiliations at once, or nothing. The rules judge the affiliations in the

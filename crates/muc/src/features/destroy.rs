@@ -59,7 +59,7 @@ pub(crate) fn shown(leaving: Shown, destruction: &Destruction) -> Shown {
 pub(crate) fn apply(room: &mut Room, destruction: &Destruction) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.take() else { return Vec::new() };
-    room.grave = grave::of(destruction);
+    room.grave = grave::of(&existing, destruction);
     let farewell = |occupant: &Arc<Occupant>| {
         let shown = shown(Shown::leaving(&jid, &existing, occupant), destruction);
         let to = Audience::Occupant(occupant.nick.clone());

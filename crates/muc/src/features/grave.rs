@@ -25,6 +25,17 @@ pub struct Grave {
     pub alternate: Option<BareJid>,
     /// The reason that the owner gave.
     pub reason: Option<String>,
+    /// The archive, if the owners wanted it kept. A room that the people who run the service make here goes on with it.
+    pub kept: Option<KeptArchive>,
+}
+
+/// The archive of a destroyed room.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct KeptArchive {
+    /// Its number.
+    pub archive: u64,
+    /// The key of the occupant ids and stanza ids in it.
+    pub occupant_key: [u8; 32],
 }
 
 /// When the address of a room that is destroyed now will be free again; `None` if it is free at once.
@@ -33,9 +44,11 @@ pub(crate) fn until(existing: &Existing, context: &Context) -> Option<Timestamp>
 }
 
 /// What a destroyed room leaves.
-pub(crate) fn of(destruction: &Destruction) -> Option<Arc<Grave>> {
+pub(crate) fn of(existing: &Existing, destruction: &Destruction) -> Option<Arc<Grave>> {
     let Destruction { alternate, reason, grave_until, .. } = destruction.clone();
-    Some(Arc::new(Grave { until: grave_until?, alternate, reason }))
+    let archive = existing.archive.filter(|_| existing.config.keeps_archive);
+    let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key });
+    Some(Arc::new(Grave { until: grave_until?, alternate, reason, kept }))
 }
 
 impl Room {
@@ -49,6 +62,11 @@ impl Room {
     /// What is left of the room that was destroyed at this address.
     pub fn grave(&self) -> Option<&Arc<Grave>> {
         self.grave.as_ref()
+    }
+
+    /// The archive that a room gets if it is made here now. When the address is free for everybody, there is none.
+    pub(crate) fn kept_archive(&self, now: Timestamp) -> Option<KeptArchive> {
+        self.grave.as_deref().filter(|grave| now < grave.until)?.kept
     }
 
     /// Refuses what is sent to a destroyed room.

@@ -7,6 +7,7 @@ use conclave_xmpp::{Field, FieldKind, FullJid, Presence, Timestamp, ns};
 use crate::change::HistoryWish;
 use crate::config::{ConfigField, RoomConfig, number_of};
 use crate::effect::{Message, View, What};
+use crate::features::retention;
 use crate::request::Context;
 use crate::room::Existing;
 
@@ -44,11 +45,12 @@ pub(crate) const DEFAULT: ConfigField = ConfigField {
 };
 
 /// The history that an entering client asks for, with relative times resolved. It has no more messages than the service allows
-/// now, even if the room keeps more.
+/// now, even if the room keeps more. The owner's limits for the archive hold here, too.
 pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) -> HistoryWish {
     let wish = asked_for(stanza, config, context.now);
-    let max = u64::from(context.service.history_max);
-    HistoryWish { stanzas: Some(wish.stanzas.map_or(max, |stanzas| stanzas.min(max))), ..wish }
+    let kept = retention::of_room(config, context.now);
+    let max = u64::from(context.service.history_max).min(kept.messages_max.unwrap_or(u64::MAX));
+    HistoryWish { stanzas: Some(wish.stanzas.map_or(max, |stanzas| stanzas.min(max))), since: wish.since.max(kept.since), ..wish }
 }
 
 /// An attribute that cannot be read counts as missing.
@@ -99,11 +101,9 @@ pub(crate) fn keep(existing: &mut Existing, message: Arc<Message>) {
     trim(existing);
 }
 
-/// Forgets a message that was retracted, if `author` has sent it; `None`: whoever has.
-pub(crate) fn forget(existing: &mut Existing, id: &str, author: Option<&str>) {
-    let is_it = |message: &Arc<Message>| {
-        message.stanza_id == id && author.is_none_or(|author| message.occupant_id.as_deref() == Some(author))
-    };
+/// Forgets a message that was retracted.
+pub(crate) fn forget(existing: &mut Existing, id: &str) {
+    let is_it = |message: &Arc<Message>| message.stanza_id == id;
     if existing.history.iter().any(is_it) {
         existing.history = existing.history.iter().filter(|message| !is_it(message)).cloned().collect();
         existing.history_bytes = existing.history.iter().map(|message| message.content.as_str().len()).sum();

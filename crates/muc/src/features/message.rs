@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use compact_str::CompactString;
-use conclave_xmpp::{
-    Condition, Element, ErrorKind, Fragment, Message as MessageStanza, Nick, StanzaName, StanzaWriter, keyed_hash, ns,
-};
+use conclave_xmpp::{Condition, Element, ErrorKind, Fragment, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
@@ -23,6 +20,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let mut said = said(existing, occupant, stanza, context);
     check_size(&said.content, context)?;
+    retraction::check_not_forged(stanza)?;
     if subject::is_subject(stanza) {
         return subject::decide(existing, occupant, stanza, said);
     }
@@ -35,10 +33,10 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
         return Ok(Outcome::Send(vec![soft(room, occupant, &said)]));
     }
     said.retracts = retraction::retracted(existing, occupant, stanza, context)?;
-    // Whoever was away has to learn of it from the archive (XEP-0424 §5).
+    // A client that was away has to learn of it from the archive (XEP-0424 §5).
     said.historic |= said.retracts.is_some();
     // Nobody has to wait before retracting a message, although clients add a body for others that cannot.
-    if !said.retracts.as_deref().is_some_and(|id| retraction::takes_back(existing, occupant, id)) {
+    if !said.retracts.as_deref().is_some_and(|id| retraction::takes_back(existing, id)) {
         said.slowed = slow_mode::check(existing, occupant, stanza, context)?;
     }
     Ok(Outcome::Log(Change::Message(said)))
@@ -109,7 +107,7 @@ fn soft(room: &Room, occupant: &Occupant, said: &Said) -> Effect {
 pub(crate) fn apply(room: &mut Room, said: &Said, entry: &Entry) -> Vec<Effect> {
     let Some(message) = record(room, said, entry) else { return Vec::new() };
     if let Some((existing, id)) = room.existing.as_deref_mut().zip(said.retracts.as_deref()) {
-        history::forget(existing, id, message.occupant_id.as_deref());
+        retraction::forget(existing, id);
     }
     if let Some(existing) = room.existing.as_deref_mut().filter(|_| said.historic) {
         history::keep(existing, message.clone());
@@ -121,17 +119,6 @@ pub(crate) fn apply(room: &mut Room, said: &Said, entry: &Entry) -> Vec<Effect> 
     vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
 }
 
-/// XEP-0359 §3: the id is unique, and nobody can guess it. It begins with the place in the log, which leads to the message
-/// without a table and puts the ids of a room in order.
-pub(crate) fn stanza_id(existing: &Existing, is_keyed: bool, entry: &Entry) -> CompactString {
-    let place = format!("{:016x}", entry.index);
-    if !is_keyed {
-        return place.into();
-    }
-    let key = keyed_hash(&existing.occupant_key, &format!("{place} {}", entry.time.0));
-    key.iter().take(4).fold(place, |id, byte| id + &format!("{byte:02x}")).into()
-}
-
 /// The message as the room keeps and sends it. Its id derives from its place in the log.
 pub(crate) fn record(room: &Room, said: &Said, entry: &Entry) -> Option<Arc<Message>> {
     let existing = room.existing.as_deref()?;
@@ -141,7 +128,7 @@ pub(crate) fn record(room: &Room, said: &Said, entry: &Entry) -> Option<Arc<Mess
         nick: Some(said.nick.clone()),
         occupant_id: Some(occupant.id.clone()),
         id: said.id.clone(),
-        stanza_id: stanza_id(existing, said.keyed_id, entry),
+        stanza_id: existing.stanza_id(entry, said.keyed_id, Some(&occupant.id)),
         lang: said.lang.clone(),
         content: said.content.clone(),
         time: entry.time,

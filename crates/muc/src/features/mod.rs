@@ -29,6 +29,7 @@
 //! | §9.1-9.5, §10.3-10.8 | affiliations | `affiliation_change` |
 //! | §8, §9 | the sets and lists that carry both | `admin` |
 //! | XEP-0313 | the archive | `archive` |
+//! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
 //! | XEP-0424, 0425 | retracting messages | `retraction` |
 //! | none | bans and losses of voice that end by themselves | `timed` |
 //! | none | who moderated what | `audit` |
@@ -88,6 +89,7 @@ pub(crate) mod probe;
 pub(crate) mod rank_lists;
 pub(crate) mod register;
 pub mod relay;
+pub(crate) mod retention;
 pub(crate) mod retraction;
 pub(crate) mod role_change;
 pub(crate) mod room_info;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use compact_str::CompactString;
 use conclave_xmpp::{Element, Fragment, Iq, IqKind, Message as MessageStanza, ns};
 
-use crate::archive::{Wiped, place_of};
+use crate::archive::{Tombstone, place_of};
 use crate::change::{Change, Entry, Retraction};
 use crate::effect::{Audience, Effect, Message, What};
 use crate::features::{archive, history, message};
@@ -17,29 +17,67 @@ use crate::render::occupant_id;
 use crate::request::{Context, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
+use crate::stanza_id;
 
-/// The message that a client retracts by this one. Refuses it if the room knows that somebody else has sent that.
+/// The id that a payload retracts, in either version of XEP-0424.
+fn target(payload: &Element) -> Option<&str> {
+    let is_old = payload.is("apply-to", ns::FASTEN) && payload.child("retract", ns::RETRACT_OLD).is_some();
+    payload.attribute("id").filter(|_| is_old || payload.is("retract", ns::RETRACT))
+}
+
+/// XEP-0425 §5: only the room says that a moderator has retracted something, and only its archive has tombstones.
+pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
+    let is_the_rooms = |element: &Element| match element.namespace() {
+        ns::RETRACT | ns::RETRACT_OLD => element.name() == "retracted",
+        namespace => matches!(namespace, ns::MODERATE | ns::MODERATE_OLD),
+    };
+    if stanza.payloads.iter().any(|payload| is_the_rooms(payload) || payload.children().any(is_the_rooms)) {
+        return Err(Refusal::forbidden("only the room announces a moderation; a moderator asks for one by an IQ"));
+    }
+    Ok(())
+}
+
+/// A message that the room shows newcomers.
+fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<Message>> {
+    let subject = existing.subject.as_ref().map(|subject| &subject.message);
+    existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
+}
+
+/// The message that a client retracts by this one. An id that is not the room's passes as any content does: old clients name
+/// messages by their own ids.
 pub(crate) fn retracted(
     existing: &Existing,
     occupant: &Occupant,
     stanza: &MessageStanza,
     context: &Context,
 ) -> Result<Option<CompactString>, Refusal> {
-    let retract = stanza.payloads.iter().find(|payload| payload.is("retract", ns::RETRACT));
-    let Some(id) = retract.and_then(|retract| retract.attribute("id")) else { return Ok(None) };
-    let of_another = |message: &&Arc<Message>| message.stanza_id == id && message.occupant_id.as_deref() != Some(&*occupant.id);
-    if existing.history.iter().any(|message| of_another(&message)) {
-        return Err(Refusal::forbidden("you can retract only your own messages; moderators can retract those of others"));
+    let mut retracted = None;
+    for id in stanza.payloads.iter().filter_map(target) {
+        let is_own = match shown(existing, id) {
+            Some(message) => message.occupant_id.as_ref() == Some(&occupant.id),
+            None if existing.has_sealed(id) => existing.is_sent_by(id, &occupant.id),
+            None => continue,
+        };
+        if !is_own {
+            return Err(Refusal::forbidden("you can retract only your own messages; moderators can retract those of others"));
+        }
+        if retracted.replace(id).is_some_and(|other| other != id) {
+            return Err(Refusal::bad_request("a message can retract only one other message"));
+        }
     }
-    Ok(Some(id.into()).filter(|_| context.service.feature_level >= archive::SINCE_LEVEL))
+    Ok(retracted.filter(|_| context.service.feature_level >= archive::SINCE_LEVEL).map(Into::into))
 }
 
 /// Whether the room still shows newcomers this message, and the occupant has said something by it. A retraction says nothing: if it
 /// counted, people could retract one by the next, and say a new thing with each.
-pub(crate) fn takes_back(existing: &Existing, occupant: &Occupant, id: &str) -> bool {
-    let retracts = format!("<retract xmlns='{}'", ns::RETRACT);
-    let own = |message: &&Arc<Message>| message.stanza_id == id && message.occupant_id.as_deref() == Some(&*occupant.id);
-    existing.history.iter().find(own).is_some_and(|message| !message.content.as_str().contains(&retracts))
+pub(crate) fn takes_back(existing: &Existing, id: &str) -> bool {
+    shown(existing, id).is_some_and(|message| !message.content.as_str().contains("<retract xmlns='urn:xmpp:message-retract:"))
+}
+
+/// Newcomers are no longer shown this message, neither as history nor as the subject.
+pub(crate) fn forget(existing: &mut Existing, id: &str) {
+    history::forget(existing, id);
+    existing.subject.take_if(|subject| subject.message.stanza_id == id);
 }
 
 /// Both versions of XEP-0425 ask in their own way.
@@ -57,9 +95,9 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
         return Err(Refusal::forbidden("only moderators can retract the messages of others"));
     }
     let id = payload.attribute("id").unwrap_or_default();
-    let is_known = existing.history.iter().any(|message| message.stanza_id == id);
-    let is_archived = || existing.archive.zip(place_of(id)).is_some_and(|(archive, place)| place >= archive && id.len() > 16);
-    if !is_known && !is_archived() {
+    // The archive of a room from before level 4 begins with ids that the room cannot check.
+    let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
+    if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
         return Err(Refusal::item_not_found("this room has no message with this id; it is the one by which the room names it"));
     }
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
@@ -68,20 +106,23 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
     Ok(Outcome::Log(Change::Retract(retraction)))
 }
 
-/// What everybody is told, in both versions of the standard.
-fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fragment {
+/// Adds the moderator and the reason to an element of each version of XEP-0425.
+fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, old]: [Element; 2]) -> [Element; 2] {
     let by = room.jid().with_nick(&retraction.by).to_string();
     let moderator = existing.occupants.get(&retraction.by).map(|occupant| occupant_id(&occupant.id));
     let reason = |namespace| retraction.reason.as_deref().map(|reason| Element::new("reason", namespace).with_text(reason));
-    let moderated = Element::new("moderated", ns::MODERATE).with("by", &by).with_children(moderator);
-    let retract =
-        Element::new("retract", ns::RETRACT).with("id", &retraction.id).with_child(moderated).with_children(reason(ns::RETRACT));
-    let moderated = Element::new("moderated", ns::MODERATE_OLD)
-        .with("by", &by)
-        .with_child(Element::new("retract", ns::RETRACT_OLD))
-        .with_children(reason(ns::MODERATE_OLD));
-    let apply = Element::new("apply-to", ns::FASTEN).with("id", &retraction.id).with_child(moderated);
-    Fragment::of([&retract, &apply])
+    let moderated = |namespace| Element::new("moderated", namespace).with("by", &by);
+    [
+        new.with_child(moderated(ns::MODERATE).with_children(moderator)).with_children(reason(ns::RETRACT)),
+        moderated(ns::MODERATE_OLD).with_child(old).with_children(reason(ns::MODERATE_OLD)),
+    ]
+}
+
+/// What everybody is told, in both versions of the standard.
+fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fragment {
+    let retract = [Element::new("retract", ns::RETRACT).with("id", &retraction.id), Element::new("retract", ns::RETRACT_OLD)];
+    let [new, old] = moderated(room, existing, retraction, retract);
+    Fragment::of([&new, &Element::new("apply-to", ns::FASTEN).with("id", &retraction.id).with_child(old)])
 }
 
 pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> Vec<Effect> {
@@ -91,27 +132,55 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
         nick: None,
         occupant_id: None,
         id: None,
-        stanza_id: message::stanza_id(existing, true, entry),
+        stanza_id: existing.stanza_id(entry, true, None),
         lang: None,
         content: announcement(room, existing, retraction),
         time: entry.time,
         dated: false,
     });
     if let Some(existing) = room.existing.as_deref_mut() {
-        history::forget(existing, &retraction.id, None);
+        forget(existing, &retraction.id);
     }
     vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
 }
 
-impl Room {
-    /// The message of the archive whose content a committed entry wipes.
-    pub fn wiped(&self, entry: &Entry) -> Option<Wiped> {
-        let existing = self.existing.as_deref().filter(|_| !planted::is(Bug::RetractionUnwiped))?;
-        let (id, author) = match &entry.change {
-            Change::Message(said) => (said.retracts.as_deref()?, Some(existing.occupants.get(&said.nick)?.id.clone())),
-            Change::Retract(retraction) => (&*retraction.id, None),
-            _ => return None,
-        };
-        Some(Wiped { archive: existing.archive?, index: place_of(id)?, id: id.into(), author })
-    }
+/// The tombstone that an entry puts into the archive (XEP-0424 §4, XEP-0425 §4). `room` is the room before the entry.
+///
+/// All replicas must make the same one, also those that lack a part of the archive. So it names the sender only if the room itself
+/// can tell: the message is recent, or its sender is in the room.
+pub(crate) fn tombstone(room: &Room, entry: &Entry) -> Option<Tombstone> {
+    let existing = room.existing.as_deref().filter(|_| !planted::is(Bug::RetractionUnwiped))?;
+    let retracted = |by: &str| {
+        let stamped = |namespace| Element::new("retracted", namespace).with("stamp", &entry.time.to_string());
+        [stamped(ns::RETRACT).with("id", by), stamped(ns::RETRACT_OLD)]
+    };
+    let (id, content) = match &entry.change {
+        Change::Message(said) => {
+            let id = said.retracts.as_ref()?;
+            let by = message::record(room, said, entry)?;
+            (id, retracted(by.id.as_ref().unwrap_or(&by.stanza_id)))
+        }
+        Change::Retract(retraction) => {
+            (&retraction.id, moderated(room, existing, retraction, retracted(&existing.stanza_id(entry, true, None))))
+        }
+        _ => return None,
+    };
+    let original = shown(existing, id);
+    let present = || existing.occupants.values().find(|occupant| existing.is_sent_by(id, &occupant.id));
+    let (nick, occupant_id) = match original {
+        Some(original) => (original.nick.clone(), original.occupant_id.clone()),
+        None => present().map(|sender| (sender.nick.clone(), sender.id.clone())).unzip(),
+    };
+    let message = Message {
+        room: room.jid().clone(),
+        nick,
+        occupant_id,
+        id: original.and_then(|original| original.id.clone()),
+        stanza_id: id.clone(),
+        lang: None,
+        content: Fragment::of(&content),
+        time: entry.time,
+        dated: false,
+    };
+    Some(Tombstone { archive: existing.archive?, index: entry.index, of: place_of(id)?, message: Arc::new(message) })
 }

@@ -201,11 +201,9 @@ impl Stage {
     }
 
     fn commit(&mut self, entry: Entry) {
-        let effects = self.room.apply(&entry);
-        self.kept.extend(self.room.kept(&entry, &effects));
-        if let Some(wiped) = self.room.wiped(&entry) {
-            self.kept.iter_mut().filter(|kept| kept.is_of(&wiped)).for_each(|kept| *kept = kept.wiped());
-        }
+        let mut archived = Vec::new();
+        let effects = self.room.apply_and_archive(&entry, &mut archived);
+        archived.into_iter().for_each(|change| change.apply_to(&mut self.kept));
         self.send(&effects);
     }
 
@@ -258,6 +256,7 @@ impl Stage {
 /// The stanza without the parts that are the same in every stanza.
 fn shortened(text: &str) -> String {
     let mut text = text
+        .replace("<x xmlns='vcard-temp:x:update'/>", "")
         .replace(" xmlns='http://jabber.org/protocol/muc#", " #='")
         .replace(" xmlns='http://jabber.org/protocol/muc'", " #='muc'")
         .replace(" xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'", "");

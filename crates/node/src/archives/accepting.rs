@@ -1,4 +1,4 @@
-//! Archives after the loss of files on a node that is alone.
+//! Archives after the loss of files that no other node has.
 
 use std::io;
 use std::path::Path;
@@ -6,12 +6,13 @@ use std::path::Path;
 use conclave_archive::{Archive, Damage};
 use conclave_raft::Stopped;
 
+use super::files::repeat_wipes;
 use super::{DIR, archive_dir};
 use crate::backup::group_of;
 
-/// Gives up what cannot be read of the archives in the directory of a node that does not run, and keeps every message that is whole. What the log has lost goes,
-/// too: it will use the places again. Call it only for a node that is alone, since others have what is damaged here.
-pub fn accept_loss(node: &Path, stopped: &Stopped) -> io::Result<Vec<Damage>> {
+/// Gives up what cannot be read of the archives in the directory of a node that does not run, and keeps every message that is whole. Call it only if no other
+/// node has what is damaged here. `log` is that of a node that is alone. What it has lost goes, too: it will use the places again.
+pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>> {
     let mut lost = Vec::new();
     let all = match std::fs::read_dir(node.join(DIR)) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(lost),
@@ -25,8 +26,12 @@ pub fn accept_loss(node: &Path, stopped: &Stopped) -> io::Result<Vec<Damage>> {
             let _ = archive.verify(&segment.name);
         }
         lost.extend(archive.accept_loss()?);
-        let last = stopped.replicas().get(&group_of(shard)).map_or(0, |replica| replica.index);
-        archive.truncate_from(last + 1)?;
+        // Messages that could not be read were not wiped either.
+        repeat_wipes(&mut archive)?;
+        if let Some(log) = log {
+            let last = log.replicas().get(&group_of(shard)).map_or(0, |replica| replica.index);
+            archive.truncate_from(last + 1)?;
+        }
     }
     Ok(lost)
 }
@@ -59,7 +64,7 @@ mod tests {
         // Within the body of the first record.
         bytes[80] ^= 1;
         fs::write(path, bytes).unwrap();
-        let lost = accept_loss(&node, &Stopped::open(&node.join("raft")).unwrap()).unwrap();
+        let lost = accept_loss(&node, Some(&Stopped::open(&node.join("raft")).unwrap())).unwrap();
         assert_eq!(lost.len(), 1, "{lost:?}");
         let mut archive = Archive::open(&dir).unwrap();
         assert_eq!((archive.damaged(), archive.last()), (vec![], Some((5, 0))));

@@ -92,14 +92,11 @@ impl Archives {
         }
     }
 
-    /// Whether an old replica may go. It has to stay while it is the only one with the whole archive.
+    /// Whether an old replica may go. It has to stay while none of the others has all that it has, even if a part of that is damaged.
     pub async fn may_go(&self, raft: &Node, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let is_whole = |replica: Result<Replica, String>| {
-            replica.map(|replica| (replica.missing.is_none() && replica.damaged.is_empty()).then_some(replica.last))
-        };
-        let Ok(Some(last)) = is_whole(self.replica(raft, shard, old).await) else { return true };
+        let Ok(old) = self.replica(raft, shard, old).await else { return true };
         for node in staying {
-            if is_whole(self.replica(raft, shard, *node).await).is_ok_and(|has| has.is_some_and(|has| has + LAG_MAX >= last)) {
+            if self.replica(raft, shard, *node).await.is_ok_and(|other| other.can_replace(&old)) {
                 return true;
             }
         }
@@ -120,6 +117,11 @@ impl Archives {
 }
 
 impl Replica {
+    fn can_replace(&self, old: &Replica) -> bool {
+        let lacks_more = self.missing > old.missing || self.damaged.iter().any(|name| old.segments.contains_key(name));
+        !lacks_more && self.last.max(self.missing.unwrap_or(0)) + LAG_MAX >= old.last
+    }
+
     fn here(node: NodeId, found: Found) -> Replica {
         let has = list(&found);
         Replica::of(node, Way::Here(found.reader), has)
@@ -254,6 +256,17 @@ mod tests {
             lacks.extend(copied.lacks);
         }
         (indexes, lacks)
+    }
+
+    #[test]
+    fn a_damaged_replica_does_not_give_way_to_one_that_has_less() {
+        let root = tempfile::tempdir().unwrap();
+        let whole = |node| replica(root.path(), node, &records(), false);
+        let damaged =
+            |whole: Replica| Replica { damaged: whole.segments.keys().cloned().collect(), segments: BTreeMap::new(), ..whole };
+        let all = [whole(1), damaged(whole(2)), Replica { missing: Some(6), segments: BTreeMap::new(), ..whole(3) }];
+        let replaces = all.each_ref().map(|new| all.each_ref().map(|old| new.can_replace(old)));
+        assert_eq!(replaces, [[true, true, true], [false, true, true], [false, false, true]]);
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
-//! A replica that began with the state of another one lacks the archive from before. It fetches that from a replica which has everything. A damaged segment is
+//! A replica that began with the state of another one lacks the archive from before. It fetches that from the other replicas. A damaged segment is
 //! fetched in the same way. Meanwhile the node serves.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use conclave_raft::{Channel, NodeId};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, Response, Status};
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use super::{Archives, Found, Job, Lack};
 use crate::membership::Cluster;
@@ -83,6 +83,13 @@ impl Archives {
                 if self.fetch_from_any(&cluster, shard, &lack).await {
                     pauses.remove(&shard);
                 } else {
+                    if pause == PAUSE_MAX {
+                        warn!(
+                            name: "archive_unhealed", shard, damaged = ?lack.damaged, missing_upto = lack.upto,
+                            "no other node gives what the archive lacks. If none has it, stop this node and run \
+                             `conclave cluster accept-loss --archives`"
+                        );
+                    }
                     pauses.insert(shard, (Instant::now() + pause, PAUSE_MAX.min(2 * pause)));
                 }
             }
@@ -91,9 +98,11 @@ impl Archives {
 
     async fn fetch_from_any(&self, cluster: &Cluster, shard: u16, lack: &Lack) -> bool {
         let voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
+        // The segments that are whole here now. Each peer may have others of them.
+        let mut whole = BTreeSet::new();
         for node in voters.into_iter().filter(|node| *node != cluster.me().borrow().node) {
             let Some(channel) = cluster.raft().channel(NodeId(node.into())) else { continue };
-            match self.fetch(shard, lack, channel).await {
+            match self.fetch(shard, lack, channel, &mut whole).await {
                 Ok(()) => {
                     info!(name: "archive_fetched", shard, "the archive is whole again, with the help of node {node}");
                     return true;
@@ -105,24 +114,31 @@ impl Archives {
     }
 
     /// Fetches segments from one peer, the newest first. Those that are here are passed over, so that a second attempt goes on where the first one failed.
-    async fn fetch(&self, shard: u16, lack: &Lack, channel: Channel) -> Result<(), String> {
+    async fn fetch(&self, shard: u16, lack: &Lack, channel: Channel, whole: &mut BTreeSet<String>) -> Result<(), String> {
         // A piece is smaller than what the connection takes.
         let mut peer = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
         let asked = timeout(ANSWER_MAX, peer.list(wire::ListRequest { shard: shard.into() })).await;
         let has = asked.map_err(|_| "no answer".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
-        check(&has, lack)?;
+        check_reach(&has, lack)?;
         let here = self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("no replica of this shard is here")?;
         let here: BTreeMap<String, u64> = here.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
-        for segment in has.segments.iter().rev().filter(wanted) {
+        let wanted: Vec<_> = has.segments.iter().rev().filter(wanted).collect();
+        for segment in &wanted {
             // On the same file system, and outside of the directories of archives.
             let file = self.dir.join(format!("{shard}.fetched"));
             receive(&mut peer, shard, segment, &file).await.map_err(|unreceived| unreceived.why)?;
             let name = segment.name.clone();
             self.ask(|adopted| Job::Adopt { shard, name, file, adopted }).await.ok_or("the node ends")??;
         }
-        self.ask(|done| Job::Complete { shard, upto: lack.upto, done }).await.ok_or_else(|| "the node ends".to_owned())
+        whole.extend(has.segments.iter().map(|segment| segment.name.clone()));
+        let all = check_all_came(&has, lack, whole);
+        if all.is_ok() || !wanted.is_empty() {
+            let upto = lack.upto.filter(|_| all.is_ok());
+            self.ask(|done| Job::Complete { shard, upto, done }).await.ok_or("the node ends")?;
+        }
+        all
     }
 }
 
@@ -130,19 +146,23 @@ fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
     lack.upto.is_some_and(|upto| first <= upto) || lack.damaged.contains(name)
 }
 
-/// Whether a peer has all that is lacking here.
-fn check(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
+/// Whether the segments of a peer begin and end where they do on whole replicas, and reach far enough.
+fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
     if has.missing.is_some() {
         return Err("it lacks a part itself".to_owned());
     }
     if lack.upto.is_some_and(|upto| has.last < upto) {
         return Err(format!("it has the archive up to {}", has.last));
     }
+    Ok(())
+}
+
+fn check_all_came(has: &wire::ListReply, lack: &Lack, whole: &BTreeSet<String>) -> Result<(), String> {
     let first = |name: &str| name.split('.').next().and_then(|first| first.parse().ok()).unwrap_or(0);
-    if let Some(name) = has.damaged.iter().find(|name| is_wanted(lack, name, first(name))) {
+    if let Some(name) = has.damaged.iter().find(|name| is_wanted(lack, name, first(name)) && !whole.contains(*name)) {
         return Err(format!("its {name} is damaged"));
     }
-    match lack.damaged.iter().find(|name| !has.segments.iter().any(|segment| segment.name == **name)) {
+    match lack.damaged.iter().find(|name| !whole.contains(*name)) {
         Some(name) => Err(format!("it has no {name}")),
         None => Ok(()),
     }
@@ -193,8 +213,13 @@ pub(super) async fn receive(
 mod tests {
     use super::*;
 
+    fn check(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
+        check_reach(has, lack)?;
+        check_all_came(has, lack, &has.segments.iter().map(|segment| segment.name.clone()).collect())
+    }
+
     #[test]
-    fn only_a_peer_that_has_all_of_it_helps() {
+    fn an_archive_is_whole_when_each_segment_has_come_from_some_peer() {
         let name = |first: u64| format!("{first:020}.seg");
         let segments = [1, 50].map(|first| wire::Segment { name: name(first), first, last: first + 40, bytes: 1 });
         let whole = wire::ListReply { segments: segments.into(), missing: None, damaged: Vec::new(), last: 90 };
@@ -204,9 +229,10 @@ mod tests {
         let lacks = |has: wire::ListReply, lack: &Lack| check(&has, lack).unwrap_err();
         assert_eq!(lacks(wire::ListReply { missing: Some(3), ..whole.clone() }, &damaged), "it lacks a part itself");
         assert_eq!(lacks(wire::ListReply { last: 59, ..whole.clone() }, &missing), "it has the archive up to 59");
-        let hurt = wire::ListReply { damaged: vec![name(1)], ..whole.clone() };
+        let hurt = wire::ListReply { damaged: vec![name(1)], segments: whole.segments[1..].to_vec(), ..whole.clone() };
         assert_eq!(lacks(hurt.clone(), &missing), format!("its {} is damaged", name(1)));
         assert_eq!(check(&hurt, &damaged), Ok(()), "it still has what is damaged here");
+        assert_eq!(check_all_came(&hurt, &missing, &[name(1), name(50)].into()), Ok(()), "another peer has given it");
         let shorter = wire::ListReply { segments: whole.segments[..1].to_vec(), ..whole.clone() };
         assert_eq!(lacks(shorter, &damaged), format!("it has no {}", name(50)));
         let forgotten = wire::ListReply { segments: Vec::new(), ..whole };

@@ -1,16 +1,16 @@
 //! The thread that writes: the files of all shards.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::io::ErrorKind;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use conclave_archive::{Archive, Damage, Reader, Record};
-use conclave_muc::archive::Wiped;
 use conclave_xmpp::Timestamp;
-use tracing::{debug, error, info, warn};
+use tracing::{error, info, warn};
 
-use super::{Found, Lack, is_of};
+use super::records::{WIPES, Wipe};
+use super::{Found, Lack};
 
 /// Exit code of a process that ends because of its disk: `EX_IOERR` of sysexits.h, as for the log.
 const EXIT_IO: i32 = 74;
@@ -22,18 +22,13 @@ const SEGMENT: &str = ".seg";
 pub(super) struct Files {
     dir: PathBuf,
     shards: BTreeMap<u16, Archive>,
-    /// What was wiped while an archive lacked something. A segment that comes later may have been read before that.
-    wiped: BTreeMap<u16, VecDeque<Wiped>>,
-    /// The archives that were emptied meanwhile.
-    emptied: BTreeMap<u16, BTreeSet<u64>>,
+    /// Each wipe waits for the disk, so they are collected and done together.
+    wipes: BTreeMap<u16, Vec<Wipe>>,
 }
-
-/// Wipes of one shard that are repeated, at most. A segment takes seconds to come, and moderators are not so quick.
-const WIPED_MAX: usize = 10_000;
 
 impl Files {
     pub fn new(dir: PathBuf) -> Files {
-        Files { dir, shards: BTreeMap::new(), wiped: BTreeMap::new(), emptied: BTreeMap::new() }
+        Files { dir, shards: BTreeMap::new(), wipes: BTreeMap::new() }
     }
 
     /// If the log has brought messages to the archive that are not there, the replica began with the state of another one.
@@ -51,50 +46,14 @@ impl Files {
         for record in records {
             archive.append(record).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
         }
+        records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
     }
 
-    /// Who sent the message is known only here. All replicas have the same archive, so all of them wipe it, or none does.
-    pub fn wipe(&mut self, shard: u16, wiped: Vec<Wiped>) {
-        self.wipe_once(shard, &wiped);
-        let lacks = self.shards.get(&shard).is_some_and(|archive| !archive.damaged().is_empty());
-        if lacks {
-            let all = self.wiped.entry(shard).or_default();
-            all.extend(wiped);
-            all.drain(..all.len().saturating_sub(WIPED_MAX));
-        } else {
-            self.wiped.remove(&shard);
-        }
-    }
-
-    fn wipe_once(&mut self, shard: u16, wiped: &[Wiped]) {
-        let (dir, archive) = self.of(shard);
-        let reader = archive.reader();
-        let is_here = |wiped: &&Wiped| match reader.find(wiped.archive, wiped.index, 0) {
-            Ok(found) => found.is_some_and(|record| is_of(&record, wiped)),
-            Err(damage) => {
-                debug!(shard, "a retracted message is not wiped yet, because it cannot be read: {damage}");
-                false
-            }
-        };
-        let here: Vec<_> = wiped.iter().filter(is_here).map(|wiped| (wiped.archive, wiped.index, 0)).collect();
-        archive.wipe_all(&here).map(drop).unwrap_or_else(|cause| stop(dir, "wipe a message in", &cause));
-    }
-
-    /// A room that is destroyed takes what was said in it along.
-    pub fn empty(&mut self, shard: u16, room: u64) {
-        let (dir, archive) = self.of(shard);
-        match archive.wipe_owner(room) {
-            Ok(_) => {}
-            // A good copy comes from another node, and is emptied then. What stays damaged is read by nobody: the room is gone.
-            Err(cause) if matches!(cause.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) => {
-                debug!(shard, "a destroyed room is not wiped yet: {cause}")
-            }
-            Err(cause) => stop(dir, "wipe a destroyed room in", &cause),
-        }
-        if archive.damaged().is_empty() {
-            self.emptied.remove(&shard);
-        } else {
-            self.emptied.entry(shard).or_default().insert(room);
+    /// Wipes what the records have asked for since the last call. After a start, the log asks for some again.
+    pub fn finish_wiping(&mut self) {
+        for (shard, wipes) in std::mem::take(&mut self.wipes) {
+            let (dir, archive) = self.of(shard);
+            wipe(archive, wipes).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         }
     }
 
@@ -106,7 +65,7 @@ impl Files {
                 info!(shard, "{gone} files of the archive were older than `archive_days`, and are deleted");
             }
         }
-        // Damage is fetched anew from another node.
+        // Damage is fetched again from another node.
         if let Some(Err(damage)) = archive.next_to_verify().map(|name| archive.verify(&name)) {
             error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
         }
@@ -127,11 +86,9 @@ impl Files {
         Some(Found { reader: archive.reader(), last: archive.last().map_or(0, |(index, _)| index) })
     }
 
-    /// What cannot be deleted is deleted by whoever looks after the disk: nobody reads it any more.
+    /// Files that cannot be deleted are left to the operator: nobody reads them any more.
     pub fn forget(&mut self, shard: u16) {
         self.shards.remove(&shard);
-        self.wiped.remove(&shard);
-        self.emptied.remove(&shard);
         let dir = self.dir.join(shard.to_string());
         if let Err(cause) = std::fs::remove_dir_all(&dir) {
             warn!(shard, "could not delete {}: {cause}", dir.display());
@@ -149,17 +106,14 @@ impl Files {
     }
 
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
-        let (_, archive) = self.of(shard);
-        archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-        let wiped: Vec<Wiped> = self.wiped.get(&shard).into_iter().flatten().cloned().collect();
-        self.wipe_once(shard, &wiped);
-        self.emptied.get(&shard).cloned().unwrap_or_default().into_iter().for_each(|room| self.empty(shard, room));
-        Ok(())
+        self.of(shard).1.adopt_segment(name, file).map_err(|damage| damage.to_string())
     }
 
-    /// What has come closes the gap, if none has opened since.
+    /// The segments that have come close the gap, if none has opened since. All wipes are repeated first: those in the new segments
+    /// may concern old ones, and the peer may have been behind with its own.
     pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
         let (dir, archive) = self.of(shard);
+        repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         if upto.is_some() && archive.missing() == upto {
             archive.set_missing(None).unwrap_or_else(|cause| stop(dir, "mark an archive as whole in", &cause));
         }
@@ -174,6 +128,30 @@ impl Files {
         });
         (&self.dir, archive)
     }
+}
+
+/// Carries out all records of the archive that wipe others.
+pub(super) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
+    archive.records_of_owners(WIPES, 0..=u64::MAX).try_for_each(|records| wipe(archive, records.iter().filter_map(Wipe::of)))
+}
+
+/// A message that cannot be read is passed over. It is wiped when a good copy has come.
+fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<()> {
+    let mut places = Vec::new();
+    for wipe in wipes {
+        let place = |record: Record| wipe.concerns(&record).then_some((record.owner, record.index, record.part));
+        match wipe {
+            Wipe::Message(ref kept) => {
+                places.extend(archive.reader().find(kept.archive, kept.index, 0).ok().flatten().and_then(place))
+            }
+            // The number of an archive is the index of its first message.
+            Wipe::Room { archive: room, index } => {
+                archive.wipe_owner(room, room..=index)?;
+                places.extend(archive.records_of_owners(WIPES, room..=index).flatten().filter_map(place));
+            }
+        }
+    }
+    archive.wipe_all(&places).map(drop)
 }
 
 /// Ends the process, as for the log: after a write that failed nobody knows what is on the disk.

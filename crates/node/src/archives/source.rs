@@ -4,10 +4,15 @@ use std::fmt;
 
 use conclave_archive::{Damage, Query, Reader, Record};
 use conclave_cluster::wire::Undecodable;
-use conclave_cluster::wire::archive::{decode, encode};
-use conclave_muc::archive::{Kept, Page, Source, Wanted, Wiped};
+use conclave_cluster::wire::archive::decode;
+use conclave_muc::archive::{Extent, Kept, Page, Retention, Source, Wanted};
 use conclave_muc::effect::Message;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
+
+use super::records::{Wipe, stanza_id, tombstones_of};
+
+/// Tombstones for one place that are read, at most. The first one is right, unless a moderator has named a wrong id of an old form.
+const TOMBSTONES_MAX: usize = 4;
 
 /// The messages of one room.
 pub(super) struct Room<'a> {
@@ -39,52 +44,28 @@ impl Room<'_> {
         }
         decode(&record.body, self.room, self.archive, record.index).map_err(Unreadable::Record)
     }
-}
 
-impl Room<'_> {
-    /// What is left of a message that was retracted: its place, its time and its id.
+    /// The tombstone of a message that was retracted. If that cannot be read, the place, the time and the id are left.
     fn wiped(&self, record: &Record) -> Kept {
-        let stanza_id = match u32::try_from(record.id_hash) {
-            Ok(end) => format!("{:016x}{end:08x}", record.index),
-            Err(_) => format!("{:016x}", record.index),
-        };
         let message = Message {
             room: self.room.clone(),
             nick: None,
             occupant_id: None,
             id: None,
-            stanza_id: stanza_id.into(),
+            stanza_id: stanza_id(record).into(),
             lang: None,
             content: Fragment::default(),
             time: Timestamp(record.time_ms),
             dated: false,
         };
-        Kept { archive: self.archive, index: record.index, message: message.into(), sender: None }
+        let empty = Kept { archive: self.archive, index: record.index, message: message.into(), sender: None };
+        let (owner, after) = (tombstones_of(record.index), Some((record.index, u32::MAX)));
+        let found = self.reader.page(&Query { owner, after, max: TOMBSTONES_MAX, ..Query::default() }).unwrap_or_default();
+        match found.records.iter().filter_map(Wipe::of).find(|wipe| wipe.concerns(record)) {
+            Some(Wipe::Message(tombstone)) => empty.replaced_by(&tombstone.message),
+            _ => empty,
+        }
     }
-}
-
-/// A message as it is stored.
-pub(crate) fn record_of(kept: &Kept) -> Record {
-    Record {
-        index: kept.index,
-        time_ms: kept.message.time.0,
-        owner: kept.archive,
-        id_hash: end_of(&kept.message.stanza_id),
-        body: encode(kept),
-        ..Record::default()
-    }
-}
-
-/// Whether a record has the content that is to be wiped.
-pub(crate) fn is_of(record: &Record, wiped: &Wiped) -> bool {
-    // The rooms of a shard have archives of their own, and the address is not compared.
-    let room = BareJid::from_stored("");
-    !record.body.is_empty() && decode(&record.body, &room, record.owner, record.index).is_ok_and(|kept| kept.is_of(wiped))
-}
-
-/// What a stanza id has behind the place in the log, for the head of a record, which is never wiped. Ids of feature level 1 have nothing there.
-fn end_of(stanza_id: &str) -> u64 {
-    stanza_id.get(16..24).and_then(|end| u32::from_str_radix(end, 16).ok()).map_or(u64::MAX, u64::from)
 }
 
 impl Source for Room<'_> {
@@ -110,7 +91,9 @@ impl Source for Room<'_> {
         record.map(|record| self.read(&record)).transpose()
     }
 
-    fn count(&self) -> u64 {
-        self.reader.count(self.archive)
+    fn extent(&self, retention: Retention) -> Result<Extent, Unreadable> {
+        let (since, max) = (retention.since.unwrap_or_default(), retention.messages_max.unwrap_or(u64::MAX));
+        let extent = self.reader.extent(self.archive, since.0, max).map_err(Unreadable::File)?;
+        Ok(Extent { after: extent.after.map(|(index, _)| index), count: extent.count })
     }
 }

@@ -1,13 +1,16 @@
 use std::sync::Arc;
 
-use conclave_muc::archive::{Asked, Selection};
+use conclave_muc::archive::{Asked, Kept, Retention, Selection, Tombstone};
 use conclave_muc::effect::Message;
 use conclave_xmpp::{BareJid, Fragment, FullJid, Head, Iq, IqKind, Timestamp};
 
 use super::*;
 
-pub(crate) fn kept(index: u64, text: &str) -> Kept {
-    let message = Message {
+/// The time of each entry is a day after that of the one before, so each has a segment of its own.
+const DAY_MS: u64 = 86_400_000;
+
+fn message(index: u64, text: &str) -> Message {
+    Message {
         room: room(),
         nick: None,
         occupant_id: None,
@@ -15,10 +18,33 @@ pub(crate) fn kept(index: u64, text: &str) -> Kept {
         stanza_id: format!("{index:016x}").into(),
         lang: None,
         content: Fragment::from_stored(&format!("<body>{text}</body>")),
-        time: Timestamp(index * 1000),
+        time: Timestamp(index * DAY_MS),
         dated: false,
-    };
-    Kept { archive: 3, index, message: Arc::new(message), sender: None }
+    }
+}
+
+pub(crate) fn kept(index: u64, text: &str) -> Archived {
+    Archived::Kept(Kept { archive: 3, index, message: Arc::new(message(index, text)), sender: None })
+}
+
+/// The tombstone reads `+`.
+fn tombstone(index: u64, of: u64, id: &str) -> Tombstone {
+    Tombstone { archive: 3, index, of, message: Arc::new(Message { stanza_id: id.into(), ..message(index, "+") }) }
+}
+
+pub(crate) fn retracted(index: u64, of: u64) -> Archived {
+    Archived::Retracted(tombstone(index, of, &format!("{of:016x}")))
+}
+
+/// Closes the gap up to an entry with the segments from `first` on.
+async fn fetch(archives: &Archives, whole: &Archives, first: u64, upto: u64) {
+    let reader = whole.ask(|found| Job::Find { shard: 7, found }).await.unwrap().unwrap().reader;
+    for segment in reader.segments().into_iter().rev().filter(|segment| segment.first >= first) {
+        let (name, file) = (segment.name, archives.dir.join("fetched"));
+        std::fs::write(&file, reader.read_segment(&name, 0, 1 << 20).unwrap()).unwrap();
+        archives.ask(|adopted| Job::Adopt { shard: 7, name, file, adopted }).await.unwrap().unwrap();
+    }
+    archives.ask(|done| Job::Complete { shard: 7, upto: Some(upto), done }).await.unwrap();
 }
 
 fn room() -> BareJid {
@@ -32,6 +58,7 @@ async fn said(archives: &Archives) -> Result<String, StanzaError> {
         iq: Iq { head: Head { id: Some("1".into()), ..Head::default() }, kind: IqKind::Set, payloads: Vec::new() },
         asker: FullJid::parse("a@h/1").unwrap(),
         sees_jids: false,
+        retention: Retention::default(),
         asked: Asked::Messages(Box::new(Selection { max: 10, ..Selection::default() })),
     };
     let stanzas = archives.answer(7, query).await?;
@@ -68,13 +95,7 @@ async fn an_archive_with_a_gap_says_so_until_it_has_the_rest() {
     assert!(said(&archives).await.unwrap_err().text.unwrap().contains("is missing here"));
     let lacks = archives.ask(Job::Lacks).await.unwrap();
     assert_eq!(lacks, [(7, Lack { upto: Some(5), damaged: Vec::new() })]);
-    let reader = whole.ask(|found| Job::Find { shard: 7, found }).await.unwrap().unwrap().reader;
-    let segment = &reader.segments()[0];
-    let file = dir.path().join("fetched");
-    std::fs::write(&file, reader.read_segment(&segment.name, 0, 1 << 20).unwrap()).unwrap();
-    let name = segment.name.clone();
-    archives.ask(|adopted| Job::Adopt { shard: 7, name, file, adopted }).await.unwrap().unwrap();
-    archives.ask(|done| Job::Complete { shard: 7, upto: Some(5), done }).await.unwrap();
+    fetch(&archives, &whole, 0, 5).await;
     assert_eq!(said(&archives).await.unwrap(), "abc");
     assert_eq!(archives.ask(Job::Lacks).await.unwrap(), []);
 }
@@ -85,14 +106,26 @@ async fn only_the_message_that_is_meant_is_wiped() {
     let archives = Archives::start(dir.path().to_owned()).unwrap();
     archives.begin(7, 0);
     archives.keep(7, &[kept(4, "a"), kept(5, "b"), kept(6, "c")]);
-    let wiped =
-        |index: u64, id: &str, author: Option<&str>| Wiped { archive: 3, index, id: id.into(), author: author.map(Into::into) };
-    archives.wipe(7, wiped(4, "0000000000000004ffffffff", None));
-    archives.wipe(7, wiped(5, "0000000000000005", Some("somebody")));
-    archives.wipe(7, wiped(6, "0000000000000006", None));
-    archives.wipe(7, wiped(6, "0000000000000006", None));
-    archives.wipe(7, wiped(9, "0000000000000009", None));
-    assert_eq!(said(&archives).await.unwrap(), "ab");
+    let of_another_room = Tombstone { archive: 2, ..tombstone(8, 5, "0000000000000005") };
+    archives.keep(7, &[tombstone(7, 4, "0000000000000004ffffffff"), of_another_room].map(Archived::Retracted));
+    archives.keep(7, &[retracted(9, 6), retracted(10, 6), retracted(11, 99)]);
+    assert_eq!(said(&archives).await.unwrap(), "ab+");
+}
+
+#[tokio::test]
+async fn a_replica_wipes_what_was_retracted_or_destroyed_while_it_was_away() {
+    let ended = Archived::Ended { archive: 3, index: 7, time: Timestamp(7 * DAY_MS) };
+    for (last, left) in [(kept(7, "c"), "+bc"), (ended, "")] {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [archives, whole] = dirs.each_ref().map(|dir| Archives::start(dir.path().to_owned()).unwrap());
+        let log = [kept(4, "a"), kept(5, "b"), retracted(6, 4), last];
+        whole.keep(7, &log);
+        archives.keep(7, &log[..2]);
+        archives.begin(7, 7);
+        assert!(said(&archives).await.is_err());
+        fetch(&archives, &whole, 6, 7).await;
+        assert_eq!(said(&archives).await.unwrap(), left);
+    }
 }
 
 #[tokio::test]
@@ -101,8 +134,8 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     let archives = Archives::start(dir.path().to_owned()).unwrap();
     archives.begin(7, 0);
     archives.keep(7, &[kept(4, "a"), kept(5, "b")]);
-    archives.tend(7, Some(Timestamp(5000)));
-    assert_eq!(said(&archives).await.unwrap(), "ab", "the last one is not old");
+    archives.tend(7, Some(Timestamp(5 * DAY_MS)));
+    assert_eq!(said(&archives).await.unwrap(), "b", "the last one is not old");
     let (synced, done) = oneshot::channel();
     archives.synced(7, || synced.send(()).unwrap());
     done.await.unwrap();

@@ -103,7 +103,7 @@ impl Contents {
 
     /// Counts some of an archive.
     pub fn count_archived(&mut self, archived: &Archived) {
-        self.archived += archived.records.len() as u64;
+        self.archived += archived.records.iter().filter(|record| crate::archives::is_message(record)).count() as u64;
         self.lacks.extend(archived.lacks.clone());
     }
 

@@ -1,11 +1,9 @@
 //! The state of a replica that does not run: its last checkpoint, and the entries after it.
 
-use std::collections::BTreeSet;
-
 use conclave_cluster::Shard;
 use conclave_cluster::meta::{Meta, last_change};
 use conclave_cluster::wire::{log, meta as meta_log};
-use conclave_muc::archive::{Kept, Wiped};
+use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, Pair, Stopped};
 use conclave_xmpp::Timestamp;
 
@@ -38,11 +36,7 @@ pub(super) struct FoldedShard {
     /// When the shard last changed.
     pub time: Timestamp,
     /// What the entries after the checkpoint brought to the archive. The disk may lack it.
-    pub kept: Vec<Kept>,
-    /// What they wiped from it.
-    pub wiped: Vec<Wiped>,
-    /// The archives that they emptied.
-    pub emptied: BTreeSet<u64>,
+    pub archived: Vec<Archived>,
 }
 
 /// Folds a replica of a shard.
@@ -50,22 +44,19 @@ pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<FoldedShard, St
     let (checkpoint, pairs) = stopped.checkpoint(group).map_err(|error| error.to_string())?;
     let mut state = Shard::read(checkpoint, &pairs).map_err(|cause| cause.to_string())?;
     drop(pairs);
-    let (mut kept, mut wiped, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut archived = Vec::new();
     for entry in stopped.entries(group) {
         let entry = entry.map_err(|error| error.to_string())?;
         match entry.proposal {
             Some(bytes) => {
                 let change = log::decode(&bytes).map_err(|cause| format!("entry {}: {cause}", entry.index))?;
-                let folded = state.fold(entry.index, &change);
-                kept.extend(folded.kept);
-                wiped.extend(folded.wiped);
-                emptied.extend(folded.emptied);
+                archived.extend(state.fold(entry.index, &change).archived);
             }
             None => state.pass(entry.index),
         }
     }
     let (index, time) = (state.applied(), last_change(&state));
-    Ok(FoldedShard { folded: Folded { state, index }, time, kept, wiped, emptied })
+    Ok(FoldedShard { folded: Folded { state, index }, time, archived })
 }
 
 /// Records, as a backup takes them.

@@ -7,12 +7,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_archive::Remains;
 use conclave_cluster::meta::Meta;
-use conclave_muc::archive::{self, Kept, Wiped};
+use conclave_muc::archive::{self, Archived};
 use conclave_raft::{GroupId, OpenError, Stopped};
 
 use super::folding::{self, Folded, FoldedShard};
 use super::{Head, META, Writer, group_of, name_of};
-use crate::archives::{archive_dir, is_of, record_of};
+use crate::archives::{Wipe, archive_dir, records_of};
 use crate::membership::raft_dir;
 
 /// Why nothing is salvaged.
@@ -69,12 +69,12 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
     for shard in shards {
         let group = group_of(shard);
         match best(&found, group, say, folding::shard) {
-            Some(FoldedShard { folded: Folded { state, index }, time, kept, wiped, emptied }) => {
+            Some(FoldedShard { folded: Folded { state, index }, time, archived }) => {
                 say(format!("{}: to entry {index}, of {time}", name_of(group)));
                 if meta.feature_level() >= archive::SINCE_LEVEL {
                     let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
                     let archive = (index, state.archived());
-                    let damaged = write_archive(&mut writer, group, Remains::of(dirs)?, archive, (&kept, &wiped, &emptied))?;
+                    let damaged = write_archive(&mut writer, group, Remains::of(dirs)?, archive, &archived)?;
                     damaged.iter().for_each(|file| {
                         say(format!("{} is damaged; another directory may have what is lost in it", file.display()))
                     });
@@ -95,9 +95,11 @@ fn write_archive(
     group: GroupId,
     mut remains: Remains,
     (upto, archived): (u64, u64),
-    (kept, wiped, emptied): (&[Kept], &[Wiped], &BTreeSet<u64>),
+    logged: &[Archived],
 ) -> io::Result<Vec<PathBuf>> {
-    kept.iter().for_each(|kept| remains.add(record_of(kept)));
+    let logged = records_of(logged);
+    let wipes: Vec<Wipe> = logged.iter().filter_map(Wipe::of).collect();
+    logged.into_iter().for_each(|record| remains.add(record));
     let missing =
         remains.missing.map(|upto| format!("{}: messages up to entry {upto}, which these nodes never had", name_of(group)));
     writer.archive(group, Vec::new(), missing)?;
@@ -109,8 +111,7 @@ fn write_archive(
             break;
         }
         last = last.max(record.index);
-        let is_wiped = |wiped: &Wiped| wiped.index == record.index && is_of(&record, wiped);
-        if emptied.contains(&record.owner) || wiped.iter().any(is_wiped) {
+        if wipes.iter().any(|wipe| wipe.concerns(&record)) {
             record.body.clear();
         }
         records.push(record);
@@ -192,7 +193,7 @@ mod tests {
 
     use super::super::{Contents, Reader, Section};
     use super::*;
-    use crate::archives::tests::kept;
+    use crate::archives::tests::{kept, retracted};
 
     /// Meta of a cluster with one node and two shards.
     fn meta() -> Meta {
@@ -263,28 +264,22 @@ mod tests {
     #[test]
     fn an_archive_has_what_the_log_has_and_not_what_it_retracts() {
         let root = tempfile::tempdir().unwrap();
-        let (early, late) =
-            ([kept(4, "a"), kept(5, "b"), kept(6, "c")], [kept(6, "c"), kept(7, "d"), kept(8, "e"), kept(9, "f")]);
+        let (early, late) = (
+            [kept(4, "a"), kept(5, "b"), kept(6, "c")],
+            [kept(6, "c"), kept(7, "d"), retracted(8, 5), retracted(9, 7), kept(10, "f")],
+        );
         let mut archive = Archive::open(root.path()).unwrap();
-        early.iter().for_each(|kept| archive.append(&record_of(kept)).unwrap());
-        let retracted = |kept: &Kept| Wiped { archive: 3, index: kept.index, id: kept.message.stanza_id.clone(), author: None };
+        records_of(&early).iter().for_each(|record| archive.append(record).unwrap());
         let mut writer = Writer::begin(Vec::new(), &Head::of(&meta(), 0, true)).unwrap();
         let remains = Remains::of([root.path().to_owned()]).unwrap();
-        write_archive(
-            &mut writer,
-            group_of(0),
-            remains,
-            (8, 8),
-            (&late, &[retracted(&early[1]), retracted(&late[1])], &BTreeSet::new()),
-        )
-        .unwrap();
+        write_archive(&mut writer, group_of(0), remains, (9, 9), &late).unwrap();
         let backup = writer.end().unwrap();
         let (_, mut reader) = Reader::open(&backup[..]).unwrap();
         let mut found = Vec::new();
         while let Some(Section::Archive(archived)) = reader.next_section().unwrap() {
             found.extend(archived.records.into_iter().map(|record| (record.index, !record.body.is_empty())));
         }
-        assert_eq!(found, [(4, true), (5, false), (6, true), (7, false), (8, true)]);
+        assert_eq!(found, [(4, true), (5, false), (6, true), (7, false), (8, true), (9, true)]);
     }
 
     #[test]

@@ -80,7 +80,7 @@ limits! {
     /// Stanzas that a session may send at once before that rate holds. A client that starts joins all its rooms.
     session_stanzas_burst: u32 = 100, 1..=1_000_000, "stanzas";
     /// Messages a second in one room, from all occupants together: each goes to all of them. A long message counts as several.
-    /// Four markers or reactions count as one, apart from the talk. Admins and owners of the room are not limited.
+    /// Four markers or reactions count as one, apart from the talk. Members, admins and owners are not limited.
     room_messages_per_second: u32 = 200, 0..=1_000_000, "messages a second; 0 for no limit", for_all;
     /// Rooms of the service.
     rooms_max: usize = 10_000, 1..=10_000_000, "rooms", for_all;
@@ -88,7 +88,7 @@ limits! {
     occupants_per_room_max: u32 = 1_000, 2..=100_000, "occupants", for_all;
     /// The most messages of history that a room may keep, and show to newcomers.
     history_max: u32 = 100, 0..=10_000, "messages; 0 for none", for_all;
-    /// Days for which the archives of rooms keep messages. Whole files are deleted, so some stay a little longer.
+    /// Days for which the archives of rooms keep messages. Older ones are hidden at once, and deleted with the file of their day.
     archive_days: u32 = 90, 0..=36_500, "days; 0 for ever", for_all;
     /// How many entries before its last checkpoint a shard keeps in the log. A replica that lags further gets the whole state
     /// instead.

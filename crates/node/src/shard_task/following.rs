@@ -34,12 +34,10 @@ impl ShardTask {
             Step::Entry { index, proposal } => {
                 let committed = self.driver.committed(index, proposal.as_deref(), self.moment());
                 committed.unwrap_or_else(|undecodable| self.stop(index, &undecodable));
-                let kept = self.driver.take_kept();
-                if !kept.is_empty() {
-                    self.shared.archives.keep(self.shard, &kept);
+                let archived = self.driver.take_archived();
+                if !archived.is_empty() {
+                    self.shared.archives.keep(self.shard, &archived);
                 }
-                self.driver.take_wiped().into_iter().for_each(|wiped| self.shared.archives.wipe(self.shard, wiped));
-                self.driver.take_emptied().into_iter().for_each(|archive| self.shared.archives.empty(self.shard, archive));
                 self.count_commits();
                 self.carry_out();
             }

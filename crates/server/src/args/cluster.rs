@@ -67,7 +67,12 @@ pub enum ClusterCommand {
     Upgrade,
     /// Gives up the data that damage on this machine's disk hides; only for a node that was always alone, and does not run. The
     /// damaged files are kept
-    AcceptLoss,
+    AcceptLoss {
+        /// Gives up only the messages that the archives of rooms cannot read, and deletes them. This works for any node that does
+        /// not run. Use it only if no other node has these messages
+        #[arg(long)]
+        archives: bool,
+    },
 }
 
 const ROLL_HELP: &str = "\

@@ -46,7 +46,7 @@ fn described(name: &str, head: &Head, contents: &Contents) -> String {
          accounts  {} of {}\n\
          rooms     {} at {}\n\
          shards    {shards}\n\
-         archives  {} messages\n\
+         messages  {} in archives\n\
          states    {} bytes\n\
          cluster   {}, feature level {}\n\
          {how:9} {made}, by Conclave {}\n",
@@ -99,7 +99,7 @@ mod tests {
             accounts  1 of example.org
             rooms     1 at rooms.example.org
             shards    1 of 3; without [0, 2]
-            archives  1 messages
+            messages  1 in archives
             states    60 bytes
             cluster   conclave-3f, feature level 3
             salvaged  2026-10-29T02:00:00.000Z, by Conclave 0.3.0

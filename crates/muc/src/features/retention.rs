@@ -1,0 +1,77 @@
+//! How long the archive of a room keeps messages. Messages beyond a limit are hidden at once. They leave the disk with their file,
+//! after the days of the service; until then a higher limit shows them again.
+
+use conclave_xmpp::{Field, FieldKind, Timestamp};
+
+use crate::archive::Retention;
+use crate::config::{ConfigField, RoomConfig, number_of, show_boolean};
+use crate::features::archive::SINCE_LEVEL;
+use crate::request::{Context, Service};
+
+const DAY_MS: u64 = 86_400_000;
+
+const DAYS_VAR: &str = "muc#roomconfig_archivedays";
+const MESSAGES_VAR: &str = "muc#roomconfig_archivemessages";
+const KEEP_VAR: &str = "muc#roomconfig_keeparchive";
+
+pub(crate) const DAYS: ConfigField = ConfigField {
+    var: DAYS_VAR,
+    since: SINCE_LEVEL,
+    show: |config| {
+        let label = "Days for which the archive shows a message; 0 for as long as the service keeps it";
+        Field::new(FieldKind::TextSingle, DAYS_VAR, &config.archive_days.to_string()).label(label)
+    },
+    set: |config, field, service| {
+        config.archive_days = number_of(field, if service.archive_days == 0 { u32::MAX } else { service.archive_days })?;
+        Ok(())
+    },
+};
+
+pub(crate) const MESSAGES: ConfigField = ConfigField {
+    var: MESSAGES_VAR,
+    since: SINCE_LEVEL,
+    show: |config| {
+        let label = "Messages that the archive shows, at most; 0 for all";
+        Field::new(FieldKind::TextSingle, MESSAGES_VAR, &config.archive_messages.to_string()).label(label)
+    },
+    set: |config, field, _| {
+        config.archive_messages = number_of(field, u32::MAX)?;
+        Ok(())
+    },
+};
+
+pub(crate) const KEEP: ConfigField = ConfigField {
+    var: KEEP_VAR,
+    since: SINCE_LEVEL,
+    show: |config| {
+        let label = "If this persistent room is destroyed, admins of the service can get its archive back for a month";
+        show_boolean(KEEP_VAR, label, config.keeps_archive)
+    },
+    set: |config, field, _| {
+        config.keeps_archive = field.boolean()?;
+        Ok(())
+    },
+};
+
+fn days_before(now: Timestamp, days: u32) -> Option<Timestamp> {
+    (days > 0).then(|| now.minus(u64::from(days) * DAY_MS))
+}
+
+/// The limits that the owners have chosen.
+pub(crate) fn of_room(config: &RoomConfig, now: Timestamp) -> Retention {
+    let messages_max = (config.archive_messages > 0).then_some(u64::from(config.archive_messages));
+    Retention { since: days_before(now, config.archive_days), messages_max }
+}
+
+/// The limits of the owners and of the service together.
+pub(crate) fn in_force(config: &RoomConfig, context: &Context) -> Retention {
+    let own = of_room(config, context.now);
+    Retention { since: own.since.max(context.service.archives_since(context.now)), ..own }
+}
+
+impl Service {
+    /// Archives keep no message from before this time.
+    pub fn archives_since(&self, now: Timestamp) -> Option<Timestamp> {
+        days_before(now, self.archive_days)
+    }
+}

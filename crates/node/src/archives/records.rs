@@ -1,0 +1,92 @@
+//! The changes of archives as records; `proto/archive.proto` has the heads of each kind.
+
+use conclave_archive::Record;
+use conclave_cluster::wire::archive::{decode, encode};
+use conclave_muc::archive::{Archived, Kept, Tombstone};
+use conclave_xmpp::BareJid;
+
+/// Records with an owner from here on wipe others. No log comes near such an index, so no room has such an archive.
+pub(super) const WIPES: u64 = 1 << 63;
+
+/// Each retracted message is an owner of its own, so that the index of a segment leads to its tombstone.
+pub(super) fn tombstones_of(index: u64) -> u64 {
+    WIPES | index
+}
+
+/// The owner of the records that say that a room has ended.
+const ENDINGS: u64 = u64::MAX;
+
+/// The records for changes in the order of the log. A message is the first change of its entry, and so has part 0.
+pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
+    let entries = archived.chunk_by(|one, next| one.index() == next.index());
+    entries.flat_map(|entry| entry.iter().zip(0..)).map(|(change, part)| Record { part, ..record_of(change) }).collect()
+}
+
+fn record_of(change: &Archived) -> Record {
+    let wipe = Record { index: change.index(), id_hash: change.archive(), ..Record::default() };
+    match change {
+        Archived::Kept(kept) => {
+            let end = kept.message.stanza_id.get(16..).unwrap_or_default();
+            let (kind, id_hash) = (end.len() as u8, u64::from_str_radix(end, 16).unwrap_or(0));
+            Record {
+                index: kept.index,
+                part: 0,
+                time_ms: kept.message.time.0,
+                owner: kept.archive,
+                kind,
+                id_hash,
+                body: encode(kept),
+            }
+        }
+        Archived::Retracted(Tombstone { archive, of, message, .. }) => {
+            let body = encode(&Kept { archive: *archive, index: *of, message: message.clone(), sender: None });
+            Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }
+        }
+        Archived::Ended { time, .. } => Record { time_ms: time.0, owner: ENDINGS, ..wipe },
+    }
+}
+
+pub(crate) fn is_message(record: &Record) -> bool {
+    record.owner < WIPES
+}
+
+/// The stanza id of a message, from the head of its record, which is never wiped.
+pub(super) fn stanza_id(record: &Record) -> String {
+    match usize::from(record.kind) {
+        0 => format!("{:016x}", record.index),
+        digits => format!("{:016x}{:0digits$x}", record.index, record.id_hash),
+    }
+}
+
+/// The order of one record to wipe others.
+pub(crate) enum Wipe {
+    /// A message was retracted. This has its place, and its tombstone as the message.
+    Message(Kept),
+    /// A room has ended with the entry `index`.
+    Room { archive: u64, index: u64 },
+}
+
+impl Wipe {
+    /// `None` for a message, and for a tombstone that was wiped with its room.
+    pub fn of(record: &Record) -> Option<Wipe> {
+        match record.owner {
+            ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),
+            // The address of the room is not stored, and nobody reads it here.
+            WIPES.. => {
+                decode(&record.body, &BareJid::from_stored(""), record.id_hash, record.owner - WIPES).ok().map(Wipe::Message)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the body of this record has to go.
+    pub fn concerns(&self, record: &Record) -> bool {
+        match self {
+            Wipe::Message(kept) => {
+                (record.owner, record.index) == (kept.archive, kept.index) && kept.message.stanza_id == stanza_id(record)
+            }
+            Wipe::Room { archive, .. } if (WIPES..ENDINGS).contains(&record.owner) => record.id_hash == *archive,
+            Wipe::Room { archive, .. } => record.owner == *archive,
+        }
+    }
+}
