@@ -24,7 +24,7 @@ const TRIES_MAX: usize = 3;
 const MORE: [(&str, usize); 2] = [("muc_password.scs", 1), ("muc_show_offline.scs", 3)];
 
 /// Scenarios of `spec/`, one of each kind, for the short selection. They have several clients, and no step that depends on time.
-const OURS: [&str; 13] = [
+const OURS: [&str; 15] = [
     "xep-0045/7.2.2-presence-broadcast.scs",
     "xep-0045/7.2.5-password.scs",
     "xep-0045/7.4-message-to-all.scs",
@@ -37,6 +37,8 @@ const OURS: [&str; 13] = [
     "xep-0045/10.9-destroying-a-room.scs",
     "xep-0313/4-reading-the-archive.scs",
     "xep-0317/3-hats.scs",
+    "xep-0425/3-moderating-a-message.scs",
+    "xep-0463/5-following-the-lists.scs",
     "xep-0486/3.2-picture-of-a-room.scs",
 ];
 

@@ -61,10 +61,10 @@ pub fn to_keep(set: &Iq, is_own: bool) -> Result<Option<Fragment>, StanzaError> 
 /// The result of a get. It comes from the address that the client has asked.
 pub fn show(get: &Iq, kept: Option<&Fragment>, reader: Reader) -> Result<Encoded, StanzaError> {
     match (kept, reader) {
-        // Clients fill in JABBERID by themselves, and it would show the address that the room hides.
-        (Some(vcard), Reader::Occupant) if vcard.as_str().contains("JABBERID") => {
+        // Clients need the name and the picture. Other parts, such as JABBERID and EMAIL, show the address that the room hides.
+        (Some(vcard), Reader::Occupant) => {
             let parts = stanza_text::element(vcard.as_str().as_bytes()).into_iter().flat_map(Element::into_children);
-            Ok(get.result(Some(&empty().with_children(parts.filter(|part| part.name() != "JABBERID")))))
+            Ok(get.result(Some(&empty().with_children(parts.filter(|part| matches!(part.name(), "FN" | "NICKNAME" | "PHOTO"))))))
         }
         (Some(vcard), _) => Ok(get.result_of(vcard)),
         (None, Reader::Owner) => Ok(get.result(Some(&empty()))),

@@ -45,6 +45,13 @@ impl Archive {
         Ok(())
     }
 
+    /// Says that all missing records were adopted, or are too old to be kept. The archive then reaches as far as its gap did.
+    pub fn close_gap(&mut self) -> io::Result<()> {
+        self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
+        self.sync()?;
+        self.set_missing(None)
+    }
+
     /// Up to which index records may be missing.
     pub fn missing(&self) -> Option<u64> {
         self.shared.missing().map(|missing| missing.upto)

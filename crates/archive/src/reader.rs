@@ -25,9 +25,9 @@ impl Reader {
         self.read(|view| page::get(&self.shared, view, owner, (index, part)))
     }
 
-    /// As [`get`](Self::get), and also before a gap.
-    pub fn find(&self, owner: u64, index: u64, part: u32) -> Result<Option<Record>, Damage> {
-        self.read(|view| page::find_record(view, owner, (index, part)))
+    /// As [`get`](Self::get), and also before a gap. None if the record is damaged.
+    pub fn find(&self, owner: u64, index: u64, part: u32) -> io::Result<Option<Record>> {
+        self.read_if_whole(|view| page::find_record(view, owner, (index, part)))
     }
 
     /// How many records this owner has. What only a damaged segment knows is not in it.
@@ -70,6 +70,14 @@ impl Reader {
             read(&self.shared.view())
         };
         attempt().or_else(|error| if self.mend(&error) { attempt() } else { Err(error) }).map_err(|error| self.name(&error))
+    }
+
+    /// Gives nothing where there is damage. A failure that may pass stays an error, because nobody will mend it.
+    pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&View) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
+        self.read(read).or_else(|failure| match self.shared.damage_of(&failure.file) {
+            Some(_) => Ok(None),
+            None => Err(io::Error::other(failure)),
+        })
     }
 
     /// Makes the index of a segment again, if the index was at fault.

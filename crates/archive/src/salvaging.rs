@@ -31,9 +31,8 @@ impl Archive {
         disk::sync_dir(&self.dir)?;
         // Until now, a start would take the open segment for damaged, and it could be given up again.
         self.mark(Synced { last: self.last, ..Synced::default() })?;
-        self.set_missing(None)?;
         self.load()?;
-        self.sync()?;
+        self.close_gap()?;
         Ok(damaged)
     }
 

@@ -39,25 +39,30 @@ impl Archive {
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
         let mut count = 0;
         for segment in self.segments_within(within) {
-            let entries = entries(&self.reader(), &segment, owner);
+            let entries = entries(&self.reader(), &segment, owner)?;
             self.passing_damage(self.wipe_in(&segment, &entries))?;
             count += entries.len() as u64;
         }
         Ok(count)
     }
 
-    /// The records of all owners from `lowest` on, one segment at a time, in the segments that have any of these indexes. Gaps and
-    /// damage are passed over.
-    pub fn records_of_owners(&self, lowest: u64, within: RangeInclusive<u64>) -> impl Iterator<Item = Vec<Record>> + use<> {
+    /// The records of these owners, one segment at a time, in the segments that have any of these indexes. Gaps and damage are
+    /// passed over.
+    pub fn records_of_owners(
+        &self,
+        owners: RangeInclusive<u64>,
+        within: RangeInclusive<u64>,
+    ) -> impl Iterator<Item = io::Result<Vec<Record>>> + use<> {
         let reader = self.reader();
         self.segments_within(within).into_iter().map(move |segment| {
-            let owners = reader.read(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()));
+            let all = reader.read_if_whole(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()))?;
             let mut records = Vec::new();
-            for (owner, _) in owners.into_iter().flatten().flatten().filter(|(owner, _)| *owner >= lowest) {
-                let read = |entry: Entry| reader.find(owner, entry.index, entry.part).ok().flatten();
-                records.extend(entries(&reader, &segment, owner).into_iter().filter_map(read));
+            for (owner, _) in all.into_iter().flatten().filter(|(owner, _)| owners.contains(owner)) {
+                for entry in entries(&reader, &segment, owner)? {
+                    records.extend(reader.find(owner, entry.index, entry.part)?);
+                }
             }
-            records
+            Ok(records)
         })
     }
 
@@ -101,10 +106,11 @@ impl Archive {
 }
 
 /// The entries of an owner in one segment; none if its index is lost.
-fn entries(reader: &Reader, segment: &Segment, owner: u64) -> Vec<Entry> {
+fn entries(reader: &Reader, segment: &Segment, owner: u64) -> io::Result<Vec<Entry>> {
     let all = Query { owner, max: usize::MAX, ..Query::default() };
-    let selected = reader.read(|view| view.by_first(segment.first).map(|segment| segment.select(&all, all.max)).transpose());
-    selected.ok().flatten().unwrap_or_default().entries
+    let selected =
+        reader.read_if_whole(|view| view.by_first(segment.first).map(|segment| segment.select(&all, all.max)).transpose());
+    Ok(selected?.unwrap_or_default().entries)
 }
 
 /// A body that is still to be wiped.

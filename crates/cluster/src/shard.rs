@@ -122,7 +122,7 @@ impl Shard {
         }
         (self.time, self.clock) = (self.time.max(entry.time), self.clock.max(entry.clock));
         self.number = entry.number;
-        self.free_addresses();
+        let ended = self.free_addresses();
         let mut frame = Frame::of_entry(index, self.time);
         match &entry.change {
             ShardChange::Activate { .. } => {
@@ -177,6 +177,8 @@ impl Shard {
                 self.answer(Some(origin), index, &mut frame);
             }
         }
+        // These come last, because a message has to be the first record of its entry.
+        folded.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
         self.archived = folded.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged);
         if !frame.nodes.is_empty() {
@@ -226,11 +228,14 @@ impl Shard {
         folded.rooms.push(jid.clone());
     }
 
-    /// Forgets the destroyed rooms whose time is over.
-    fn free_addresses(&mut self) {
+    /// Forgets the destroyed rooms whose time is over. Returns the archives that were kept for them.
+    fn free_addresses(&mut self) -> Vec<u64> {
+        let mut archives = Vec::new();
         while let Some(room) = self.graves.take_over(self.time) {
             self.dirty.room(room.jid(), &room);
+            archives.extend(room.grave().and_then(|grave| grave.kept).map(|kept| kept.archive));
         }
+        archives
     }
 
     /// Changes every room in which sessions sit by way of an attachment. `changes` gets these sessions.

@@ -91,3 +91,18 @@ fn a_new_home_does_not_archive_what_was_said_off_the_record() {
     bench.begin_again(0);
     assert!(bench.kept().is_empty());
 }
+
+#[test]
+fn an_archive_that_was_kept_goes_with_the_grave() {
+    let mut bench = Bench::new();
+    let destroy = set(Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER)));
+    let [persistent, keep] = ["muc#roomconfig_persistentroom", "muc#roomconfig_keeparchive"].map(|var| configure(var, "1"));
+    for stanza in [join("Ann"), persistent, keep, say("one"), destroy] {
+        bench.ask("ann", stanza);
+        bench.commit_all();
+    }
+    for (days, messages) in [(30, 1), (2, 0)] {
+        bench.begin_again(days * 86_400_000);
+        assert_eq!(bench.kept().len(), messages);
+    }
+}

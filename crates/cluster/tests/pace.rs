@@ -61,7 +61,7 @@ fn presences_cost_by_size_and_keep_nobody_from_talking_entering_or_leaving() {
     assert_eq!(taken(&mut bench, "bob", &presence("r@c/Bob", "here")), 9);
     assert!(!passes(&mut bench, "bob", presence("r@c/Robert", "here")));
     assert_eq!(taken(&mut bench, "bob", &say("hi")), 3);
-    assert_eq!(taken(&mut bench, "eve", &join("Eve")), 20);
+    assert_eq!(taken(&mut bench, "eve", &join("Eve")), 1, "entering again is a change of presence");
     assert!(passes(&mut bench, "bob", presence("r@c/Bob", "bye").with("type", "unavailable")));
 }
 
@@ -78,12 +78,11 @@ fn each_invitation_costs_and_strangers_cannot_use_up_those_of_affiliates() {
 }
 
 #[test]
-fn each_copy_for_a_mentioned_member_costs() {
+fn each_mention_costs_and_invitations_do_not_use_up_that_budget() {
     let (mut bench, members) = (room(), ["gus@h", "hen@h"]);
     let mention = |jid| Element::new("reference", ns::REFERENCE).with("type", "mention").with("uri", &format!("xmpp:{jid}"));
     let message = say("hi").with_children(members.map(mention));
-    assert_eq!(taken(&mut bench, "ann", &message), 20, "nobody gets a copy yet");
-    members.into_iter().for_each(|jid| make_member(&mut bench, jid, jid));
+    assert_eq!(taken(&mut bench, "ann", &through_the_room("invite", &["gus@h"; 20])), 1);
     assert_eq!(taken(&mut bench, "ann", &message), 2);
 }
 

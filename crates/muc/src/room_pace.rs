@@ -36,9 +36,13 @@ enum Budget {
     /// Changes of presence and of nick.
     Presences,
     Declines,
-    /// Invitations, and copies for mentioned members. Affiliates pay, too: all rooms share the node's queue of letters, and
+    /// Affiliates pay, too: all rooms share the node's queue of letters, and
     /// anybody can own a room. But nobody else can use up their budget.
-    Letters {
+    Invitations {
+        of_affiliates: bool,
+    },
+    /// The same for mentions, in rooms that send copies to absent members.
+    Mentions {
         of_affiliates: bool,
     },
 }
@@ -51,13 +55,14 @@ impl Budget {
             Budget::Signals => (lines * SIGNALS_PER_LINE, "markers, reactions and the like"),
             Budget::Presences => (lines * SIGNALS_PER_LINE, "changes of presence or nickname"),
             Budget::Declines => (lines.div_ceil(LINES_PER_DECLINE), "declined invitations"),
-            Budget::Letters { .. } => (lines, "invitations and mentions of absent members"),
+            Budget::Invitations { .. } => (lines, "invitations"),
+            Budget::Mentions { .. } => (lines, "mentions"),
         }
     }
 
     /// Units that one stanza costs, at most.
     fn units_max(self) -> u64 {
-        if matches!(self, Budget::Letters { .. }) { LETTERS_MAX as u64 } else { LINES_MAX as u64 }
+        if matches!(self, Budget::Invitations { .. } | Budget::Mentions { .. }) { LETTERS_MAX as u64 } else { LINES_MAX as u64 }
     }
 }
 
@@ -88,14 +93,21 @@ impl Room {
         let Some(existing) = self.existing.as_deref() else { return [None, None] };
         let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
         let is_affiliate = existing.authority(sender, service) >= needed;
-        let units = letters(self.jid(), existing, outcome, stanza) as u64;
-        let letters = Cost { budget: Budget::Letters { of_affiliates: is_affiliate }, units };
-        [if is_affiliate { None } else { own_cost(outcome, stanza) }, (units > 0).then_some(letters)]
+        let letters = letters(existing, outcome, stanza, is_affiliate).filter(|cost| cost.units > 0);
+        [if is_affiliate { None } else { own_cost(self, outcome, stanza) }, letters]
     }
 }
 
-fn own_cost(outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
-    if let Outcome::Log(Change::Presence(seat) | Change::Rename(Rename { seat, .. })) = outcome {
+fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
+    let seat = match outcome {
+        Outcome::Log(Change::Presence(seat) | Change::Rename(Rename { seat, .. })) => Some(seat),
+        // Everybody may enter, or come back. But an occupant that enters again changes its presence by that.
+        Outcome::Log(Change::Join(join)) if join.replaces.is_none() && room.nick_of(&join.seat.session).is_some() => {
+            Some(&join.seat)
+        }
+        _ => None,
+    };
+    if let Some(seat) = seat {
         return Some(Cost::by_size(Budget::Presences, &seat.presence));
     }
     let Stanza::Message(message) = stanza else { return None };
@@ -110,15 +122,19 @@ fn own_cost(outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
     }
 }
 
-fn letters(room: &BareJid, existing: &Existing, outcome: &Outcome, stanza: &Stanza) -> usize {
+fn letters(existing: &Existing, outcome: &Outcome, stanza: &Stanza, of_affiliates: bool) -> Option<Cost> {
     match (outcome, stanza) {
-        (Outcome::Letters { letters, .. }, _) => letters.len(),
+        (Outcome::Letters { letters, .. }, _) => {
+            Some(Cost { budget: Budget::Invitations { of_affiliates }, units: letters.len() as u64 })
+        }
         (Outcome::Log(Change::Message(_) | Change::Subject { .. }), Stanza::Message(message))
             if existing.config.forward_mentions =>
         {
-            mention::receivers(room, existing, message.payloads.iter()).len()
+            // Every mention costs the same. Otherwise a refusal would tell whether an account is in the room.
+            let mentions = message.payloads.iter().filter(|payload| mention::is_mention(payload)).take(LETTERS_MAX);
+            Some(Cost { budget: Budget::Mentions { of_affiliates }, units: mentions.count() as u64 })
         }
-        _ => 0,
+        _ => None,
     }
 }
 

@@ -276,5 +276,8 @@ fn only_admins_of_the_service_get_back_an_archive_that_was_kept() {
         stage.now = stage.now.plus(days * 86_400_000);
         assert!(stage.play(&join(who, "New")).contains("code='201'"));
         assert_eq!(found(&mut stage, who, "").starts_with("abcdef"), is_back);
+        stage.play(&format!("{who}: GONE"));
+        stage.now = stage.now.plus(86_400_000);
+        assert_eq!(found(&mut stage, "stranger", "").contains("only members"), is_back);
     }
 }

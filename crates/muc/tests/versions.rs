@@ -131,7 +131,7 @@ fn a_client_gets_the_changes_and_learns_nothing_of_people_who_came_and_went() {
     expect![[r#"
         <message from='r@c'><x #='user'><mav xmlns='urn:xmpp:muc:affiliations:1' since='40f795409cf27934' until='c10f671e698cdb6e'/><item jid='cat@h' affiliation='none'/><item jid='eve@h' affiliation='admin'/></x></message>
         <presence from='r@c/Bob'><status>back</status><x #='user'><item affiliation='member' role='participant' jid='bob@h/1'/></x></presence>
-        <presence from='r@c/Cat' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Cat' jid='cat@h'/></x></presence>
+        <presence from='r@c/Cat' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Cat'/></x></presence>
         <presence from='r@c/Ann'><x #='user'><mav xmlns='urn:xmpp:muc:affiliations:1' until='c10f671e698cdb6e'/><version xmlns='urn:xmpp:muc-presence-versioning:0' ver='c5ff704bbde37b92'/><status code='100'/><item affiliation='member' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
         <message from='r@c' type='groupchat'><subject/></message>
     "#]].assert_eq(&ann.enter(&mut stage));

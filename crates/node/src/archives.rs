@@ -11,6 +11,7 @@ mod records;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
+mod wiping;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,6 +29,7 @@ pub use fetching::ArchivesServer;
 use files::Files;
 pub(crate) use records::{Wipe, is_message, records_of};
 use source::Room;
+pub(crate) use wiping::repeat_wipes;
 
 /// The directory of all archives, in that of a node.
 pub const DIR: &str = "archive";
@@ -68,7 +70,7 @@ enum Job {
     Lacks(oneshot::Sender<Vec<(u16, Lack)>>),
     /// A segment has come from another replica.
     Adopt { shard: u16, name: String, file: PathBuf, adopted: oneshot::Sender<Result<(), String>> },
-    /// Everything up to this entry has come, or, with `None`, some segments.
+    /// Everything up to this entry has come, or, with `None`, everything that was damaged.
     Complete { shard: u16, upto: Option<u64>, done: oneshot::Sender<()> },
     /// No replica of this shard is here any more.
     Forget { shard: u16 },

@@ -121,7 +121,7 @@ fn a_client_that_answers_no_ping_leaves_its_rooms() {
 
 #[test]
 fn a_client_that_the_server_does_not_read_is_not_silent() {
-    let limits = ["PING_AFTER_SECONDS", "PING_ANSWER_SECONDS_MAX", "SESSION_STANZAS_PER_SECOND", "SESSION_STANZAS_BURST"];
+    let limits = ["PING_AFTER_SECONDS", "SESSION_STANZAS_PER_SECOND", "SESSION_STANZAS_BURST"];
     let limits = limits.map(|name| format!("CONCLAVE_{name}"));
     let server = Running::start_with(&limits.each_ref().map(|name| (name.as_str(), "1")));
     let mut hasty = server.bind("user", "hasty");

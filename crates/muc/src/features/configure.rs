@@ -234,7 +234,7 @@ fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<Status> {
     };
     // Public logs come before the archive: nobody may hear that logging has ended while they go on.
     let published = (!old.logs.is_empty(), !new.logs.is_empty());
-    let tells_of_archive = published == (false, false);
+    let tells_of_archive = published == (false, false) || (!published.1 && !old.archiving && new.archiving);
     let logged = if tells_of_archive { (old.archiving, new.archiving) } else { published };
     let logging = match logged {
         (false, true) => Some(Status::Logging),

@@ -30,12 +30,21 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
         );
     }
     let lang = stanza.head.lang.as_deref().unwrap_or_default().to_owned();
-    let config = RoomConfig { secret, lang, ..RoomConfig::at_creation(service) };
+    let config = RoomConfig { secret, lang, ..first_config(room, context) };
     let occupant_key = occupant_key(room, context);
     let locked_until = Some(context.now.plus(service.lock_milliseconds));
     let nick = asked.as_read();
     let renamed = nickname::is_changed(stanza, &nick);
     Ok(join::creation((nick, renamed), seat, Creation { config, occupant_key, locked_until, notes_time: true }))
+}
+
+/// A room that gets a kept archive must neither show it to everybody, nor wipe it when its creator leaves.
+fn first_config(room: &Room, context: &Context) -> RoomConfig {
+    let usual = RoomConfig::at_creation(&context.service);
+    match room.kept_archive(context.now) {
+        Some(_) => RoomConfig { persistent: true, members_only: true, keeps_archive: true, ..usual },
+        None => usual,
+    }
 }
 
 fn check_not_full(context: &Context) -> Result<(), Refusal> {
@@ -62,7 +71,7 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &Request, cont
     let service = &context.service;
     let form = asked.child("x", ns::DATA).ok_or_else(|| Refusal::bad_request("the form is missing"))?;
     let form = fully_named(DataForm::submitted(form, ns::MUC_ROOMCONFIG)?, service)?;
-    let config = RoomConfig { persistent: true, ..RoomConfig::at_creation(service) }.with(&form, service)?;
+    let config = RoomConfig { persistent: true, ..first_config(room, context) }.with(&form, service)?;
     if !config.persistent {
         return Err(Refusal::not_acceptable(
             "a room that begins without occupants has to be persistent, or it would end at once",

@@ -43,7 +43,7 @@ impl Room {
 }
 
 /// The members who get a copy of a message with these payloads.
-pub(crate) fn receivers<'a>(room: &BareJid, existing: &Existing, payloads: impl Iterator<Item = &'a Element>) -> Vec<BareJid> {
+fn receivers<'a>(room: &BareJid, existing: &Existing, payloads: impl Iterator<Item = &'a Element>) -> Vec<BareJid> {
     let mut members = Vec::new();
     for member in payloads.filter_map(|payload| mentioned(room, existing, payload)) {
         if !members.contains(&member) && members.len() < LETTERS_MAX {
@@ -53,10 +53,13 @@ pub(crate) fn receivers<'a>(room: &BareJid, existing: &Existing, payloads: impl 
     members
 }
 
+pub(crate) fn is_mention(payload: &Element) -> bool {
+    payload.is("reference", ns::REFERENCE) && payload.attribute("type") == Some("mention")
+}
+
 /// The absent member that a reference names, by its JID or by the nick that is reserved for it.
 fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option<BareJid> {
-    let is_mention = reference.is("reference", ns::REFERENCE) && reference.attribute("type") == Some("mention");
-    let uri = reference.attribute("uri").filter(|_| is_mention)?.strip_prefix("xmpp:")?;
+    let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
     let jid = Jid::parse(&decoded(uri.split('?').next()?)?).ok()?;
     let account = match jid.to_bare() == *room {
         true => existing.reserved.get(&Nick::of(&jid)?.ok()?)?.clone(),

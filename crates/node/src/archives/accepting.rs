@@ -6,7 +6,7 @@ use std::path::Path;
 use conclave_archive::{Archive, Damage};
 use conclave_raft::Stopped;
 
-use super::files::repeat_wipes;
+use super::wiping::repeat_wipes;
 use super::{DIR, archive_dir};
 use crate::backup::group_of;
 

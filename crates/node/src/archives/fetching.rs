@@ -86,8 +86,8 @@ impl Archives {
                     if pause == PAUSE_MAX {
                         warn!(
                             name: "archive_unhealed", shard, damaged = ?lack.damaged, missing_upto = lack.upto,
-                            "no other node gives what the archive lacks. If none has it, stop this node and run \
-                             `conclave cluster accept-loss --archives`"
+                            "no other node gives what the archive lacks. If none has it, stop the node that has the most, and run \
+                             `conclave cluster accept-loss --archives` there"
                         );
                     }
                     pauses.insert(shard, (Instant::now() + pause, PAUSE_MAX.min(2 * pause)));
@@ -124,8 +124,7 @@ impl Archives {
         let here: BTreeMap<String, u64> = here.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
-        let wanted: Vec<_> = has.segments.iter().rev().filter(wanted).collect();
-        for segment in &wanted {
+        for segment in has.segments.iter().rev().filter(wanted) {
             // On the same file system, and outside of the directories of archives.
             let file = self.dir.join(format!("{shard}.fetched"));
             receive(&mut peer, shard, segment, &file).await.map_err(|unreceived| unreceived.why)?;
@@ -133,12 +132,8 @@ impl Archives {
             self.ask(|adopted| Job::Adopt { shard, name, file, adopted }).await.ok_or("the node ends")??;
         }
         whole.extend(has.segments.iter().map(|segment| segment.name.clone()));
-        let all = check_all_came(&has, lack, whole);
-        if all.is_ok() || !wanted.is_empty() {
-            let upto = lack.upto.filter(|_| all.is_ok());
-            self.ask(|done| Job::Complete { shard, upto, done }).await.ok_or("the node ends")?;
-        }
-        all
+        check_all_came(&has, lack, whole)?;
+        self.ask(|done| Job::Complete { shard, upto: lack.upto, done }).await.ok_or_else(|| "the node ends".to_owned())
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use conclave_archive::{Archive, Damage, Reader, Record};
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
-use super::records::{WIPES, Wipe};
+use super::records::Wipe;
+use super::wiping::{repeat_wipes, wipe};
 use super::{Found, Lack};
 
 /// Exit code of a process that ends because of its disk: `EX_IOERR` of sysexits.h, as for the log.
@@ -106,16 +106,22 @@ impl Files {
     }
 
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
-        self.of(shard).1.adopt_segment(name, file).map_err(|damage| damage.to_string())
+        let (dir, archive) = self.of(shard);
+        archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
+        // The peer may have been behind with its wipes. While there is a gap, nobody reads the segment before `complete`.
+        if archive.missing().is_none() {
+            repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+        }
+        Ok(())
     }
 
     /// The segments that have come close the gap, if none has opened since. All wipes are repeated first: those in the new segments
-    /// may concern old ones, and the peer may have been behind with its own.
+    /// may concern old ones.
     pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
         let (dir, archive) = self.of(shard);
-        repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         if upto.is_some() && archive.missing() == upto {
-            archive.set_missing(None).unwrap_or_else(|cause| stop(dir, "mark an archive as whole in", &cause));
+            repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+            archive.close_gap().unwrap_or_else(|cause| stop(dir, "mark an archive as whole in", &cause));
         }
     }
 
@@ -128,30 +134,6 @@ impl Files {
         });
         (&self.dir, archive)
     }
-}
-
-/// Carries out all records of the archive that wipe others.
-pub(super) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
-    archive.records_of_owners(WIPES, 0..=u64::MAX).try_for_each(|records| wipe(archive, records.iter().filter_map(Wipe::of)))
-}
-
-/// A message that cannot be read is passed over. It is wiped when a good copy has come.
-fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<()> {
-    let mut places = Vec::new();
-    for wipe in wipes {
-        let place = |record: Record| wipe.concerns(&record).then_some((record.owner, record.index, record.part));
-        match wipe {
-            Wipe::Message(ref kept) => {
-                places.extend(archive.reader().find(kept.archive, kept.index, 0).ok().flatten().and_then(place))
-            }
-            // The number of an archive is the index of its first message.
-            Wipe::Room { archive: room, index } => {
-                archive.wipe_owner(room, room..=index)?;
-                places.extend(archive.records_of_owners(WIPES, room..=index).flatten().filter_map(place));
-            }
-        }
-    }
-    archive.wipe_all(&places).map(drop)
 }
 
 /// Ends the process, as for the log: after a write that failed nobody knows what is on the disk.

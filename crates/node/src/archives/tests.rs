@@ -151,3 +151,13 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     assert_eq!(lacks, [(7, Lack { upto: None, damaged: vec![name] })]);
     assert!(said(&archives).await.is_err());
 }
+
+#[tokio::test]
+async fn a_gap_of_messages_that_are_too_old_stays_closed() {
+    let dir = tempfile::tempdir().unwrap();
+    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    archives.begin(7, 5);
+    archives.ask(|done| Job::Complete { shard: 7, upto: Some(5), done }).await.unwrap();
+    archives.begin(7, 5);
+    assert_eq!(archives.ask(Job::Lacks).await.unwrap(), []);
+}

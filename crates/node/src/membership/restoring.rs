@@ -161,7 +161,10 @@ fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64
     if of != group {
         return Err(unreadable(of, &"its archive is there, and its state is not"));
     }
-    archive.sync().map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
+    // A message may come from one replica, and its retraction from another.
+    archives::repeat_wipes(&mut archive)
+        .and_then(|()| archive.sync())
+        .map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
     Ok(Some(archive.last().map_or(0, |(index, _)| index)))
 }
 

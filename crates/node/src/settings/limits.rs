@@ -80,7 +80,8 @@ limits! {
     /// Stanzas that a session may send at once before that rate holds. A client that starts joins all its rooms.
     session_stanzas_burst: u32 = 100, 1..=1_000_000, "stanzas";
     /// Messages a second in one room, from all occupants together: each goes to all of them. A long message counts as several.
-    /// Four markers or reactions count as one, apart from the talk. Members, admins and owners are not limited.
+    /// Four markers, reactions or changes of presence count as one, apart from the talk. Members, admins and owners are limited
+    /// only in their invitations and mentions.
     room_messages_per_second: u32 = 200, 0..=1_000_000, "messages a second; 0 for no limit", for_all;
     /// Rooms of the service.
     rooms_max: usize = 10_000, 1..=10_000_000, "rooms", for_all;

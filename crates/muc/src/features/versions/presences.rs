@@ -7,7 +7,7 @@ use rpds::QueueSync;
 
 use super::{CHANGES_MAX, Version};
 use crate::change::Entry;
-use crate::effect::{Shown, What};
+use crate::effect::{Shown, View, What};
 use crate::occupant::Occupant;
 use crate::room::Existing;
 
@@ -69,11 +69,11 @@ impl PresenceVersions {
         changed.remove(&newcomer.nick);
         let now = |(nick, bearer): (&Nick, &Option<BareJid>)| match shown_occupant(existing, nick) {
             Some(occupant) => Some(What::Presence(Box::new(Shown::of(room, existing, occupant)))),
-            None => bearer.clone().map(|jid| What::Absent {
-                room: room.clone(),
-                affiliation: existing.affiliation(&jid),
-                jid,
-                nick: Some(nick.clone()),
+            // The newcomer may have had no right to the real JID while its bearer was there.
+            None => bearer.clone().map(|jid| {
+                let left =
+                    What::Absent { room: room.clone(), affiliation: existing.affiliation(&jid), jid, nick: Some(nick.clone()) };
+                What::Stanza(left.encode(View::Plain))
             }),
         };
         Some(changed.into_iter().filter_map(now).collect())

@@ -58,6 +58,8 @@ fn fetch(hub: &Hub, account: BareJid) -> Answer {
 
 async fn show(handle: &SessionHandle, iq: Iq, fetched: Answer, reader: Reader) {
     let result = match fetched.await {
+        // Many pictures at once could overflow the queue of a slow client, and so end its session.
+        _ if handle.outbound().is_crowded() => Err(StanzaError::wait("read what is on its way to you, and then ask again")),
         Ok(Some(Verdict::VCard(kept))) => vcard::show(&iq, kept.as_ref(), reader),
         _ => Err(StanzaError::wait("the servers of this vCard cannot be reached at the moment; ask again")),
     };

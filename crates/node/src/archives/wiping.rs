@@ -1,0 +1,39 @@
+//! How the records that wipe others are carried out. A message that cannot be read is wiped when a good copy has come.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use conclave_archive::Archive;
+
+use super::records::{WIPES, Wipe, tombstones_of};
+
+/// Carries out all such records of an archive.
+pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
+    let mut segments = archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX);
+    segments.try_for_each(|records| wipe(archive, records?.iter().filter_map(Wipe::of)))
+}
+
+pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<()> {
+    let (mut records, mut ended, mut last) = (Vec::new(), BTreeSet::new(), 0);
+    for wipe in wipes {
+        match wipe {
+            Wipe::Message(ref kept) => {
+                records.extend(archive.reader().find(kept.archive, kept.index, 0)?.filter(|record| wipe.concerns(record)));
+            }
+            // The number of an archive is the index of its first message.
+            Wipe::Room { archive: room, index } => {
+                archive.wipe_owner(room, room..=index)?;
+                ended.insert(room);
+                last = last.max(index);
+            }
+        }
+    }
+    // Tombstones have nicks and reasons, so they go with their room.
+    if let Some(&first) = ended.first() {
+        for tombstones in archive.records_of_owners(tombstones_of(first)..=tombstones_of(last), first..=last) {
+            records.extend(tombstones?.into_iter().filter(|tombstone| ended.contains(&tombstone.id_hash)));
+        }
+    }
+    let places: Vec<_> = records.iter().map(|record| (record.owner, record.index, record.part)).collect();
+    archive.wipe_all(&places).map(drop)
+}
