@@ -118,6 +118,7 @@ mod tests {
     fn stage() -> Stage {
         let dir = tempfile::tempdir().expect("a directory");
         Stage {
+            has_archives: true,
             cast: Profile::Chat.cast(),
             seed: 1,
             pause: Duration::from_secs(1),

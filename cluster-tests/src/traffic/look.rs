@@ -42,7 +42,7 @@ pub(super) async fn look(stage: &Arc<Stage>) -> Result<(), String> {
     for (place, (node, address)) in doors.into_iter().enumerate() {
         let stage = stage.clone();
         looks.spawn(async move {
-            let looked = look_through((node, &address), (place, nodes), &stage.cast.rooms, &stage.recorder).await;
+            let looked = look_through((node, &address), (place, nodes), &stage).await;
             looked.map_err(|error| format!("node {node}: {error}"))
         });
     }
@@ -58,22 +58,20 @@ pub(super) async fn look(stage: &Arc<Stage>) -> Result<(), String> {
 }
 
 /// `place` is the place of the node among all `nodes`. It tells which archives are read here.
-async fn look_through(
-    door: (u32, &str),
-    (place, nodes): (usize, usize),
-    rooms: &[Room],
-    recorder: &Recorder,
-) -> Result<(), String> {
-    let mut session = open("look", door, rooms, recorder).await?;
+async fn look_through(door: (u32, &str), (place, nodes): (usize, usize), stage: &Stage) -> Result<(), String> {
+    let rooms = &stage.cast.rooms;
+    let mut session = open("look", door, rooms, &stage.recorder).await?;
     for (at, room) in rooms.iter().enumerate() {
-        for (number, act) in questions().into_iter().enumerate() {
+        for (number, act) in questions().into_iter().filter(|act| stage.allows(act)).enumerate() {
             answered(&mut session, UNDER_WAY_MAX).await?;
             let send = format!("look{}-{}-{number}", door.0, room.local);
             session.ask(&send, at, act).await.map_err(|error| error.to_string())?;
         }
     }
     answered(&mut session, 0).await?;
-    for (at, room) in rooms.iter().enumerate().filter(|(at, room)| at % nodes == place && room.kind.is_kept()) {
+    for (at, room) in
+        rooms.iter().enumerate().filter(|(at, room)| stage.has_archives && at % nodes == place && room.kind.is_kept())
+    {
         read(&mut session, at, &format!("read-{}", room.local)).await?;
     }
     session.end("left");

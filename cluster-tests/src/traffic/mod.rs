@@ -58,6 +58,9 @@ use crate::traffic::recorder::Recorder;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Manner {
     pub profile: Profile,
+    /// Whether the cluster was founded at a feature level with archives. Otherwise people ping instead of reading, retracting and
+    /// inviting.
+    pub has_archives: bool,
     /// All chance of the traffic comes from this seed.
     pub seed: u64,
     /// How many things all people together ask for in a second.
@@ -77,8 +80,9 @@ impl Traffic {
     pub fn begin(manner: Manner, doors: Doors, recorder: Recorder, phase: watch::Receiver<Phase>) -> Traffic {
         let cast = manner.profile.cast();
         let pause = Duration::from_secs_f64(cast.parts.len() as f64 / f64::from(manner.rate.max(1)));
-        let (seed, kept) = (manner.seed, manner.kept);
-        let stage = Arc::new(Stage { cast, seed, pause, kept, doors, recorder, phase, board: watch::Sender::default() });
+        let Manner { seed, kept, has_archives, .. } = manner;
+        let stage =
+            Arc::new(Stage { cast, seed, pause, kept, has_archives, doors, recorder, phase, board: watch::Sender::default() });
         let people = (0..stage.cast.parts.len()).map(|at| Person::new(stage.clone(), at).play()).collect();
         Traffic { stage, people }
     }

@@ -400,6 +400,9 @@ impl Person {
         {
             text.clone_from(&send);
         }
+        if !self.stage.allows(&act) {
+            act = Act::Ping;
+        }
         session.seats[room].name_message(&mut act);
         let wanted = *self.dice.pick(&[0, 5, 20]);
         if let Act::Enter { history, .. } = &mut act {

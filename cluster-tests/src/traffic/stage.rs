@@ -7,6 +7,7 @@ use tokio::time::Duration;
 
 use super::cast::Cast;
 use crate::arena::doors::Doors;
+use crate::judge::act::Act;
 use crate::judge::history::Phase;
 use crate::traffic::recorder::Recorder;
 
@@ -20,6 +21,8 @@ pub(super) struct Stage {
     pub pause: Duration,
     /// How many messages of history a room keeps, if it is not the server's default.
     pub kept: Option<usize>,
+    /// As in [`super::Manner`].
+    pub has_archives: bool,
     /// The addresses of the nodes.
     pub doors: Doors,
     pub recorder: Recorder,
@@ -51,6 +54,11 @@ pub(super) struct Board {
 }
 
 impl Stage {
+    /// Whether all versions in the cluster can do this.
+    pub fn allows(&self, act: &Act) -> bool {
+        self.has_archives || !matches!(act, Act::Archive { .. } | Act::Retract { .. } | Act::Moderate { .. } | Act::Invite { .. })
+    }
+
     pub fn phase(&self) -> Phase {
         *self.phase.borrow()
     }

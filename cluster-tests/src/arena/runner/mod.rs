@@ -130,10 +130,12 @@ pub(crate) fn run(
         fs::remove_dir_all(&dir).map_err(io)?;
     }
     fs::create_dir_all(&dir).map_err(io)?;
-    let plan = serde_json::to_string_pretty(&plan(order, programs)?).map_err(|error| error.to_string())?;
-    fs::write(dir.join("plan.json"), plan).map_err(io)?;
     let recorder = Recorder::to(&dir.join("history.jsonl")).map_err(io)?;
     let arena = Arc::new(Arena::start(ground(order, programs, &dir)?)?);
+    let has_archives =
+        !order.needs_two_versions() || upgrade::status(&arena)?.feature_level >= conclave_muc::archive::SINCE_LEVEL;
+    let plan = serde_json::to_string_pretty(&plan(order, programs, has_archives)?).map_err(|error| error.to_string())?;
+    fs::write(dir.join("plan.json"), plan).map_err(io)?;
     let sampling = {
         let arena = arena.clone();
         Sampling::begin(recorder.start(), move || running(&arena))
@@ -141,7 +143,7 @@ pub(crate) fn run(
     let stalls = Stalls::begin(recorder.clone(), arena.dir()).map_err(io)?;
     let runtime = Runtime::new().map_err(io)?;
     let mut findings = Findings::default();
-    let lived = runtime.block_on(live(order, &arena, &recorder, &mut findings));
+    let lived = runtime.block_on(live(order, has_archives, &arena, &recorder, &mut findings));
     lived.unwrap_or_else(|why| findings.add(why));
     // Some tasks of clients may still wait for something. Nothing comes any more.
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -181,7 +183,13 @@ impl Findings {
 }
 
 /// Plays all phases. An error ends the run early.
-async fn live(order: &Order, arena: &Arc<Arena>, recorder: &Recorder, findings: &mut Findings) -> Result<(), String> {
+async fn live(
+    order: &Order,
+    has_archives: bool,
+    arena: &Arc<Arena>,
+    recorder: &Recorder,
+    findings: &mut Findings,
+) -> Result<(), String> {
     let phase = watch::Sender::new(Phase::Setting);
     let enter = |next: Phase| {
         recorder.record("runner", 0, "", Event::Phase { phase: next });
@@ -189,7 +197,7 @@ async fn live(order: &Order, arena: &Arc<Arena>, recorder: &Recorder, findings: 
     };
     enter(Phase::Setting);
     let rate = if order.upgrades > 0 { RATE_OF_UPGRADES } else { RATE };
-    let manner = Manner { profile: order.traffic, seed: order.seed, rate, kept: Some(HISTORY_MAX as usize) };
+    let manner = Manner { profile: order.traffic, seed: order.seed, rate, kept: Some(HISTORY_MAX as usize), has_archives };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
 
@@ -250,13 +258,18 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
     })
 }
 
-fn plan(order: &Order, programs: &Programs) -> Result<Plan, String> {
+fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<Plan, String> {
     let milliseconds = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     Ok(Plan {
         seed: order.seed,
         traffic: order.traffic.name().to_owned(),
         faults: order.faults.iter().map(|class: &Class| class.name().to_owned()).collect(),
-        promises: order.promises().iter().map(|promise| (*promise).to_owned()).collect(),
+        promises: order
+            .promises()
+            .iter()
+            .filter(|promise| has_archives || **promise != "I8")
+            .map(|promise| (*promise).to_owned())
+            .collect(),
         nodes: order.nodes,
         safety_ms: milliseconds(order.safety),
         liveness_ms: milliseconds(PROVED_MAX),

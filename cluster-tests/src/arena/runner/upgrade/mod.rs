@@ -106,7 +106,7 @@ fn change(arena: &Arena, node: u32, record: impl Fn(Stage, String)) -> Result<()
     Ok(())
 }
 
-fn status(arena: &Arena) -> Result<ClusterStatus, String> {
+pub(super) fn status(arena: &Arena) -> Result<ClusterStatus, String> {
     within(BACK_MAX, "the status of the cluster", || arena.status().ok_or_else(|| "no node answers".to_owned()))
 }
 
