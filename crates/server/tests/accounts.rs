@@ -65,7 +65,8 @@ fn no_answer_through_a_room_names_the_account() {
     curious.enter("ball", "Nose");
     let without = vcard_at(&mut curious, "ball@conference.localhost/Mask");
     assert!(without.contains("<service-unavailable ") && !without.contains("user3"), "{without}");
-    set_vcard(&mut hidden, "guess");
+    hidden
+        .send("<iq type='set' id='s'><vCard xmlns='vcard-temp'><FN>guess</FN><JABBERID>user3@localhost</JABBERID></vCard></iq>");
     hidden.until("type='result'/>");
     // More than a session may leave unanswered.
     curious.send(&"<iq type='get' id='g' to='ball@conference.localhost/Mask'><vCard xmlns='vcard-temp'/></iq>".repeat(200));

@@ -124,7 +124,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         conclave: user2@localhost is not online, so nobody got the invitation
         (failed)
         > room invite garden nobody
-        conclave: there is no account nobody@localhost
+        conclave: garden@conference.localhost: there is no account nobody@localhost
         (failed)
         > user rooms user3
         garden@conference.localhost: member
