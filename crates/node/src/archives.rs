@@ -16,6 +16,8 @@ mod wiping;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, Thread};
+use std::time::Duration;
 
 use conclave_archive::{Reader, Record};
 use conclave_muc::archive::{Archived, Query, answer};
@@ -42,11 +44,15 @@ pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
 /// Questions that are answered at one time, on all shards together. More would only share the same disk; others wait.
 const READING_MAX: usize = 8;
 
+/// After a message, the thread lets further ones gather for so long: to wake it costs as much as to write one. No other job waits.
+const GATHERING: Duration = Duration::from_millis(20);
+
 /// The archives of this node.
 #[derive(Clone)]
 pub struct Archives {
     dir: Arc<PathBuf>,
     jobs: Sender<Job>,
+    writer: Thread,
     reading: Arc<Semaphore>,
     /// One segment at a time is copied for backups.
     copying: Arc<Mutex<()>>,
@@ -102,8 +108,9 @@ impl Archives {
         // The channel needs no bound: the log of each shard is on the same disk, and goes no faster.
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
-        std::thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?;
-        Ok(Archives { dir: Arc::new(dir), jobs, reading: Arc::new(Semaphore::new(READING_MAX)), copying: Arc::default() })
+        let writer =
+            thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
+        Ok(Archives { dir: Arc::new(dir), jobs, writer, reading: Arc::new(Semaphore::new(READING_MAX)), copying: Arc::default() })
     }
 
     /// A replica begins, or gets another state. The last message that its log has brought to an archive was in the entry `archived`;
@@ -154,8 +161,12 @@ impl Archives {
     }
 
     fn give(&self, job: Job) {
+        let can_wait = matches!(job, Job::Keep { .. });
         // The thread ends after everybody else.
         let _ = self.jobs.send(job);
+        if !can_wait {
+            self.writer.unpark();
+        }
     }
 }
 
@@ -164,7 +175,7 @@ struct Vital;
 
 impl Drop for Vital {
     fn drop(&mut self) {
-        if std::thread::panicking() {
+        if thread::panicking() {
             error!(name: "task_panicked", "the thread of the archives has panicked; this process ends");
             std::process::abort();
         }
@@ -173,13 +184,18 @@ impl Drop for Vital {
 
 fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let _vital = Vital;
+    let mut has_kept = false;
     loop {
         let next = jobs.try_recv();
         // Wipes are done before anybody sees the archive, or when there is nothing else to do.
         if !matches!(next, Ok(Job::Keep { .. })) {
             files.finish_wiping();
         }
+        if next.is_err() && has_kept {
+            thread::park_timeout(GATHERING);
+        }
         let Ok(job) = next.or_else(|_| jobs.recv()) else { return };
+        has_kept = matches!(job, Job::Keep { .. });
         match job {
             Job::Begin { shard, archived } => files.begin(shard, archived),
             Job::Keep { shard, records } => files.keep(shard, &records),
