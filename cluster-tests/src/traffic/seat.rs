@@ -92,7 +92,11 @@ impl Seat {
         }
         if let Some((stanza_id, _, _)) = spoken(stanza) {
             self.heard.push_back(Heard { stanza_id, nick: nick(stanza) });
-            self.heard.drain(..self.heard.len().saturating_sub(HEARD_MAX));
+            if self.heard.len() > HEARD_MAX {
+                // The newest message of the person stays, and that of others, so that `name_message` finds one.
+                let is_own = self.heard[0].nick.as_ref() == Some(&self.nick);
+                self.heard.remove(usize::from(self.heard_from(is_own).count() == 1));
+            }
         }
         if self.place == Place::Arriving && is_subject(stanza) {
             self.place = Place::Inside;
