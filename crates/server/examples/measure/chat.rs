@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::Result;
 use crate::client::{Mark, message};
-use crate::cluster::Clusters;
+use crate::cluster::{Cluster, Clusters};
 use crate::figures::Figures;
 use crate::room::{Occupant, Room};
 
@@ -16,6 +16,10 @@ const SENDERS: usize = 10;
 const WINDOW: u32 = 4;
 const MESSAGES_PER_SENDER: u32 = 400;
 const MESSAGES: usize = SENDERS * MESSAGES_PER_SENDER as usize;
+const DELIVERIES: f64 = (MESSAGES * OCCUPANTS) as f64;
+
+/// How often each of two programs talks in a round.
+const TURNS: u8 = 8;
 
 /// A message's number is this times the number of its sender, plus a count.
 const OF_SENDER: u32 = 100_000;
@@ -41,25 +45,54 @@ pub fn compare(one: &Figures, three: &Figures) {
     println!("  three by one: lowest {lowest:.2}, median {median:.2} (at most 1.5)");
 }
 
+/// Compares the first program with the second.
+pub async fn against(programs: [&Clusters; 2], rounds: usize) -> Result<()> {
+    for round in 1..=rounds {
+        for nodes in [1, 3] {
+            let mut sides = Vec::new();
+            for clusters in programs {
+                let cluster = clusters.start(nodes).await?;
+                sides.push((Room::fill(&cluster, &format!("chat{round}"), OCCUPANTS).await?, cluster));
+            }
+            let mut spent = [0.0; 2];
+            for side in (0..2 * usize::from(TURNS)).map(|turn| turn % 2) {
+                let (room, cluster) = &mut sides[side];
+                spent[side] += talk(cluster, room).await?;
+            }
+            let [ours, other] = spent.map(|spent| spent / f64::from(TURNS));
+            println!("  round {round}, nodes: {nodes}: {ours:.2} us by {other:.2} us = {:.3}", ours / other);
+            for (room, cluster) in sides {
+                drop(room);
+                cluster.end().await?;
+            }
+        }
+    }
+    Ok(())
+}
+
 async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<f64> {
     let cluster = clusters.start(nodes).await?;
-    let room = Room::fill(&cluster, &format!("chat{round}"), OCCUPANTS).await?;
-    let (before, start) = (cluster.processor_seconds()?, Instant::now());
-    let mut tasks = Vec::new();
-    for (number, occupant) in room.occupants.into_iter().enumerate() {
-        tasks.push(spawn_local(converse(occupant, room.address.clone(), number)));
-    }
-    let mut occupants = Vec::new();
-    for task in tasks {
-        occupants.push(task.await??);
-    }
-    let deliveries = (MESSAGES * OCCUPANTS) as f64;
-    let spent = (cluster.processor_seconds()? - before) * 1e6 / deliveries;
-    let rate = deliveries / start.elapsed().as_secs_f64();
+    let mut room = Room::fill(&cluster, &format!("chat{round}"), OCCUPANTS).await?;
+    let start = Instant::now();
+    let spent = talk(&cluster, &mut room).await?;
+    let rate = DELIVERIES / start.elapsed().as_secs_f64();
     println!("  round {round}, nodes: {nodes}: {spent:.2} us; {rate:.0} deliveries a second");
-    drop(occupants);
+    drop(room);
     cluster.end().await?;
     Ok(spent)
+}
+
+/// Has all messages said and heard. Returns the microseconds per delivery.
+async fn talk(cluster: &Cluster, room: &mut Room) -> Result<f64> {
+    let before = cluster.processor_seconds()?;
+    let mut tasks = Vec::new();
+    for (number, occupant) in room.occupants.drain(..).enumerate() {
+        tasks.push(spawn_local(converse(occupant, room.address.clone(), number)));
+    }
+    for task in tasks {
+        room.occupants.push(task.await??);
+    }
+    Ok((cluster.processor_seconds()? - before) * 1e6 / DELIVERIES)
 }
 
 /// Reads until the occupant has received all messages. A sender says its next message when one of its own has come back.

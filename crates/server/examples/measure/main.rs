@@ -51,6 +51,11 @@ enum What {
     Idle,
     /// Processor time per delivery, 100 occupants, 10 senders with 4 messages under way each: one node and three in turn
     Chat,
+    /// The same as a ratio to another program. Both run all the time and talk in turns, so the machine's changing speed cancels out
+    Against {
+        /// The other program, built with the same profile
+        other: PathBuf,
+    },
     /// Latency, and processor time per delivery, 100 occupants, 20 messages a second: one node and three in turn
     Latency,
     /// The pause when the home of a room is killed: 60 occupants on three nodes, 200 messages a second
@@ -71,6 +76,7 @@ async fn main() -> Result<()> {
         match arguments.what {
             What::Idle => idle::measure(&clusters).await,
             What::Chat => chat::measure(&clusters, rounds(5)).await,
+            What::Against { other } => chat::against([&clusters, &Clusters::new(Some(other), None)?], rounds(5)).await,
             What::Latency => latency::measure(&clusters, rounds(5)).await,
             What::Kills => gap::measure(&clusters, Ending::Killed, rounds(30)).await,
             What::Drains => gap::measure(&clusters, Ending::Drained, rounds(10)).await,
