@@ -1,7 +1,7 @@
 //! Judges a run: a verdict for each promise, and one outcome for all. A run passes only if every promise that it aims at was
 //! tested and kept. Otherwise it fails or is inconclusive, and both are red.
 //!
-//! There is no checker yet for I17 (stream management), because the server has none. I22 (versions side by side) has none of its
+//! There is no checker yet for I17 (stream management), because no client here resumes. I22 (versions side by side) has none of its
 //! own: in runs with nodes of two versions, the others judge it. A plan that names one of these two is inconclusive.
 
 pub mod act;

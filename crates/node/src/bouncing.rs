@@ -14,6 +14,7 @@ use crate::hub::Hub;
 use crate::metrics::Refused;
 use crate::outbound::Outflow;
 use crate::session::handle::SessionHandle;
+use crate::session::tally::Turn;
 
 /// Gives back what the client of an ended session never read, as long as there is room for it.
 pub(crate) fn give_back(hub: &Hub, handle: &SessionHandle, unread: Outflow) {
@@ -42,7 +43,7 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         // In the session's name, but with a number of the node's: the session's own are the connection's to give.
         let session = Session { jid: session.jid, id: hub.own.id };
         let request = Request { session, number, floor: number, ask: Ask::User(Jid::from(sender), error) };
-        hub.put(shard, PendingRequest { request, permit, done: None });
+        hub.put(shard, PendingRequest { request, turn: Turn { permit, stanza: None }, done: None });
     }
 }
 

@@ -15,7 +15,7 @@ use conclave_cluster::edge::driver::{EdgeDriver, Output};
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::delivery::{Attend, ToEdge, ToHome};
 use conclave_raft::{Leader, LeaderWatch, Node};
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
@@ -23,6 +23,7 @@ use crate::delivery::edge_end::Attending;
 use crate::homes::Homes;
 use crate::metrics::{Metrics, Refused};
 use crate::session::table::SessionTable;
+use crate::session::tally::Turn;
 use crate::shard_task::Replicas;
 use crate::{ticks, vital};
 
@@ -30,8 +31,8 @@ use crate::{ticks, vital};
 #[derive(Debug)]
 pub struct PendingRequest {
     pub request: Request,
-    /// Released with the answer, because a session may leave only so many requests unanswered.
-    pub permit: Option<OwnedSemaphorePermit>,
+    /// Released with the answer.
+    pub turn: Turn,
     /// Gets the answer; nothing if the outcome is not known.
     pub done: Option<oneshot::Sender<Option<Verdict>>>,
 }
@@ -71,7 +72,7 @@ pub struct Shared {
 
 /// What a request holds until it is answered.
 struct Waiting {
-    _permit: Option<OwnedSemaphorePermit>,
+    _turn: Turn,
     done: Option<oneshot::Sender<Option<Verdict>>>,
 }
 
@@ -133,8 +134,8 @@ impl EdgeTask {
     }
 
     fn ask(&mut self, asked: PendingRequest) {
-        let PendingRequest { request, permit, done } = asked;
-        self.waiting.insert((request.session.id, request.number), Waiting { _permit: permit, done });
+        let PendingRequest { request, turn, done } = asked;
+        self.waiting.insert((request.session.id, request.number), Waiting { _turn: turn, done });
         self.driver.ask(request, ticks::now());
     }
 

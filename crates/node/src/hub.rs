@@ -14,7 +14,7 @@ use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
 use conclave_xmpp::{BareJid, FullJid, Session};
 use futures_util::future::join_all;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::edge_task::{self, Errand, PendingRequest};
@@ -24,6 +24,7 @@ use crate::metrics::Metrics;
 use crate::session::binding::Rebindings;
 use crate::session::handle::SessionHandle;
 use crate::session::table::SessionTable;
+use crate::session::tally::Turn;
 use crate::{bouncing, vital};
 
 /// How long a shard may take to list its rooms.
@@ -108,12 +109,12 @@ impl Hub {
     }
 
     /// Asks a shard in the name of a session.
-    pub(crate) fn ask(&self, handle: &SessionHandle, shard: u16, ask: Ask, permit: Option<OwnedSemaphorePermit>) -> Answer {
+    pub(crate) fn ask(&self, handle: &SessionHandle, shard: u16, ask: Ask, turn: Turn) -> Answer {
         let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
         // The edge sets the floor when it sends the request.
         let request = Request { session: handle.session.clone(), number, floor: number, ask };
         let (done, answer) = oneshot::channel();
-        self.put(shard, PendingRequest { request, permit, done: Some(done) });
+        self.put(shard, PendingRequest { request, turn, done: Some(done) });
         answer
     }
 
@@ -225,7 +226,7 @@ impl Hub {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
         let request = Request { session: self.own.clone(), number, floor: number, ask };
-        self.put(shard, PendingRequest { request, permit: None, done: Some(done) });
+        self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
     }
 }

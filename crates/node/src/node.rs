@@ -77,6 +77,9 @@ pub struct Addresses {
     pub c2s: Vec<SocketAddr>,
     /// With TLS from the first byte.
     pub c2s_tls: Vec<SocketAddr>,
+    /// With WebSocket. Nodes of earlier versions do not name any.
+    #[serde(default)]
+    pub websocket: Vec<SocketAddr>,
     /// Metrics and health.
     pub http: Vec<SocketAddr>,
     /// For other nodes.

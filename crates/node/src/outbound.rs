@@ -1,15 +1,24 @@
 //! The queue of stanzas to one session: bounded, of shared bytes. Each vectored write takes all that is ready.
 
+mod outflow;
+
 use std::collections::VecDeque;
 use std::io::IoSlice;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use conclave_xmpp::Encoded;
+use conclave_xmpp::web_socket::{Framing, message_head};
+use conclave_xmpp::{Encoded, management};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
-use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::time::Instant;
+
+pub use outflow::Outflow;
+
+/// So many bytes at the start of a write are copied into one slice, because the system takes longer for three small slices than for
+/// the copy. The rest stays shared, so that a client that does not read holds little memory of its own.
+const COPIED_BYTES_MAX: usize = 16 * 1024;
 
 /// Slices of one write, at most (Linux takes 1024).
 const SLICES_MAX: usize = 1020;
@@ -22,8 +31,10 @@ const BATCH_BYTES_MAX: usize = 128 * 1024;
 pub enum Outgoing {
     /// A stanza for this very session; its JID is spliced in.
     Stanza(Encoded),
-    /// Bytes as they are.
+    /// A stanza that has its `to`.
     Whole(Bytes),
+    /// Bytes that are no stanza, in the framing of the present connection.
+    Framed(Bytes),
 }
 
 /// How much may wait for a session that does not read.
@@ -65,7 +76,7 @@ impl Outbound {
         let (queue, receiver) = mpsc::unbounded_channel();
         let (bytes, stanzas, moved) = (AtomicUsize::new(0), AtomicUsize::new(0), AtomicU64::new(0));
         let outbound = Outbound { queue, limits, bytes, stanzas, moved, start: Instant::now(), to_len };
-        (outbound, Outflow { receiver, taken: VecDeque::new() })
+        (outbound, Outflow::of(receiver))
     }
 
     /// Queues, never blocks.
@@ -111,11 +122,11 @@ impl Outbound {
     fn length(&self, outgoing: &Outgoing) -> usize {
         match outgoing {
             Outgoing::Stanza(encoded) => encoded.len_with(self.to_len),
-            Outgoing::Whole(bytes) => bytes.len(),
+            Outgoing::Whole(bytes) | Outgoing::Framed(bytes) => bytes.len(),
         }
     }
 
-    /// The client took a batch.
+    /// The client took a batch, or its connection broke.
     pub fn written(&self, batch: &Batch) {
         self.bytes.fetch_sub(batch.bytes, Ordering::Relaxed);
         self.stanzas.fetch_sub(batch.stanzas, Ordering::Relaxed);
@@ -123,64 +134,42 @@ impl Outbound {
     }
 
     /// The next batch of slices. The rest stays for the one after it.
-    pub fn batch(&self, outflow: &mut Outflow, to: &Bytes) -> Batch {
-        let mut batch = Batch::default();
-        while batch.bytes < BATCH_BYTES_MAX && batch.slices.len() + 3 <= SLICES_MAX {
-            let Some(outgoing) = outflow.taken.pop_front() else { break };
-            batch.bytes += self.length(&outgoing);
-            batch.stanzas += 1;
-            batch.push(outgoing, to);
+    pub fn batch(&self, outflow: &mut Outflow, to: &Bytes, framing: Framing) -> Batch {
+        let copied = Vec::with_capacity(self.bytes.load(Ordering::Relaxed).min(COPIED_BYTES_MAX));
+        let mut batch = Batch { copied, ..Batch::default() };
+        while batch.length < BATCH_BYTES_MAX && batch.slices.len() + 3 <= SLICES_MAX {
+            let Some(outgoing) = self.next(outflow, &mut batch) else { break };
+            let length = self.length(&outgoing);
+            if let Some(counted) = &mut outflow.counted {
+                counted.note(&outgoing, length, self.limits);
+            }
+            batch.length += length;
+            batch.push(outgoing, to, framing);
+        }
+        if batch.length > 0 && outflow.counted.as_mut().is_some_and(|counted| counted.asks(outflow.held_back.is_some())) {
+            batch.slices.push_back(framing.element(management::REQUEST.to_vec()).into());
+        }
+        if !batch.copied.is_empty() {
+            batch.slices.push_front(std::mem::take(&mut batch.copied).into());
         }
         batch
     }
-}
 
-/// The end of the queue for the client's connection.
-#[derive(Debug)]
-pub struct Outflow {
-    receiver: UnboundedReceiver<Outgoing>,
-    taken: VecDeque<Outgoing>,
-}
-
-impl Outflow {
-    /// Takes the queue away, with all that still comes. This one stays empty.
-    pub fn take(&mut self) -> Outflow {
-        let (_, closed) = mpsc::unbounded_channel();
-        std::mem::replace(self, Outflow { receiver: closed, taken: VecDeque::new() })
-    }
-
-    /// The stanzas in it that other users sent to this very session.
-    pub fn stanzas_of_users(mut self) -> impl Iterator<Item = Bytes> {
-        let rest = std::iter::from_fn(move || self.receiver.try_recv().ok());
-        self.taken.into_iter().chain(rest).filter_map(|outgoing| match outgoing {
-            Outgoing::Whole(stanza) => Some(stanza),
-            Outgoing::Stanza(_) => None,
-        })
-    }
-
-    /// Waits until something is to be written. Cancel-safe.
-    pub async fn ready(&mut self) {
-        if self.taken.is_empty() {
-            self.taken.extend(self.receiver.recv().await);
-        }
-        self.take_ready();
-    }
-
-    /// Takes the stanzas that are there now, at most those of one write. Says whether there are any.
-    pub fn take_ready(&mut self) -> bool {
-        while self.taken.len() < SLICES_MAX / 3 {
-            match self.receiver.try_recv() {
-                Ok(outgoing) => self.taken.push_back(outgoing),
-                Err(_) => break,
+    /// The next thing to write. The batch accounts for all that leaves the queue, also if it is held back or dropped.
+    fn next(&self, outflow: &mut Outflow, batch: &mut Batch) -> Option<Outgoing> {
+        loop {
+            if let Some(outgoing) = outflow.first.pop_front() {
+                return Some(outgoing);
             }
-        }
-        !self.taken.is_empty()
-    }
-
-    /// Frees the memory of a burst, so that an idle session is small.
-    pub fn shrink(&mut self) {
-        if self.taken.is_empty() {
-            self.taken = VecDeque::new();
+            let outgoing = outflow.taken.pop_front()?;
+            batch.bytes += self.length(&outgoing);
+            batch.stanzas += 1;
+            if !outflow.sifts() {
+                return Some(outgoing);
+            }
+            if let Some(outgoing) = outflow.sift(outgoing) {
+                return Some(outgoing);
+            }
         }
     }
 }
@@ -188,17 +177,31 @@ impl Outflow {
 /// Slices that go out in as few writes as possible.
 #[derive(Debug, Default)]
 pub struct Batch {
+    /// The first slice, while the batch is filled.
+    copied: Vec<u8>,
     slices: VecDeque<Bytes>,
+    /// Bytes of its stanzas.
+    length: usize,
+    /// What it has taken out of the queue.
     bytes: usize,
     stanzas: usize,
 }
 
 impl Batch {
-    fn push(&mut self, outgoing: Outgoing, to: &Bytes) {
+    fn push(&mut self, outgoing: Outgoing, to: &Bytes, framing: Framing) {
         match outgoing {
-            Outgoing::Whole(bytes) => self.slices.push_back(bytes),
-            Outgoing::Stanza(Encoded { name, rest }) => {
-                self.slices.extend([Bytes::from_static(name.head()), to.clone(), rest]);
+            Outgoing::Whole(bytes) if framing == Framing::Web => self.slices.push_back(message_head(&bytes, bytes.len()).into()),
+            Outgoing::Whole(bytes) | Outgoing::Framed(bytes) => self.slices.push_back(bytes),
+            Outgoing::Stanza(stanza) => {
+                let head = match framing {
+                    Framing::Stream => Bytes::from_static(stanza.name.head()),
+                    Framing::Web => message_head(stanza.name.head(), stanza.len_with(to.len())).into(),
+                };
+                if self.slices.is_empty() && self.length <= COPIED_BYTES_MAX {
+                    [&head, to, &stanza.rest].into_iter().for_each(|part| self.copied.extend_from_slice(part));
+                } else {
+                    self.slices.extend([head, to.clone(), stanza.rest]);
+                }
             }
         }
     }
@@ -246,7 +249,7 @@ mod tests {
         outbound.push(Outgoing::Stanza(stanza)).unwrap();
         outbound.push(Outgoing::Whole(Bytes::from_static(b"<a/>"))).unwrap();
         outflow.ready().await;
-        let mut batch = outbound.batch(&mut outflow, &Bytes::from_static(b"a@b"));
+        let mut batch = outbound.batch(&mut outflow, &Bytes::from_static(b"a@b"), Framing::Stream);
         let mut out = Vec::new();
         batch.write(&mut out).await.unwrap();
         assert_eq!(String::from_utf8(out).unwrap(), "<message to='a@b' id='1'/><a/>");
@@ -259,9 +262,10 @@ mod tests {
         for at in 1..30 {
             let (outbound, mut outflow) = Outbound::new(LIMITS, 3);
             let stanza = StanzaWriter::new(StanzaName::Iq).attribute("id", "12").finish();
+            outbound.push(Outgoing::Whole(Bytes::from_static(b"<a/>"))).unwrap();
             outbound.push(Outgoing::Stanza(stanza)).unwrap();
             outflow.ready().await;
-            let mut batch = outbound.batch(&mut outflow, &Bytes::from_static(b"a@b"));
+            let mut batch = outbound.batch(&mut outflow, &Bytes::from_static(b"a@b"), Framing::Stream);
             let whole: Vec<u8> = batch.slices.iter().flatten().copied().collect();
             batch.advance(at.min(whole.len()));
             let rest: Vec<u8> = batch.slices.iter().flatten().copied().collect();
@@ -279,7 +283,7 @@ mod tests {
         tokio::time::advance(STALL_MAX + Duration::from_millis(1)).await;
         assert_eq!(outbound.push(bytes(1)), Err(Full), "but must be read");
         outflow.ready().await;
-        outbound.written(&outbound.batch(&mut outflow, &Bytes::new()));
+        outbound.written(&outbound.batch(&mut outflow, &Bytes::new(), Framing::Stream));
         assert_eq!(outbound.push(bytes(150)), Ok(()), "a session that reads is let off");
         assert_eq!(outbound.push(bytes(BURST_FACTOR * 200)), Err(Full), "to a point");
         let (outbound, _outflow) = Outbound::new(LIMITS, 3);

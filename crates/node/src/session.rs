@@ -9,6 +9,7 @@ pub mod binding;
 pub mod handle;
 pub mod requests;
 pub mod table;
+pub mod tally;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,6 +86,11 @@ impl OpenSession {
     /// How others reach it, and how it is told to end.
     pub fn handle(&self) -> &Arc<SessionHandle> {
         self.requests.handle()
+    }
+
+    /// Ends the session, and returns when its account has room for another one.
+    pub async fn give_way(self) {
+        binding::unbind(self.requests.hub(), self.handle()).await;
     }
 
     /// Whether its client still has a say. After its end another session may hold its JID. After the node began to stop, the homes have answered for the last

@@ -39,6 +39,19 @@ pub use service_terms::{ServiceTerms, check as check_service_setting, service_ke
 /// The default data directory of a node.
 pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";
 
+/// The way in for clients in browsers (RFC 7395).
+#[derive(Clone, Debug, Default)]
+pub struct WebSocket {
+    /// Where the node listens.
+    pub addresses: Vec<SocketAddr>,
+    /// The address that clients are told (XEP-0156). `None`: the host that they have asked.
+    pub url: Option<String>,
+    /// The origins of the pages that may connect; empty for all.
+    pub origins: Vec<String>,
+    /// Whether a proxy ends TLS, so that the node speaks none.
+    pub is_behind_proxy: bool,
+}
+
 /// The settings of a node. All values are checked.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -52,6 +65,8 @@ pub struct Settings {
     pub c2s: Vec<SocketAddr>,
     /// Where clients connect with TLS from the first byte (XEP-0368).
     pub c2s_tls: Vec<SocketAddr>,
+    /// How clients connect by WebSocket.
+    pub websocket: WebSocket,
     /// Where monitoring reads the node's metrics and its health.
     pub http: Vec<SocketAddr>,
     /// Where programs find the HTTP API.

@@ -151,7 +151,7 @@ pub struct Dev {
     #[arg(long, value_name = "DIR", default_value = "conclave-dev")]
     pub dir: PathBuf,
     /// The port for clients of the first node, on 127.0.0.1; node n has this and n - 1. The port for TLS from the first byte is
-    /// 100 higher, that for metrics and health 200 higher. 0 lets the system choose all ports
+    /// 100 higher, that for metrics and health 200, that for WebSocket 400. 0 lets the system choose all ports
     #[arg(long, value_name = "PORT", default_value_t = 5222, value_parser = clap::value_parser!(u16).range(0..=65_000))]
     pub port: u16,
     /// One more account; can be given several times

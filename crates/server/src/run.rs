@@ -17,6 +17,7 @@ use conclave_node::node::HAND_OVER_MAX;
 use conclave_node::settings::Settings;
 use conclave_node::{Addresses, Node, listening, vital};
 use conclave_streams::clients;
+use conclave_streams::connection::Entrance;
 use conclave_streams::tls::Renewal;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -46,6 +47,8 @@ pub struct Listeners {
     pub c2s: Vec<TcpListener>,
     /// For clients with TLS from the first byte.
     pub c2s_tls: Vec<TcpListener>,
+    /// For clients with WebSocket.
+    pub websocket: Vec<TcpListener>,
     /// For metrics and health.
     pub http: Vec<TcpListener>,
 }
@@ -53,7 +56,13 @@ pub struct Listeners {
 impl Listeners {
     fn addresses(&self) -> Addresses {
         let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
-        Addresses { c2s: of(&self.c2s), c2s_tls: of(&self.c2s_tls), http: of(&self.http), peer: None }
+        Addresses {
+            c2s: of(&self.c2s),
+            c2s_tls: of(&self.c2s_tls),
+            websocket: of(&self.websocket),
+            http: of(&self.http),
+            peer: None,
+        }
     }
 }
 
@@ -127,6 +136,7 @@ impl Running {
         let listeners = Listeners {
             c2s: listen(&settings, "c2s", &settings.c2s).await?,
             c2s_tls: listen(&settings, "c2s_tls", &settings.c2s_tls).await?,
+            websocket: listen(&settings, "websocket", &settings.websocket.addresses).await?,
             http: listen(&settings, "http", &settings.http).await?,
         };
         let (addresses, settings) = (listeners.addresses(), Arc::new(settings));
@@ -184,7 +194,12 @@ impl Running {
         tokio::spawn(async move { until.run_until_cancelled(caught_up).await });
         health.waits("for homes of its shards".to_owned());
         running.await_homes().await;
-        clients::take(&running.node, tls.as_ref(), listeners.c2s, listeners.c2s_tls);
+        let web = Entrance::Web(running.node.settings.websocket.clone());
+        let entrances =
+            [(listeners.c2s, Entrance::StartTls), (listeners.c2s_tls, Entrance::DirectTls), (listeners.websocket, web)];
+        let entrances =
+            entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
+        clients::take(&running.node, tls.as_ref(), entrances);
         health.serves(&running.node);
         given_up.disarm();
         running.say_where();
@@ -217,6 +232,7 @@ impl Running {
         info!(name: "node_serves", "serving {domain}, rooms at {service_domain}, data in {}", dir.display());
         self.node.addresses.c2s.iter().for_each(|address| info!("listening for clients on {address} (STARTTLS)"));
         self.node.addresses.c2s_tls.iter().for_each(|address| info!("listening for clients on {address} (TLS)"));
+        self.node.addresses.websocket.iter().for_each(|address| info!("listening for clients on {address} (WebSocket)"));
     }
 }
 

@@ -26,7 +26,7 @@ fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
         ("c2s", "string"),
         ("c2s_tls", "string"),
         ("http", "string"),
-        ("websocket", "null"),
+        ("websocket", "string"),
         ("peer", "string"),
     ] {
         assert_eq!(kind_of(&node[field]), kind, "{field} in {node}");

@@ -14,10 +14,11 @@ use conclave_xmpp::stream::{StreamSettings, TlsPolicy};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use crate::connection::Terms;
-use crate::connection::silence::{BLANK_AFTER, Pings};
+use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
+use crate::connection::{Entrance, Terms};
 use crate::listener;
 use crate::pace::Pace;
+use crate::parking::Parking;
 use crate::places::Places;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
@@ -46,29 +47,43 @@ pub async fn end_deleted(node: Arc<Node>) {
 }
 
 /// Lets clients in until the node's `shutdown`.
-pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, c2s: Vec<TcpListener>, c2s_tls: Vec<TcpListener>) {
+pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: impl Iterator<Item = (TcpListener, Entrance)>) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
     let places = Places::new(connections_max, connections_per_address_max);
+    let parking = Parking::new(node.accounts.secret("resume"), node.settings.limits.resume_seconds_max);
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {
         node.metrics.register_certificate(move || tls.borrow().end());
     }
-    let accept = |listener: TcpListener, direct_tls: bool| {
+    for (listener, entrance) in listeners {
         let loopback = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-        let terms = Arc::new(terms(node, tls, direct_tls, loopback));
-        node.connections.spawn(listener::accept(listener, terms, places.clone(), farewells.clone(), node.connections.clone()));
-    };
-    c2s.into_iter().for_each(|listener| accept(listener, false));
-    c2s_tls.into_iter().for_each(|listener| accept(listener, true));
+        let mut places = places.clone();
+        // All clients have the address of the proxy, unless it speaks the PROXY protocol.
+        if matches!(&entrance, Entrance::Web(web) if web.is_behind_proxy) && node.settings.proxy_protocol_from.is_empty() {
+            places.per_address_max = 0;
+        }
+        let terms = Arc::new(terms(node, tls, entrance, loopback, parking.clone()));
+        node.connections.spawn(listener::accept(listener, terms, places, farewells.clone(), node.connections.clone()));
+    }
 }
 
 /// The terms of one listener's connections. A listener on loopback has clients of this machine only, unless a balancer passes on
 /// those of others.
-pub fn terms(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, direct_tls: bool, loopback: bool) -> Terms {
+pub fn terms(
+    node: &Arc<Node>,
+    tls: Option<&watch::Receiver<Tls>>,
+    entrance: Entrance,
+    loopback: bool,
+    parking: Arc<Parking>,
+) -> Terms {
     let limits = &node.settings.limits;
     let balancers = node.settings.proxy_protocol_from.clone();
     let trial = loopback && balancers.is_empty() && node.settings.plain_without_tls == PlainWithoutTls::Loopback;
-    let policy = match (tls, trial) {
+    let is_web = matches!(entrance, Entrance::Web(_));
+    let seconds = |seconds: u32| Duration::from_secs(seconds.into());
+    let pings = Pings { after: seconds(limits.ping_after_seconds), answer_max: seconds(limits.ping_answer_seconds_max) };
+    // RFC 7395 §3.9: there is no STARTTLS over WebSocket.
+    let policy = match (tls.filter(|_| !is_web), trial) {
         (None, _) => TlsPolicy::Unavailable,
         (Some(_), true) => TlsPolicy::Optional,
         (Some(_), false) => TlsPolicy::Required,
@@ -77,17 +92,15 @@ pub fn terms(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, direct_tls: b
     Terms {
         stream: Arc::new(stream_settings(node, policy, trial)),
         tls: tls.cloned(),
-        direct_tls,
+        entrance,
         balancers,
-        unauthenticated_max: Duration::from_secs(limits.unauthenticated_seconds_max.into()),
-        blank_after: BLANK_AFTER,
-        pings: (limits.ping_after_seconds > 0).then(|| Pings {
-            after: Duration::from_secs(limits.ping_after_seconds.into()),
-            answer_max: Duration::from_secs(limits.ping_answer_seconds_max.into()),
-        }),
+        unauthenticated_max: seconds(limits.unauthenticated_seconds_max),
+        blank_after: if is_web { WEB_BLANK_AFTER } else { BLANK_AFTER },
+        pings: (limits.ping_after_seconds > 0).then(|| if is_web { pings.over_web() } else { pings }),
         rooms_max: limits.rooms_per_session_max,
         pace: Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst },
         look_up: Arc::new(move |account| accounts.credentials(account)),
+        parking,
         hub: node.hub.clone(),
         shutdown: node.shutdown.clone(),
     }
@@ -114,6 +127,7 @@ fn stream_settings(node: &Node, tls: TlsPolicy, plain_without_tls: bool) -> Stre
             namespaces_max: NAMESPACES_MAX,
             stream_bytes_max: None,
         },
+        offers_management: node.settings.limits.resume_seconds_max > 0,
         decoy_secret: decoy.secret,
         iterations: decoy.iterations,
     }

@@ -3,6 +3,7 @@
 mod binding;
 mod ending;
 mod handshake;
+mod managing;
 mod refusals;
 pub mod silence;
 mod terms;
@@ -18,11 +19,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_node::metrics::{SessionEnd, TurnedAway};
-use conclave_node::seed;
+use conclave_node::outbound::Outgoing;
 use conclave_node::session::OpenSession;
-use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
+use conclave_xmpp::web_socket::{self, Framing};
 use conclave_xmpp::{BareJid, Stanza};
 use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
@@ -35,11 +36,13 @@ use crate::io::Io;
 use crate::pace::Meter;
 use crate::router;
 use handshake::accept_tls;
-use refusals::{ping_unanswered, session_ended, stranger_ended};
+use managing::Managed;
+pub(crate) use refusals::why_ended;
+use refusals::{ping_unanswered, resumed_elsewhere, session_ended, stranger_ended};
 use silence::{Measure, Silence};
 use transfer::{read, write_outgoing};
 
-pub use terms::{LookUp, Terms};
+pub use terms::{Entrance, LookUp, Terms};
 
 /// How long a client may take to accept an answer of the stream itself.
 const WRITE_MAX: Duration = Duration::from_secs(10);
@@ -57,19 +60,24 @@ async fn served(tcp: TcpStream, terms: Arc<Terms>) -> io::Result<()> {
     // The connection writes all stanzas that are ready at once, so a delay by the system would gain nothing.
     tcp.set_nodelay(true)?;
     silence::bound_it(&tcp)?;
-    let (io, binding) = match &terms.tls {
-        Some(tls) if terms.direct_tls => {
-            let acceptor = tls.borrow().direct.clone();
-            let (io, binding) = accept_tls(tcp, &acceptor, deadline, &terms).await?;
-            (io, Some(ChannelBinding::from_exporter(binding)))
-        }
-        _ => (Io::Plain(tcp), None),
-    };
-    let stream = Stream::new(terms.stream.clone(), seed::fresh(), binding);
-    let (actions, silence, meter) = (VecDeque::new(), Silence::since(Instant::now()), Meter::new(terms.pace));
+    let mut early = Vec::new();
+    // In a box, so that the task of each connection does not grow by it.
+    let (io, stream) = Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await?;
+    let (actions, silence, meter) = (early.into(), Silence::since(Instant::now()), Meter::new(terms.pace));
     let farewell = SessionEnd::Error;
-    let mut connection =
-        Connection { io, stream, terms, account: None, session: None, meter, actions, deadline, silence, farewell };
+    let mut connection = Connection {
+        io,
+        stream,
+        terms,
+        account: None,
+        session: None,
+        managed: None,
+        meter,
+        actions,
+        deadline,
+        silence,
+        farewell,
+    };
     loop {
         match connection.run().await? {
             Done::Closed => return Ok(()),
@@ -85,6 +93,8 @@ struct Connection {
     /// The account that has logged in.
     account: Option<BareJid>,
     session: Option<OpenSession>,
+    /// Only with stream management.
+    managed: Option<Box<Managed>>,
     /// How fast the client sends stanzas.
     meter: Meter,
     /// Actions of the stream machine that are still to be carried out.
@@ -114,8 +124,13 @@ enum Stop {
 /// The event that woke the connection.
 enum Woken {
     Read(usize),
+    /// Frames came with the request for the upgrade.
+    Early,
     Silence(Measure),
     Outgoing,
+    Acknowledgement,
+    /// Another connection resumes the session.
+    Claimed,
     End(StreamError),
 }
 
@@ -127,10 +142,19 @@ impl Connection {
                     self.farewell = SessionEnd::Lost;
                     return Ok(Done::Closed);
                 }
-                Woken::Read(_) => {}
+                Woken::Read(_) | Woken::Early => {}
                 Woken::Silence(Measure::GiveUp) => {
                     self.farewell = SessionEnd::Lost;
-                    return self.end(ping_unanswered()).await;
+                    // A client that reads a closing tag does not resume.
+                    return if self.park() { Ok(Done::Closed) } else { self.end(ping_unanswered()).await };
+                }
+                Woken::Claimed => {
+                    self.park();
+                    return self.end(resumed_elsewhere()).await;
+                }
+                Woken::Acknowledgement => {
+                    self.acknowledge();
+                    continue;
                 }
                 Woken::Silence(Measure::Ping) => {
                     self.ping();
@@ -166,6 +190,9 @@ impl Connection {
 
     /// Waits for the next event. A client that sends too fast is not read until its pace allows it.
     async fn woken(&mut self) -> io::Result<Woken> {
+        if !self.actions.is_empty() {
+            return Ok(Woken::Early);
+        }
         let handle = self.session.as_ref().map(|session| session.handle().clone());
         let (shutdown, deadline) = (&self.terms.shutdown, self.deadline);
         let ended = async {
@@ -203,6 +230,7 @@ impl Connection {
         tokio::select! {
             error = ended => Ok(Woken::End(error)),
             () = outgoing => Ok(Woken::Outgoing),
+            woken = managing::woken(self.managed.as_deref_mut()) => Ok(woken),
             woken = read => woken,
         }
     }
@@ -211,7 +239,9 @@ impl Connection {
     async fn carry_out(&mut self) -> io::Result<ControlFlow<Stop>> {
         while let Some(action) = self.actions.pop_front() {
             match action {
-                Action::Send(bytes) => self.write(&bytes).await?,
+                Action::Send(xml) => self.write(&self.stream.framing().element(xml)).await?,
+                Action::Frame(bytes) => self.write(&bytes).await?,
+                Action::Broken => self.farewell = SessionEnd::Lost,
                 Action::StartTls => return Ok(ControlFlow::Break(Stop::Done(Done::StartTls))),
                 Action::LookUp { account } => {
                     let found = (self.terms.look_up)(&account);
@@ -219,12 +249,26 @@ impl Connection {
                     self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_deref(), out)));
                 }
                 Action::Authenticated { account } => self.account = Some(account),
-                Action::Bind { resource } => self.bind(&resource).await,
+                Action::Bind { resource } => Box::pin(self.bind(&resource)).await,
                 Action::Stanza(stanza) => {
                     if let Some(error) = self.route(stanza).await? {
                         return Ok(ControlFlow::Break(Stop::End(error)));
                     }
                 }
+                Action::Refused(reply) => {
+                    if let Some((session, managed)) =
+                        self.session.as_ref().filter(|session| session.is_heard()).zip(self.managed.as_ref())
+                    {
+                        drop(managed.tally.begin());
+                        session.requests.reply(reply);
+                    }
+                }
+                Action::Manage(step) => {
+                    if let Err(error) = self.manage(step).await {
+                        return Ok(ControlFlow::Break(Stop::End(error)));
+                    }
+                }
+                Action::Active(is_active) => self.session.iter_mut().for_each(|session| session.outflow.set_active(is_active)),
                 Action::Closing => {
                     self.farewell = SessionEnd::Left;
                     self.leave().await?;
@@ -244,19 +288,29 @@ impl Connection {
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
+        let unhandled = self.managed.as_ref().map(|managed| managed.tally.begin());
+        requests.routed = unhandled.as_ref().map(Arc::downgrade).unwrap_or_default();
         let mut routed = pin!(router::route(requests, stanza, self.terms.rooms_max));
-        loop {
+        let ended = loop {
             tokio::select! {
                 biased;
                 () = &mut routed => return Ok(None),
-                error = session_ended(handle.clone()) => return Ok(Some(error)),
+                error = session_ended(handle.clone()) => break Ok(Some(error)),
                 () = outflow.ready() => {
-                    if let Some(error) = write_outgoing(&mut self.io, &handle, outflow, &self.terms.shutdown).await? {
-                        return Ok(Some(error));
+                    let (framing, managed) = (self.stream.framing(), self.managed.as_deref_mut());
+                    match write_outgoing(&mut self.io, framing, &handle, outflow, managed, &self.terms.shutdown).await {
+                        Ok(None) => {}
+                        // The stanza is counted, so a client that resumes does not send it again.
+                        Err(error) if unhandled.is_some() => return routed.map(|()| Err(error)).await,
+                        ended => break ended,
                     }
                 }
             }
+        };
+        if let Some(unhandled) = &unhandled {
+            unhandled.give_up();
         }
+        ended
     }
 
     /// Answers a question of the stream machine. The actions that follow from the answer come before those that followed the question.
@@ -279,6 +333,10 @@ impl Connection {
     /// Sends a blank, which the client's system has to acknowledge. If the socket takes nothing, other bytes are on their way already.
     fn write_blank(&mut self) -> io::Result<()> {
         self.silence.blank = Some(Instant::now());
+        if let (Framing::Web, Some(session)) = (self.stream.framing(), &self.session) {
+            session.handle().push(Outgoing::Framed(web_socket::ping().into()));
+            return Ok(());
+        }
         let written = async {
             self.io.write_all(b" ").await?;
             self.io.flush().await
@@ -309,6 +367,14 @@ impl Connection {
 
     async fn write_outgoing(&mut self) -> io::Result<Option<StreamError>> {
         let Some(OpenSession { requests, outflow, .. }) = &mut self.session else { return Ok(None) };
-        write_outgoing(&mut self.io, requests.handle(), outflow, &self.terms.shutdown).await
+        write_outgoing(
+            &mut self.io,
+            self.stream.framing(),
+            requests.handle(),
+            outflow,
+            self.managed.as_deref_mut(),
+            &self.terms.shutdown,
+        )
+        .await
     }
 }

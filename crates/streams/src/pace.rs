@@ -19,7 +19,7 @@ pub struct Pace {
 
 /// Measures how fast one session sends. The server does not read a session that is too fast. So no stanza is lost, and TCP makes
 /// the client wait.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
     /// When all stanzas so far would have been sent, if the session had kept to the pace. Signals do not count.

@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::connection::Terms;
+use crate::connection::{Entrance, Terms};
 
 /// How many clients are told at one time why they are not served. The connections of the others are closed without a word, because
 /// a flood must not cost much.
@@ -62,11 +62,11 @@ impl Farewells {
             (StreamCondition::ResourceConstraint, "this server has all the connections that it can take; try again later")
         };
         // With TLS from the first byte, telling would take a handshake.
-        if terms.direct_tls {
+        if !matches!(terms.entrance, Entrance::StartTls) {
             return;
         }
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
-        let error = StreamError { condition: error.0, text: Some(error.1.to_owned()) };
+        let error = StreamError::new(error.0).text(error.1);
         let mut stream = Stream::new(terms.stream.clone(), seed::fresh(), None);
         tokio::spawn(async move {
             let mut actions = Vec::new();

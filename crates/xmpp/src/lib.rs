@@ -7,6 +7,7 @@
 #![warn(missing_docs)]
 
 pub mod chat_states;
+pub mod client_state;
 pub mod contacts;
 pub mod data_form;
 pub mod data_table;
@@ -16,6 +17,7 @@ pub mod encoded;
 pub mod jid;
 pub mod jid_escaping;
 pub mod keyed_hash;
+pub mod management;
 pub mod nick;
 pub mod ns;
 pub mod parser;
@@ -30,6 +32,7 @@ pub mod stream;
 pub mod stream_error;
 pub mod talk;
 pub mod timestamp;
+pub mod web_socket;
 
 pub use contacts::Contacts;
 pub use data_form::{DataForm, Field, FieldKind, FormError, FormKind};

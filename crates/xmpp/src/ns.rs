@@ -161,6 +161,10 @@ namespaces! {
     BLOCKING = "urn:xmpp:blocking";
     /// Conclave's own: bans and losses of voice that end by themselves, and the list of who moderated what.
     MODERATION = "urn:conclave:moderation:1";
+    /// RFC 7395: the beginning and the end of a stream over WebSocket.
+    FRAMING = "urn:ietf:params:xml:ns:xmpp-framing";
+    /// XEP-0352 client state indication.
+    CSI = "urn:xmpp:csi:0";
     /// XEP-0198 stream management.
     SM = "urn:xmpp:sm:3";
 }

@@ -10,23 +10,26 @@
 //!                                                      Close       the last one
 //! ```
 //!
-//! Steps come in one order only: header, STARTTLS, header, SASL, header, bind, stanzas. While a question is open nothing
+//! Steps come in one order only: header, STARTTLS, header, SASL, header, bind or resume, stanzas. While a question is open nothing
 //! is read, so that no answer can overtake another.
 
 mod authentication;
 mod bind;
 mod features;
 mod header;
+mod management;
 mod nonces;
 mod session;
 #[cfg(test)]
 mod tests;
+mod web;
 
 use std::sync::Arc;
 
 use compact_str::CompactString;
 
 use crate::element::Element;
+use crate::encoded::Encoded;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
 use crate::parser::{Event, Limits, Parser, StreamHeader};
@@ -34,7 +37,9 @@ use crate::sasl::{ChannelBinding, Credentials, Exchange};
 use crate::stanza::Stanza;
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
+use crate::web_socket::{self, Frames, Framing};
 use bind::PendingBind;
+pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 
 /// Bytes that may wait while a question is open. A server that stops reading meanwhile never comes near; one that does
@@ -57,6 +62,8 @@ pub struct StreamSettings {
     pub tls: TlsPolicy,
     /// Whether a password may travel in the clear: for trials on loopback. With [`TlsPolicy::Required`] it does nothing.
     pub plain_without_tls: bool,
+    /// Whether the features name stream management. Some libraries miscount where it is offered without resumption.
+    pub offers_management: bool,
     /// What a client may send before it has logged in.
     pub before_authentication: Limits,
     /// What it may send from then on.
@@ -81,8 +88,12 @@ pub enum TlsPolicy {
 /// What has to be done next, in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action {
-    /// Write these bytes.
+    /// Write this XML, by [`Framing::element`].
     Send(Vec<u8>),
+    /// Write this control frame of WebSocket as it is.
+    Frame(Vec<u8>),
+    /// The client ends its connection without closing its stream (RFC 7395 §3.6).
+    Broken,
     /// Once everything is written, begin the TLS handshake; then [`Stream::tls_established`].
     StartTls,
     /// Find what is stored of this account; then [`Stream::credentials`].
@@ -102,6 +113,12 @@ pub enum Action {
     },
     /// Handle this stanza. Its `from` is the session.
     Stanza(Stanza),
+    /// A stanza of a managed stream was faulty. Count it, and queue its answer, which counts, too.
+    Refused(Option<Encoded>),
+    /// XEP-0198.
+    Manage(Managing),
+    /// XEP-0352: whether somebody looks at the client.
+    Active(bool),
     /// The client has said its last word. Commit what its leaving means; then [`Stream::close`].
     Closing,
     /// Write what is left, then close the connection. Nothing follows.
@@ -112,6 +129,8 @@ pub enum Action {
 pub struct Stream {
     settings: Arc<StreamSettings>,
     parser: Parser,
+    /// Only over WebSocket.
+    frames: Option<Box<Frames>>,
     stage: Stage,
     /// What is only needed until a resource is bound.
     negotiation: Option<Box<Negotiation>>,
@@ -119,6 +138,8 @@ pub struct Stream {
     /// `xml:lang` of the client's header, which its stanzas inherit.
     lang: Option<CompactString>,
     header_sent: bool,
+    /// Whether stanzas are counted (XEP-0198).
+    is_managed: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -139,6 +160,7 @@ enum Question {
     Tls,
     Credentials,
     Bind,
+    Resume,
 }
 
 struct Negotiation {
@@ -169,12 +191,14 @@ impl Stream {
         };
         Stream {
             parser: Parser::new(settings.before_authentication),
+            frames: None,
             settings,
             stage: Stage::Header,
             negotiation: Some(Box::new(negotiation)),
             session: None,
             lang: None,
             header_sent: false,
+            is_managed: false,
         }
     }
 
@@ -184,16 +208,20 @@ impl Stream {
         if bytes.is_empty() {
             return;
         }
+        let unread = self.frames.as_ref().map_or(self.parser.unread(), |frames| frames.unread());
         match self.stage {
             // RFC 6120 §4.4: nothing may follow a closing tag, and we do not look.
             Stage::Closing | Stage::Closed => return,
             // These bytes were sent before TLS was up, and after we said that TLS comes next.
             Stage::Waiting(Question::Tls) => return self.end(out),
-            Stage::Waiting(_) if self.parser.unread() + bytes.len() > WAITING_BYTES_MAX => {
+            Stage::Waiting(_) if unread + bytes.len() > WAITING_BYTES_MAX => {
                 let text = format!("more than {WAITING_BYTES_MAX} bytes came before the last step was answered");
                 return self.fail(error(StreamCondition::PolicyViolation, text), out);
             }
-            Stage::Waiting(_) | Stage::Header | Stage::Elements => self.parser.push(bytes),
+            Stage::Waiting(_) | Stage::Header | Stage::Elements => match &mut self.frames {
+                Some(frames) => frames.push(bytes),
+                None => self.parser.push(bytes),
+            },
         }
         self.proceed(out);
     }
@@ -255,7 +283,7 @@ impl Stream {
 
     fn proceed(&mut self, out: &mut Vec<Action>) {
         while matches!(self.stage, Stage::Header | Stage::Elements) {
-            let done = match self.parser.next() {
+            let done = match self.next_event(out) {
                 Ok(None) => return,
                 Ok(Some(event)) => self.event(event, out),
                 Err(error) => Err(error),
@@ -291,18 +319,26 @@ impl Stream {
     fn open(&mut self, header: StreamHeader, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let greeting = header::check(&header, &self.settings.domain, self.account())?;
         self.lang = greeting.lang;
-        let mut reply = self.header(greeting.from.as_ref());
+        let (header, mut offered) = (self.header(greeting.from.as_ref()), String::new());
         if let Some(negotiation) = &self.negotiation {
-            features::write(&mut reply, &self.settings, negotiation.tls.as_ref(), negotiation.account.is_some());
+            features::write(&mut offered, &self.settings, negotiation.tls.as_ref(), negotiation.account.is_some());
         }
         self.stage = Stage::Elements;
-        out.push(Action::Send(reply.into_bytes()));
+        self.say(&[&header, &offered], out);
         Ok(())
     }
 
     fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
         if element.is("starttls", ns::TLS) {
             return self.start_tls(out);
+        }
+        match (element.name(), element.namespace()) {
+            (_, ns::SM) if self.is_authenticated() => return self.manage(&element, out),
+            (state @ ("active" | "inactive"), ns::CSI) if self.is_authenticated() => {
+                out.push(Action::Active(state == "active"));
+                return Ok(());
+            }
+            _ => {}
         }
         if let Some(session) = self.session.clone() {
             return self.of_session(&session, element, out);
@@ -338,20 +374,31 @@ impl Stream {
 
     /// Our header, if it is still to be sent.
     fn header(&mut self, to: Option<&BareJid>) -> String {
+        let framing = self.framing();
         match &mut self.negotiation {
             Some(negotiation) if !self.header_sent => {
                 self.header_sent = true;
-                header::write(&negotiation.nonces.make("stream"), &self.settings.domain, to, self.lang.as_deref())
+                header::write(framing, &negotiation.nonces.make("stream"), &self.settings.domain, to, self.lang.as_deref())
             }
             _ => String::new(),
+        }
+    }
+
+    /// Over WebSocket, each part is a message of its own.
+    fn say(&self, parts: &[&str], out: &mut Vec<Action>) {
+        match self.framing() {
+            Framing::Stream => out.push(Action::Send(parts.concat().into_bytes())),
+            Framing::Web => {
+                out.extend(parts.iter().filter(|part| !part.is_empty()).map(|part| Action::Send(part.as_bytes().to_vec())))
+            }
         }
     }
 
     fn end_with(&mut self, last: &str, out: &mut Vec<Action>) {
         // Between <proceed/> and the end of the handshake the connection belongs to TLS: no word may be said.
         if !matches!(self.stage, Stage::Closed | Stage::Waiting(Question::Tls)) {
-            let text = self.header(None) + last + "</stream:stream>";
-            out.push(Action::Send(text.into_bytes()));
+            let first = self.header(None);
+            self.say(&[&first, last, header::closing(self.framing())], out);
         }
         self.end(out);
     }
@@ -360,6 +407,7 @@ impl Stream {
         if self.stage != Stage::Closed {
             self.stage = Stage::Closed;
             self.negotiation = None;
+            out.extend(self.frames.is_some().then(|| Action::Frame(web_socket::close())));
             out.push(Action::Close);
         }
     }

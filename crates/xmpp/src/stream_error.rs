@@ -95,12 +95,14 @@ pub struct StreamError {
     pub condition: StreamCondition,
     /// A sentence for people.
     pub text: Option<String>,
+    /// The condition that another standard adds (RFC 6120 §4.9.4).
+    pub specific: Option<Box<crate::Element>>,
 }
 
 impl StreamError {
     /// An error without a sentence.
     pub fn new(condition: StreamCondition) -> StreamError {
-        StreamError { condition, text: None }
+        StreamError { condition, text: None, specific: None }
     }
 
     /// With a sentence for people.
@@ -125,6 +127,7 @@ impl StreamError {
             escape_text(out, text);
             out.push_str("</text>");
         }
+        self.specific.iter().for_each(|specific| specific.write(out, ns::CLIENT));
         out.push_str("</stream:error>");
     }
 }

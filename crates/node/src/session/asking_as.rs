@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use conclave_cluster::delivery::request::Ask;
 use conclave_xmpp::BareJid;
+use conclave_xmpp::web_socket::Framing;
 use tokio_util::sync::CancellationToken;
 
 use super::OpenSession;
@@ -33,6 +34,6 @@ pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, ask: Ask) -> R
     session.outflow.take_ready();
     let mut sent = Vec::new();
     let handle = session.handle().clone();
-    handle.outbound().batch(&mut session.outflow, &handle.to).write(&mut sent).await?;
+    handle.outbound().batch(&mut session.outflow, &handle.to, Framing::Stream).write(&mut sent).await?;
     Ok(sent)
 }

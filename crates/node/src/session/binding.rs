@@ -9,6 +9,7 @@ use conclave_cluster::delivery::request::Ask;
 use tokio::time::timeout;
 
 use super::handle::{End, SessionHandle};
+use super::tally::Turn;
 use super::{LEAVE_MAX, NotBound};
 use crate::hub::Hub;
 
@@ -30,7 +31,7 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     let ask = Ask::Session(SessionRequest::Bind { session, attachment: Default::default() });
     // The semaphore is never closed.
     let permit = handle.unanswered.clone().acquire_owned().await.ok();
-    match hub.ask(handle, shard, ask, permit).await {
+    match hub.ask(handle, shard, ask, Turn { permit, stanza: None }).await {
         Ok(Some(Verdict::Done)) => {}
         Ok(Some(Verdict::Behind(id))) => return Err(NotBound::Behind(id)),
         Ok(Some(Verdict::TooManySessions)) => return Err(NotBound::TooMany),
@@ -68,7 +69,7 @@ fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     let (session, priority) = (handle.session.clone(), standing.priority);
     let shard = hub.shard_of(&session.jid.to_bare());
     let ask = Ask::Session(SessionRequest::Rebind { session, attachment: Default::default(), priority });
-    let answer = hub.ask(handle, shard, ask, None);
+    let answer = hub.ask(handle, shard, ask, Turn::default());
     drop(standing);
     let handle = handle.clone();
     tokio::spawn(async move {
@@ -85,7 +86,7 @@ pub(super) async fn unbind(hub: &Hub, handle: &SessionHandle) {
     let answer = {
         let mut standing = handle.standing();
         standing.bound = false;
-        standing.asked.then(|| hub.ask(handle, shard, Ask::Session(SessionRequest::Unbind { session }), None))
+        standing.asked.then(|| hub.ask(handle, shard, Ask::Session(SessionRequest::Unbind { session }), Turn::default()))
     };
     if let Some(answer) = answer {
         let _ = timeout(LEAVE_MAX, answer).await;

@@ -3,18 +3,18 @@
 mod vcards;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::request::Ask;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza, StanzaError};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
 use super::LEAVE_MAX;
 use super::handle::SessionHandle;
+use super::tally::{Turn, Unhandled};
 use crate::hub::{Answer, Hub};
 use crate::metrics::Refused;
 use crate::outbound::Outgoing;
@@ -27,11 +27,13 @@ pub struct Requests {
     shards: BTreeSet<u16>,
     /// Its requests to enter rooms that may be undecided.
     entering: Vec<Answer>,
+    /// The stanza that is being routed, if stanzas are counted.
+    pub routed: Weak<Unhandled>,
 }
 
 impl Requests {
     pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>) -> Requests {
-        Requests { hub, handle, shards: BTreeSet::new(), entering: Vec::new() }
+        Requests { hub, handle, shards: BTreeSet::new(), entering: Vec::new(), routed: Weak::new() }
     }
 
     /// All of it, for the task that ends the session; this one knows of no rooms any more.
@@ -52,16 +54,16 @@ impl Requests {
     /// Asks a shard. Waits while the session leaves too much unanswered.
     pub async fn ask(&self, shard: u16, ask: Ask) -> Answer {
         // A request that has to be carried out in any case does not wait for others that have not.
-        let permit = match ask.is_repeated_until_answered() {
-            true => None,
-            false => self.permit().await,
+        let turn = match ask.is_repeated_until_answered() {
+            true => Turn { permit: None, stanza: self.routed.upgrade() },
+            false => self.turn().await,
         };
-        self.hub.ask(&self.handle, shard, ask, permit)
+        self.hub.ask(&self.handle, shard, ask, turn)
     }
 
-    async fn permit(&self) -> Option<OwnedSemaphorePermit> {
+    async fn turn(&self) -> Turn {
         // The semaphore is never closed.
-        self.handle.unanswered.clone().acquire_owned().await.ok()
+        Turn { permit: self.handle.unanswered.clone().acquire_owned().await.ok(), stanza: self.routed.upgrade() }
     }
 
     /// Sends a stanza to a room or its occupants. The home's answer comes as a stanza, if at all.

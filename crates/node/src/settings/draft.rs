@@ -28,6 +28,7 @@ pub(super) struct Draft {
     pub dir: PathBuf,
     pub c2s: Option<Vec<SocketAddr>>,
     pub c2s_tls: Option<Vec<SocketAddr>>,
+    pub websocket: super::WebSocket,
     pub http: Vec<SocketAddr>,
     pub api: Vec<SocketAddr>,
     pub proxy_protocol_from: Vec<Network>,
@@ -70,6 +71,7 @@ impl Default for Draft {
             dir: DIRECTORY_DEFAULT.into(),
             c2s: None,
             c2s_tls: None,
+            websocket: Default::default(),
             http: Vec::new(),
             api: Vec::new(),
             proxy_protocol_from: Vec::new(),
@@ -143,7 +145,7 @@ impl Draft {
             self.check_without_certificate(&c2s, &c2s_tls, &mut complain);
         }
         self.check_limits(&mut complain);
-        if c2s.is_empty() && c2s_tls.is_empty() {
+        if c2s.is_empty() && c2s_tls.is_empty() && self.websocket.addresses.is_empty() {
             complain("`c2s` and `c2s_tls` are both empty; clients need an address to connect to".to_owned());
         }
         let entering = self.entering(&mut complain);
@@ -155,6 +157,7 @@ impl Draft {
             dir: self.dir,
             c2s,
             c2s_tls,
+            websocket: self.websocket,
             http: self.http,
             api: self.api,
             proxy_protocol_from: self.proxy_protocol_from,
@@ -251,6 +254,10 @@ impl Draft {
             );
         } else if !c2s_tls.is_empty() {
             complain("`c2s_tls` needs `certificate` and `key`".to_owned());
+        } else if !self.websocket.is_behind_proxy && self.websocket.addresses.iter().any(|address| !address.ip().is_loopback()) {
+            complain(
+                "other machines reach `websocket`: that needs `certificate` and `key`, or `websocket_behind_proxy`".to_owned(),
+            );
         }
     }
 

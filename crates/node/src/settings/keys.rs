@@ -31,6 +31,20 @@ pub(super) const NODE_SILENT_MS_DEFAULT: u64 = 5_000;
 /// If nodes reach each other directly, a refused connection means that the other process has ended.
 pub(super) const ELECT_ON_DEATH_DEFAULT: bool = true;
 
+/// The rest of a URL of this scheme or its secure form. It has no character that XML or JSON would have to escape, but `&`.
+fn after_scheme<'a>(url: &'a str, scheme: &str) -> Result<&'a str, String> {
+    let (named, rest) = url.split_once("://").unwrap_or_default();
+    let is_plain = !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"'<>\\".contains(&byte));
+    let is_named = [scheme, &format!("{scheme}s")].iter().any(|scheme| named.eq_ignore_ascii_case(scheme));
+    if is_plain && is_named { Ok(rest) } else { Err(String::new()) }
+}
+
+/// People copy an origin from the address bar, with a slash at its end.
+fn origin(text: &str) -> Result<String, String> {
+    let origin = text.trim_end_matches('/');
+    if after_scheme(origin, "http")?.contains('/') { Err(format!("\"{text}\" has a path")) } else { Ok(origin.to_owned()) }
+}
+
 const fn key(name: &'static str, takes: Takes, help: &'static str) -> Key {
     Key { name, table: None, help, takes }
 }
@@ -66,6 +80,38 @@ pub(super) const KEYS: &[Key] = &[
         "c2s_tls",
         Takes::List { what: ADDRESSES, set: |draft, list| addresses(list).map(|list| draft.c2s_tls = Some(list)) },
         "Where clients connect, with TLS from the first byte [default: [::]:5223 if there is a certificate]",
+    ),
+    key(
+        "websocket",
+        Takes::List {
+            what: "a list of IP addresses with ports, such as \"[::]:5281\"",
+            set: |draft, list| addresses(list).map(|list| draft.websocket.addresses = list),
+        },
+        "Where clients connect by WebSocket, with TLS, at the path /xmpp-websocket [default: nowhere]",
+    ),
+    key(
+        "websocket_url",
+        Takes::Text {
+            what: "an address such as \"wss://chat.example.org/xmpp-websocket\"",
+            set: |draft, text| after_scheme(text, "ws").map(|_| draft.websocket.url = Some(text.to_owned())),
+        },
+        "The address that /.well-known/host-meta names to web clients [default: that of the host which the client has asked]",
+    ),
+    key(
+        "websocket_origins",
+        Takes::List {
+            what: "a list of origins without paths, such as \"https://chat.example.org\"",
+            set: |draft, list| {
+                draft.websocket.origins = list.iter().map(|text| origin(text)).collect::<Result<_, _>>()?;
+                Ok(())
+            },
+        },
+        "The sites whose pages may connect by WebSocket. Clients outside of browsers name no site, and always may [default: all]",
+    ),
+    key(
+        "websocket_behind_proxy",
+        Takes::Switch { default: false, set: |draft, is| draft.websocket.is_behind_proxy = is },
+        "A proxy ends TLS, and the node speaks none at `websocket`. Let only the proxy reach these addresses",
     ),
     key(
         "http",

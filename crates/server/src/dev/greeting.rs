@@ -17,6 +17,9 @@ pub(super) fn of(nodes: &[Line]) -> String {
         let http = node.http.map(|http| format!("http://{http}")).unwrap_or_default();
         row(&mut text, &node.node, &node.pid, &told(node.c2s), &told(node.c2s_tls), &http);
     }
+    if let Some(url) = nodes.iter().find_map(|node| node.websocket.as_ref()) {
+        text += &format!("\nweb clients: {url}\n");
+    }
     let door = nodes.iter().find_map(|node| node.c2s);
     // Writing to a string does not fail.
     let _ = write!(

@@ -14,6 +14,7 @@ use crate::args::Dev;
 const TLS_BEHIND: u16 = 100;
 const HTTP_BEHIND: u16 = 200;
 const PEER_BEHIND: u16 = 300;
+const WEBSOCKET_BEHIND: u16 = 400;
 
 /// The file with the addresses at which the nodes of a directory find each other.
 const PEERS: &str = "peers.json";
@@ -25,6 +26,7 @@ pub(super) struct Place {
     pub dir: PathBuf,
     pub c2s: u16,
     pub c2s_tls: u16,
+    pub websocket: u16,
     pub http: u16,
     /// Always chosen before the start, because the other nodes must know it.
     pub peer: SocketAddr,
@@ -47,6 +49,7 @@ pub(super) fn places(
         dir: dir.join(format!("node{number}")),
         c2s: port(number, 0),
         c2s_tls: port(number, TLS_BEHIND),
+        websocket: port(number, WEBSOCKET_BEHIND),
         http: port(number, HTTP_BEHIND),
         peer,
     };

@@ -36,13 +36,14 @@ pub(super) struct Node {
 }
 
 /// Settings of a node that only this program may set.
-const OURS: [&str; 12] = [
+const OURS: [&str; 13] = [
     "config",
     "domain",
     "service_domain",
     "dir",
     "c2s",
     "c2s_tls",
+    "websocket",
     "http",
     "peer_listen",
     "peer_advertise",
@@ -126,7 +127,7 @@ fn settings_text(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> S
     set("domain", format!("\"{DOMAIN}\""));
     set("service_domain", format!("\"{SERVICE_DOMAIN}\""));
     set("dir", text(&place.dir));
-    for (key, port) in [("c2s", place.c2s), ("c2s_tls", place.c2s_tls), ("http", place.http)] {
+    for (key, port) in [("c2s", place.c2s), ("c2s_tls", place.c2s_tls), ("websocket", place.websocket), ("http", place.http)] {
         set(key, format!("[\"127.0.0.1:{port}\"]"));
     }
     set("certificate", text(&certificates.certificate));

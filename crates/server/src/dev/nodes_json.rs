@@ -1,4 +1,4 @@
-//! `nodes.json`: where the nodes are, for other tools. A field that this version does not have is null.
+//! `nodes.json`: where the nodes are, for other tools.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ pub struct Line {
     pub c2s_tls: Option<SocketAddr>,
     /// Where metrics and health are.
     pub http: Option<SocketAddr>,
-    /// Always null: there is no listener for WebSocket yet.
+    /// The URL for clients with WebSocket. The same port takes `wss`.
     pub websocket: Option<String>,
     /// Where other nodes reach it.
     pub peer: Option<SocketAddr>,
@@ -38,7 +38,7 @@ impl Line {
             c2s: status.addresses.c2s.first().copied(),
             c2s_tls: status.addresses.c2s_tls.first().copied(),
             http: status.addresses.http.first().copied(),
-            websocket: None,
+            websocket: status.addresses.websocket.first().map(|address| format!("ws://{address}/xmpp-websocket")),
             peer: Some(place.peer),
         }
     }

@@ -29,6 +29,7 @@ pub(super) fn check(places: &[Place], has_run: bool) -> Result<(), DevError> {
             [
                 (here(place.c2s), "clients, STARTTLS"),
                 (here(place.c2s_tls), "clients, TLS"),
+                (here(place.websocket), "clients, WebSocket"),
                 (here(place.http), "metrics and health"),
                 (place.peer, PEERS),
             ]

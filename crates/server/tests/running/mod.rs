@@ -24,6 +24,7 @@ pub struct Running {
     dir: tempfile::TempDir,
     pub c2s: SocketAddr,
     pub c2s_tls: SocketAddr,
+    pub websocket: String,
     /// The process id of the first node, not of `dev`.
     pub pid: u32,
 }
@@ -57,7 +58,8 @@ impl Running {
         let nodes: serde_json::Value = serde_json::from_str(&nodes).unwrap();
         let address = |field: &str| nodes[0][field].as_str().unwrap().parse().unwrap();
         let pid = nodes[0]["pid"].as_u64().unwrap().try_into().unwrap();
-        Running { c2s: address("c2s"), c2s_tls: address("c2s_tls"), pid, dev, dir }
+        let websocket = nodes[0]["websocket"].as_str().unwrap().to_owned();
+        Running { c2s: address("c2s"), c2s_tls: address("c2s_tls"), websocket, pid, dev, dir }
     }
 
     pub fn dir(&self) -> &Path {

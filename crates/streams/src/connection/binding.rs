@@ -1,17 +1,27 @@
 //! A client that has logged in binds a resource.
 
-use conclave_node::session::OpenSession;
 use conclave_node::session::handle::End;
+use conclave_node::session::{NotBound, OpenSession};
 use conclave_xmpp::{BareJid, FullJid};
 use tracing::debug;
 
-use super::Connection;
 use super::refusals::{resource_refused, why_not_bound};
+use super::{Connection, Terms};
 
 impl Connection {
     pub(super) async fn bind(&mut self, resource: &str) {
         let Some(account) = self.account.clone() else { return };
-        let result = match OpenSession::bind(&self.terms.hub, &account, resource, &self.terms.shutdown).await {
+        let Terms { hub, parking, shutdown, .. } = &*self.terms;
+        let mut bound = OpenSession::bind(hub, &account, resource, shutdown).await;
+        if let Err(NotBound::TooMany) = bound {
+            // Broken connections must not keep an account out.
+            let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();
+            if let Some(parked) = parking.take_oldest(&sessions).await {
+                parked.end().give_way().await;
+                bound = OpenSession::bind(hub, &account, resource, shutdown).await;
+            }
+        }
+        let result = match bound {
             Ok(session) => Ok(self.hold(&account, session)),
             Err(cause) => {
                 if let Some(why) = why_not_bound(&cause) {

@@ -23,6 +23,10 @@ pub(super) const SLOW_FAREWELL_MAX: Duration = Duration::from_secs(5);
 impl Connection {
     pub(super) async fn run(&mut self) -> io::Result<Done> {
         let served = self.serve_stream().await;
+        if served.is_err() || self.farewell == SessionEnd::Lost {
+            self.park();
+        }
+        self.managed = None;
         // Dropping it ends the session; see `Drop` of `OpenSession`.
         if let Some(session) = self.session.take() {
             let farewell = if served.is_err() { SessionEnd::Lost } else { self.farewell };
@@ -50,7 +54,11 @@ impl Connection {
     pub(super) async fn leave(&mut self) -> io::Result<()> {
         if let Some(session) = &mut self.session {
             session.requests.leave_rooms(&[]).await;
+            // A client that closes in order has read its stanzas, though it may not have said so. Their senders get no errors.
+            session.outflow.set_counted(false);
         }
+        self.acknowledge();
+        self.managed = None;
         self.write_what_waits().await
     }
 
@@ -61,6 +69,7 @@ impl Connection {
             session.requests.leave_rooms(&[]).await;
         }
         self.answer(|stream, out| stream.fail(error, out));
+        self.acknowledge_last();
         let patience = if self.terms.shutdown.is_cancelled() { FAREWELL_MAX } else { SLOW_FAREWELL_MAX };
         let said = timeout(patience, self.carry_out()).await;
         said.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?.map(|_| Done::Closed)

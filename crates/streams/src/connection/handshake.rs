@@ -1,14 +1,79 @@
-//! The beginning of TLS on a client's connection.
+//! The beginning of a client's connection: TLS, and the upgrade to WebSocket.
 
 use std::io;
 
 use conclave_node::metrics::TurnedAway;
+use conclave_node::seed;
+use conclave_node::settings::WebSocket;
+use conclave_xmpp::sasl::ChannelBinding;
+use conclave_xmpp::stream::{Action, Stream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_rustls::TlsAcceptor;
 
-use super::Terms;
+use super::{Entrance, Terms};
 use crate::io::{Io, exporter};
+use crate::web;
+
+/// The first byte of a handshake of TLS. No request of HTTP begins with it.
+const TLS_HANDSHAKE: u8 = 22;
+
+/// Does all that comes before the stream. `out` gets the actions for bytes that came too early.
+pub(super) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<(Io, Stream)> {
+    let (io, binding) = match (&terms.entrance, &terms.tls) {
+        (Entrance::Web(web), _) => {
+            let upgraded = timeout_at(deadline, upgrade(tcp, web, deadline, terms, out));
+            return terms.shutdown.run_until_cancelled(upgraded).await.ok_or(io::ErrorKind::ConnectionAborted)??;
+        }
+        (Entrance::DirectTls, Some(tls)) => {
+            let acceptor = tls.borrow().direct.clone();
+            let (io, binding) = accept_tls(tcp, &acceptor, deadline, terms).await?;
+            (io, Some(ChannelBinding::from_exporter(binding)))
+        }
+        _ => (Io::Plain(tcp), None),
+    };
+    Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding)))
+}
+
+async fn upgrade(
+    tcp: TcpStream,
+    web: &WebSocket,
+    deadline: Instant,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<(Io, Stream)> {
+    let mut first = [0];
+    tcp.peek(&mut first).await?;
+    let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
+    let is_secure = acceptor.is_some() || web.is_behind_proxy;
+    let mut io = match acceptor {
+        Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await?.0,
+        None => Io::Plain(tcp),
+    };
+    let mut request = Vec::with_capacity(1024);
+    let response = loop {
+        if io.read_buf(&mut request).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        match web::respond(&request, web, is_secure) {
+            Some(response) if is_secure || terms.stream.plain_without_tls => break response,
+            Some(_) => {
+                break web::refusal("400 Bad Request", "", "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
+            }
+            None => {}
+        }
+    };
+    io.write_all(response.text.as_bytes()).await?;
+    io.flush().await?;
+    let Some(frames_at) = response.frames_at else {
+        io.shutdown().await?;
+        return Err(io::Error::other(format!("no upgrade, but {}", response.text.lines().next().unwrap_or_default())));
+    };
+    let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), is_secure);
+    stream.received(&request[frames_at..], out);
+    Ok((io, stream))
+}
 
 /// Returns the connection with its channel binding.
 pub(super) async fn accept_tls(

@@ -23,7 +23,7 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
 }
 
 /// Why the server or the node ended a session; `None` if it was the client or the network.
-pub(super) fn why_ended(handle: &SessionHandle, is_stopping: bool) -> Option<SessionEnd> {
+pub(crate) fn why_ended(handle: &SessionHandle, is_stopping: bool) -> Option<SessionEnd> {
     match handle.ended().now_or_never() {
         Some(End::Replaced) => Some(SessionEnd::Replaced),
         Some(End::SlowReader) => Some(SessionEnd::SlowReader),
@@ -42,6 +42,11 @@ pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Insta
             stream_error(StreamCondition::ConnectionTimeout, "logging in took too long; connect again")
         }
     }
+}
+
+/// XEP-0198 §5.
+pub(super) fn resumed_elsewhere() -> StreamError {
+    stream_error(StreamCondition::Conflict, "this session was resumed by another connection")
 }
 
 /// RFC 6120 §4.9.3.4.
@@ -70,5 +75,5 @@ pub(super) fn resource_refused(cause: NotBound) -> StanzaError {
 }
 
 fn stream_error(condition: StreamCondition, text: &str) -> StreamError {
-    StreamError { condition, text: Some(text.to_owned()) }
+    StreamError::new(condition).text(text)
 }

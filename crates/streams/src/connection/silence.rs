@@ -21,6 +21,9 @@ pub const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(60);
 /// A keepalive of TCP would not do: with [`UNACKNOWLEDGED_MAX`] set, Linux ends the connection when a single keepalive is lost, while it repeats a lost blank.
 pub(crate) const BLANK_AFTER: Duration = Duration::from_secs(120);
 
+/// The same for WebSocket, where the blank is a ping frame: nginx cuts a connection after a quiet minute.
+pub(crate) const WEB_BLANK_AFTER: Duration = Duration::from_secs(45);
+
 pub(super) fn bound_it(tcp: &TcpStream) -> io::Result<()> {
     // Other systems have no such bound; they are for trials.
     #[cfg(target_os = "linux")]
@@ -35,6 +38,13 @@ pub struct Pings {
     pub after: Duration,
     /// How long the client may stay silent after it. Any byte counts as an answer.
     pub answer_max: Duration,
+}
+
+impl Pings {
+    /// Behind a proxy, TCP tells nothing about the client. So a web client is given up after two pings: the frame, and one of XMPP.
+    pub(crate) fn over_web(self) -> Pings {
+        Pings { after: self.after.min(2 * WEB_BLANK_AFTER), answer_max: self.answer_max.min(WEB_BLANK_AFTER) }
+    }
 }
 
 /// A step of the server against the silence of a client.

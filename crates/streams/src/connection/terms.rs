@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_node::hub::Hub;
-use conclave_node::settings::Network;
+use conclave_node::settings::{Network, WebSocket};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::Credentials;
 use conclave_xmpp::stream::StreamSettings;
@@ -13,10 +13,22 @@ use tokio_util::sync::CancellationToken;
 
 use super::silence::Pings;
 use crate::pace::Pace;
+use crate::parking::Parking;
 use crate::tls::Tls;
 
 /// Finds the stored credentials of an account.
 pub type LookUp = Arc<dyn Fn(&BareJid) -> Option<Arc<Credentials>> + Send + Sync>;
+
+/// How the connections of a listener begin.
+#[derive(Clone, Debug)]
+pub enum Entrance {
+    /// With a stream in the clear (RFC 6120 §5).
+    StartTls,
+    /// With TLS (XEP-0368).
+    DirectTls,
+    /// With a request of HTTP (RFC 7395).
+    Web(WebSocket),
+}
 
 /// The terms of all connections of a listener.
 pub struct Terms {
@@ -24,8 +36,8 @@ pub struct Terms {
     pub stream: Arc<StreamSettings>,
     /// The certificate, if there is one; a new connection takes the newest.
     pub tls: Option<watch::Receiver<Tls>>,
-    /// Whether TLS comes first (XEP-0368).
-    pub direct_tls: bool,
+    /// How connections begin.
+    pub entrance: Entrance,
     /// Connections from here begin with the PROXY protocol, which names the client.
     pub balancers: Vec<Network>,
     /// How long a client may take until it is bound. No stanza extends it.
@@ -40,6 +52,8 @@ pub struct Terms {
     pub pace: Pace,
     /// The accounts that may log in.
     pub look_up: LookUp,
+    /// The sessions that can be resumed, of all listeners.
+    pub parking: Arc<Parking>,
     /// The way to the homes.
     pub hub: Arc<Hub>,
     /// Cancelled when the node ends.

@@ -13,11 +13,13 @@ use conclave_node::outbound::Outflow;
 use conclave_node::session::handle::SessionHandle;
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::StreamError;
+use conclave_xmpp::web_socket::Framing;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::ending::{FAREWELL_MAX, SLOW_FAREWELL_MAX};
+use super::managing::{Managed, is_claimed};
 use super::refusals::session_ended;
 use crate::io::Io;
 
@@ -31,18 +33,25 @@ const WRITE_STALL_MAX: Duration = Duration::from_secs(50);
 /// Writes one batch of stanzas. If the session is to end meanwhile, gives the client a moment to take the rest of the batch, and says why.
 pub(super) async fn write_outgoing(
     io: &mut Io,
+    framing: Framing,
     handle: &Arc<SessionHandle>,
     outflow: &mut Outflow,
+    managed: Option<&mut Managed>,
     shutdown: &CancellationToken,
 ) -> io::Result<Option<StreamError>> {
-    let mut batch = handle.outbound().batch(outflow, &handle.to);
+    let mut batch = handle.outbound().batch(outflow, &handle.to, framing);
     outflow.shrink();
     let error = tokio::select! {
         biased;
         written = timeout(WRITE_STALL_MAX, batch.write(io)) => {
-            written.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
             handle.outbound().written(&batch);
+            written.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
             return Ok(None);
+        }
+        // The client has given up this connection, and waits at another one.
+        () = is_claimed(managed.and_then(|managed| managed.ticket.as_mut())) => {
+            handle.outbound().written(&batch);
+            return Err(io::ErrorKind::ConnectionAborted.into());
         }
         error = session_ended(handle.clone()) => error,
     };

@@ -3,6 +3,7 @@
 use super::fault::Fault;
 use super::namespaces::Namespaces;
 use super::{StreamHeader, tree};
+use crate::element::Element;
 use crate::ns;
 use crate::stream_error::StreamCondition;
 
@@ -19,13 +20,19 @@ pub(super) fn read(tag: &str, namespaces: &mut Namespaces) -> Result<StreamHeade
     if namespaces.default_namespace() == ns::STREAM {
         return Err(Fault::new(StreamCondition::BadNamespacePrefix, 0, "the stream element needs a prefix of its own"));
     }
-    let owned = |name| element.attribute(name).map(str::to_owned);
-    Ok(StreamHeader {
-        to: owned("to"),
-        from: owned("from"),
-        version: owned("version"),
-        lang: element.lang().map(str::to_owned),
-        id: owned("id"),
-        default_namespace: namespaces.default_namespace().to_owned(),
-    })
+    Ok(StreamHeader::of(&element, namespaces.default_namespace()))
+}
+
+impl StreamHeader {
+    pub(crate) fn of(element: &Element, default_namespace: &str) -> StreamHeader {
+        let owned = |name| element.attribute(name).map(str::to_owned);
+        StreamHeader {
+            to: owned("to"),
+            from: owned("from"),
+            version: owned("version"),
+            lang: element.lang().map(str::to_owned),
+            id: owned("id"),
+            default_namespace: default_namespace.to_owned(),
+        }
+    }
 }

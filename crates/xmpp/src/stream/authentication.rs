@@ -99,7 +99,9 @@ impl Stream {
                     negotiation.account = Some(account.clone());
                 }
                 self.parser.set_limits(self.settings.authenticated);
-                self.parser.restart();
+                if self.frames.is_none() {
+                    self.parser.restart();
+                }
                 self.expect_header();
                 out.push(Action::Authenticated { account });
                 Ok(())

@@ -96,7 +96,7 @@ impl Stream {
     }
 
     /// RFC 6120 §7.7.3: the client may try again, but not for ever.
-    fn bind_failed(&mut self) -> Result<(), StreamError> {
+    pub(super) fn bind_failed(&mut self) -> Result<(), StreamError> {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         negotiation.bind = None;
         negotiation.failed_binds += 1;

@@ -8,7 +8,12 @@ use crate::sasl::{ChannelBinding, Mechanism, TLS_EXPORTER};
 /// Writes the features of a stream with or without TLS, before or after the login.
 pub(super) fn write(out: &mut String, settings: &StreamSettings, tls: Option<&ChannelBinding>, authenticated: bool) {
     out.push_str("<stream:features>");
-    let features = if authenticated { vec![Element::new("bind", ns::BIND)] } else { before_login(settings, tls) };
+    let features = if authenticated {
+        let management = settings.offers_management.then(|| Element::new("sm", ns::SM));
+        [Element::new("bind", ns::BIND), Element::new("csi", ns::CSI)].into_iter().chain(management).collect()
+    } else {
+        before_login(settings, tls)
+    };
     for feature in features {
         feature.write(out, ns::CLIENT);
     }

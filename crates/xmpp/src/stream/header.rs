@@ -8,6 +8,7 @@ use crate::jid::{BareJid, Jid};
 use crate::ns;
 use crate::parser::StreamHeader;
 use crate::stream_error::{StreamCondition, StreamError};
+use crate::web_socket::Framing;
 
 /// The language of our own texts.
 const OUR_LANG: &str = "en";
@@ -40,11 +41,14 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
 
 /// Writes our header. `lang` is the client's: it is repeated if it is the language that we speak (RFC 6120 §4.7.4), since the
 /// attribute says in which language our own texts are.
-pub(super) fn write(id: &str, domain: &str, to: Option<&BareJid>, lang: Option<&str>) -> String {
+pub(super) fn write(framing: Framing, id: &str, domain: &str, to: Option<&BareJid>, lang: Option<&str>) -> String {
     let ours = lang.filter(|lang| lang.split('-').next().is_some_and(|primary| primary.eq_ignore_ascii_case(OUR_LANG)));
-    let mut out = String::from("<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='");
-    out.push_str(ns::STREAM);
-    out.push('\'');
+    let (mut out, end) = match framing {
+        Framing::Stream => {
+            (format!("<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='{}'", ns::STREAM), ">")
+        }
+        Framing::Web => (format!("<open xmlns='{}'", ns::FRAMING), "/>"),
+    };
     for (name, value) in [("id", Some(id)), ("from", Some(domain)), ("to", to.map(|to| to.as_str()))] {
         if let Some(value) = value {
             attribute(&mut out, name, value);
@@ -52,8 +56,15 @@ pub(super) fn write(id: &str, domain: &str, to: Option<&BareJid>, lang: Option<&
     }
     attribute(&mut out, "version", "1.0");
     attribute(&mut out, "xml:lang", ours.unwrap_or(OUR_LANG));
-    out.push('>');
-    out
+    out + end
+}
+
+/// Our closing tag. Strophe knows that of RFC 7395 only by these very bytes.
+pub(super) fn closing(framing: Framing) -> &'static str {
+    match framing {
+        Framing::Stream => "</stream:stream>",
+        Framing::Web => r#"<close xmlns="urn:ietf:params:xml:ns:xmpp-framing" />"#,
+    }
 }
 
 fn attribute(out: &mut String, name: &str, value: &str) {

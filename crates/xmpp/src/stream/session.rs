@@ -25,18 +25,26 @@ impl Stream {
         // RFC 6120 §8.1.2.1: a client speaks for itself, whatever it says. Some take their address in a room for their own.
         element.remove("from");
         match Stanza::from_element(element) {
-            Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, &session.to_bare()) => refuse_second_bind(iq, session, out),
+            Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, &session.to_bare()) => out.extend(self.refuse(second_bind(iq), session)),
             Ok(mut stanza) => {
                 self.complete(head_of(&mut stanza), session);
                 out.push(Action::Stanza(stanza));
             }
-            Err(StanzaFault::Faulty(reply)) => out.extend(reply.map(|reply| answer(&reply, session))),
+            Err(StanzaFault::Faulty(reply)) => out.extend(self.refuse(reply, session)),
             Err(StanzaFault::Unsupported) => {
                 let text = "a stanza is a message, a presence or an IQ";
                 return Err(error(StreamCondition::UnsupportedStanzaType, text));
             }
         }
         Ok(())
+    }
+
+    fn refuse(&self, reply: Option<Encoded>, session: &FullJid) -> Option<Action> {
+        if self.is_managed {
+            Some(Action::Refused(reply))
+        } else {
+            reply.map(|reply| Action::Send(reply.for_receiver(session.as_str())))
+        }
     }
 
     /// RFC 6120 §8.1.2.1 and §8.1.5: whoever gets the stanza sees who sent it and in which language.
@@ -49,13 +57,9 @@ impl Stream {
 }
 
 /// RFC 6120 §7 binds one resource to a stream.
-fn refuse_second_bind(iq: Iq, session: &FullJid, out: &mut Vec<Action>) {
+fn second_bind(iq: Iq) -> Option<Encoded> {
     let refusal = StanzaError::new(Condition::NotAllowed).text("this stream has its resource already; open another one");
-    out.extend(Stanza::Iq(iq).error_reply(&refusal).map(|reply| answer(&reply, session)));
-}
-
-fn answer(reply: &Encoded, session: &FullJid) -> Action {
-    Action::Send(reply.for_receiver(session.as_str()))
+    Stanza::Iq(iq).error_reply(&refusal)
 }
 
 fn head_of(stanza: &mut Stanza) -> &mut Head {

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! C: bytes             the client sends; {header}, {plain} and the like stand for usual ones
+//! W: bytes             the same in a message of WebSocket
 //! T: binding | none    TLS is up, with or without tls-exporter
 //! L: known | unknown   what is stored of the account
 //! B: NAME | taken      the session that was bound
@@ -16,12 +17,14 @@ use super::*;
 use crate::parser::{Limits, NAMESPACES_MAX};
 use crate::sasl::ITERATIONS_MIN;
 use crate::stanza_error::Condition;
+use crate::web_socket::tests::masked;
 
 mod ending;
 mod headers;
 mod login;
 mod order;
 mod stanzas;
+mod web;
 
 const LIMITS: Limits = Limits {
     stanza_bytes_max: 10_000,
@@ -42,6 +45,8 @@ enum Way {
     Optional,
     /// TLS 1.3 came first.
     Direct,
+    /// WebSocket, over TLS.
+    Web,
 }
 
 /// Plays a script and compares the transcript.
@@ -77,9 +82,13 @@ fn open(way: Way) -> Stream {
         plain_without_tls: matches!(way, Way::Dev),
         before_authentication: LIMITS,
         authenticated: LIMITS,
+        offers_management: true,
         decoy_secret: [1; 32],
         iterations: ITERATIONS_MIN,
     };
+    if matches!(way, Way::Web) {
+        return Stream::over_web(Arc::new(settings), [2; 32], true);
+    }
     let direct = matches!(way, Way::Direct).then(|| ChannelBinding::TlsExporter(b"exported".to_vec()));
     Stream::new(Arc::new(settings), [2; 32], direct)
 }
@@ -105,6 +114,7 @@ fn step(stream: &mut Stream, line: &str, piece: usize, out: &mut Vec<Action>) {
     let (who, what) = line.split_at(3);
     match (who, what) {
         ("C: ", bytes) => spelled_out(bytes).as_bytes().chunks(piece).for_each(|bytes| stream.received(bytes, out)),
+        ("W: ", text) => masked(0x81, spelled_out(text).as_bytes()).chunks(piece).for_each(|bytes| stream.received(bytes, out)),
         ("T: ", binding) => stream.tls_established((binding == "binding").then(|| b"exported".to_vec()), out),
         ("L: ", who) => stream.credentials((who == "known").then(stored).as_ref(), out),
         ("B: ", "taken") => stream.bound(Err(StanzaError::new(Condition::Conflict)), out),
@@ -118,6 +128,7 @@ fn step(stream: &mut Stream, line: &str, piece: usize, out: &mut Vec<Action>) {
 fn spelled_out(bytes: &str) -> String {
     bytes
         .replace("{header}", &header("to='localhost' version='1.0'"))
+        .replace("{open}", "<open xmlns='…framing' to='localhost' version='1.0'/>")
         .replace("{starttls}", "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>")
         .replace("{plain}", "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHVzZXIAc2VjcmV0</auth>")
         .replace("{bind}", "<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")

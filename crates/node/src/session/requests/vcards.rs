@@ -21,24 +21,24 @@ impl Requests {
             let result = self.set_vcard(&account, &iq, is_own).await;
             return answer(&self.handle, iq, result);
         }
-        let (permit, handle) = (self.permit().await, self.handle.clone());
+        let (turn, handle) = (self.turn().await, self.handle.clone());
         let fetched = fetch(&self.hub, account);
         tokio::spawn(async move {
             show(&handle, iq, fetched, if is_own { Reader::Owner } else { Reader::Other }).await;
-            drop(permit);
+            drop(turn);
         });
     }
 
     /// Asks a room for the account of an occupant, and then the account for its vCard.
     pub(super) async fn ask_vcard_through(&self, room: BareJid, iq: Iq) {
-        let (permit, hub, handle) = (self.permit().await, self.hub.clone(), self.handle.clone());
-        let judged = hub.ask(&handle, hub.shard_of(&room), Ask::Room(room, Stanza::Iq(iq.clone())), None);
+        let (turn, hub, handle) = (self.turn().await, self.hub.clone(), self.handle.clone());
+        let judged = hub.ask(&handle, hub.shard_of(&room), Ask::Room(room, Stanza::Iq(iq.clone())), Default::default());
         tokio::spawn(async move {
             // With any other verdict, the room or the edge has answered the client.
             if let Ok(Some(Verdict::AskAccount(account))) = judged.await {
                 show(&handle, iq, fetch(&hub, account), Reader::Occupant).await;
             }
-            drop(permit);
+            drop(turn);
         });
     }
 

@@ -1,7 +1,8 @@
 use conclave_client::login;
 use conclave_streams::clients::terms;
 use conclave_streams::connection::silence::UNACKNOWLEDGED_MAX;
-use conclave_streams::connection::{self, Terms};
+use conclave_streams::connection::{self, Entrance, Terms};
+use conclave_streams::parking::Parking;
 use conclave_xmpp::FullJid;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -36,7 +37,10 @@ async fn a_client_that_is_gone_is_noticed() {
     let (accepted, peer) = listener.accept().await.unwrap();
     let accepted = accepted.into_std().unwrap();
     let same = accepted.try_clone().unwrap();
-    let terms = Terms { blank_after: Duration::from_millis(50), ..terms(&running.node, None, false, true) };
+    let terms = Terms {
+        blank_after: Duration::from_millis(50),
+        ..terms(&running.node, None, Entrance::StartTls, true, Parking::new([0; 32], 0))
+    };
     let served = tokio::spawn(connection::serve(TcpStream::from_std(accepted).unwrap(), peer, Arc::new(terms)));
 
     for step in login::steps(&FullJid::parse("romeo@localhost/garden").unwrap(), "password") {

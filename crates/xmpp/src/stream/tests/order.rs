@@ -34,7 +34,7 @@ fn from_the_first_byte_to_the_last() {
               S: <success xmlns='…sasl'/>
               Authenticated { account: user@localhost }
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/></stream:features>
             C: <iq type='set' id='b' to='localhost'><bind xmlns='…bind'><resource>phone</resource></bind></iq>
               Bind { resource: "phone" }
             B: phone
@@ -66,7 +66,7 @@ fn without_waiting_for_answers() {
             L: known
               S: <success xmlns='…sasl'/>
               Authenticated { account: user@localhost }
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/></stream:features>
               Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
             B: laptop
               S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/laptop</jid></bind></iq>
@@ -245,7 +245,7 @@ fn after_the_login_comes_a_header_and_then_bind() {
         "C: <iq type='set'><bind xmlns='…bind'/></iq>",
         "C: <iq type='set' id='b' to='other@localhost'><bind xmlns='…bind'/></iq>",
         "C: <query/>",
-        "C: <enable xmlns='urn:xmpp:sm:3'/>",
+        "C: <enable xmlns='urn:xmpp:sm:2'/>",
     ];
     check_each(
         Way::Direct,
@@ -273,8 +273,8 @@ fn after_the_login_comes_a_header_and_then_bind() {
         C: <query/>
           S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stanza is a message, a presence or an IQ</text></stream:error></stream:stream>
           Close
-        C: <enable xmlns='urn:xmpp:sm:3'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;enable xmlns='urn:xmpp:sm:3'/&gt; is not understood here</text></stream:error></stream:stream>
+        C: <enable xmlns='urn:xmpp:sm:2'/>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;enable xmlns='urn:xmpp:sm:2'/&gt; is not understood here</text></stream:error></stream:stream>
           Close
     "#]],
     );

@@ -45,7 +45,7 @@ fn what_is_wrong_is_answered() {
         "<message to='@'/><presence/>",
         "<message to='@' type='error'/><presence/>",
         "<query/>",
-        "<r xmlns='urn:xmpp:sm:3'/>",
+        "<r xmlns='urn:xmpp:sm:2'/>",
         "{plain}",
     ];
     expect![[r#"
@@ -65,8 +65,8 @@ fn what_is_wrong_is_answered() {
         C: <query/>
           S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stanza is a message, a presence or an IQ</text></stream:error></stream:stream>
           Close
-        C: <r xmlns='urn:xmpp:sm:3'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;r xmlns='urn:xmpp:sm:3'/&gt; is not understood here</text></stream:error></stream:stream>
+        C: <r xmlns='urn:xmpp:sm:2'/>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;r xmlns='urn:xmpp:sm:2'/&gt; is not understood here</text></stream:error></stream:stream>
           Close
         C: {plain}
           S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='…sasl'/&gt; is not understood here</text></stream:error></stream:stream>

@@ -1,0 +1,195 @@
+//! Sessions of the real program that outlive their connections (XEP-0198), and clients that sleep (XEP-0352).
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod running;
+
+use running::{Client, Running};
+
+const RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "300");
+const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
+const PING: &str = "<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>";
+
+fn attribute(text: &str, name: &str) -> String {
+    let (_, rest) = text.split_once(&format!(" {name}='")).unwrap_or_else(|| panic!("no {name} in {text}"));
+    rest.split_once('\'').unwrap().0.to_owned()
+}
+
+fn bodies(text: &str) -> Vec<&str> {
+    text.split("<body>").skip(1).map(|rest| rest.split_once('<').unwrap().0).collect()
+}
+
+fn talk(text: impl std::fmt::Display) -> String {
+    format!("<message type='groupchat' to='train@conference.localhost'><body>{text}</body></message>")
+}
+
+/// Returns the token.
+fn enable(client: &mut Client) -> String {
+    client.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
+    client.until("<enabled");
+    attribute(&client.until("/>"), "id")
+}
+
+fn resume(server: &Running, user: &str, token: &str, has: usize) -> Client {
+    let mut client = server.log_in(user);
+    client.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='{has}'/>"));
+    client
+}
+
+/// How many stanzas the server has handled.
+#[track_caller]
+fn resumed(client: &mut Client) -> usize {
+    client.until("<resumed");
+    attribute(&client.until("/>"), "h").parse().unwrap()
+}
+
+/// A room with a desk and a phone in it, and the phone's token. Both counts of the phone are 0.
+fn train(server: &Running) -> (Client, Client, String) {
+    let (mut desk, mut phone) = (server.bind("user2", "desk"), server.bind("user", "phone"));
+    desk.enter("train", "Desk");
+    desk.open_room("train");
+    phone.enter("train", "Phone");
+    desk.until("/Phone'");
+    let token = enable(&mut phone);
+    (desk, phone, token)
+}
+
+#[test]
+fn a_hundred_breaks_with_stanzas_under_way_lose_nothing_and_double_nothing() {
+    let server = Running::start_with(&[RESUMING]);
+    let (mut desk, mut phone, token) = train(&server);
+    let (mut handled, mut heard) = (0, String::new());
+    for round in 1..=100 {
+        // The phone sends three messages, reads one, and breaks off within a stanza.
+        phone.send(&(handled..3 * round).map(talk).collect::<String>());
+        phone.send("<message><bo");
+        heard += &phone.until("</message>");
+        // In every other round, the server has not noticed the break.
+        let unnoticed = (round % 2 == 0).then_some(phone);
+        phone = resume(&server, "user", &token, round);
+        handled = resumed(&mut phone);
+        drop(unnoticed);
+    }
+    phone.send(&(handled..=300).map(talk).collect::<String>());
+    let expected: Vec<String> = (0..=300).map(|number| number.to_string()).collect();
+    for heard in [heard + &phone.until(">300</body>"), desk.until(">300</body>")] {
+        assert_eq!(bodies(&heard), expected);
+        assert!(!heard.contains("<presence"), "{heard}");
+    }
+}
+
+#[test]
+fn an_acknowledgement_comes_after_the_answers_and_faulty_stanzas_count_both_ways() {
+    let server = Running::start_with(&[RESUMING]);
+    let (_desk, mut phone, token) = train(&server);
+    phone.send(&format!("<iq type='get' id='empty'/>{}{REQUEST}", talk("sure")));
+    let before = phone.until(" h='2'/>");
+    assert!(before.contains("<bad-request") && before.contains("sure"), "{before}");
+    phone.send("<a xmlns='urn:xmpp:sm:3' h='2'/><a xmlns='urn:xmpp:sm:3' h='1'/><enable xmlns='urn:xmpp:sm:3'/>");
+    phone.until("<unexpected-request");
+    phone.send("<a xmlns='urn:xmpp:sm:3' h='3'/>");
+    phone.until("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='3' send-count='2'/>");
+    resume(&server, "user", &token, 2).until(" h='2'><item-not-found");
+}
+
+#[test]
+fn only_the_account_resumes_and_only_with_a_count_that_fits() {
+    let server = Running::start_with(&[RESUMING]);
+    let (mut desk, mut phone, token) = train(&server);
+    for (user, token) in [("user2", &token), ("user", &format!("{}{:032}", &token[..16], 0)), ("user", &String::new())] {
+        let mut stranger = resume(&server, user, token, 0);
+        stranger.until("<failed xmlns='urn:xmpp:sm:3'><item-not-found");
+        stranger.send("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>");
+        stranger.until("</jid>");
+    }
+    phone.say("train", "undisturbed");
+    let mut twins = [(); 2].map(|()| resume(&server, "user", &token, 1));
+    assert_eq!(twins.each_mut().map(resumed), [1, 1]);
+    phone.until("<conflict");
+    resume(&server, "user", &token, 0).until(" h='1'><item-not-found");
+    twins.iter_mut().for_each(|twin| drop(twin.until("<conflict")));
+    desk.until("type='unavailable'");
+
+    let mut tablet = server.bind("user", "tablet");
+    resume(&server, "user", &enable(&mut tablet), 1).until("<handled-count-too-high");
+}
+
+#[test]
+fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
+    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
+    let (mut desk, mut phone, token) = train(&server);
+    let mut friend = server.bind("user3", "r");
+    friend.send("<message type='chat' id='unread' to='user@localhost/phone'><body>there?</body></message>");
+    phone.until("there?");
+    drop(phone);
+    desk.until("type='unavailable'");
+    assert!(friend.until("<error").contains("id='unread'"));
+    resume(&server, "user", &token, 0).until(" h='0'><item-not-found");
+}
+
+#[test]
+fn a_parked_session_ends_when_its_queue_runs_over() {
+    let server = Running::start_with(&[RESUMING, ("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
+    let (mut desk, phone, token) = train(&server);
+    drop(phone);
+    let has_left = (0..100).any(|_| {
+        desk.send(&(0..50).map(talk).collect::<String>());
+        desk.until(">49</body>").contains("type='unavailable'")
+    });
+    assert!(has_left);
+    resume(&server, "user", &token, 0).until("<item-not-found");
+}
+
+#[test]
+fn a_parked_session_keeps_nobody_out_and_a_closed_one_is_not_parked() {
+    let server = Running::start_with(&[RESUMING, ("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "1")]);
+    let (mut desk, mut phone, _) = train(&server);
+    phone.tcp.shutdown(std::net::Shutdown::Write).unwrap();
+    phone.rest();
+    let mut tablet = server.bind("user", "tablet");
+    desk.until("type='unavailable'");
+    let token = enable(&mut tablet);
+    tablet.send("</stream:stream>");
+    tablet.rest();
+    resume(&server, "user", &token, 0).until("<item-not-found");
+}
+
+#[test]
+fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
+    let server = Running::start_with(&[RESUMING]);
+    let (mut desk, mut phone, token) = train(&server);
+    phone.send(&format!("<inactive xmlns='urn:xmpp:csi:0'/>{PING}"));
+    phone.until("type='result'/>");
+    let status = |text| format!("<presence to='train@conference.localhost/Desk'><status>{text}</status></presence>");
+    desk.send(&["older", "newer"].map(status).concat());
+    desk.send("<message type='groupchat' to='train@conference.localhost'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>");
+    desk.until("<composing");
+    desk.say("train", "wake up");
+    let heard = phone.until("wake up");
+    assert_eq!(["older", "newer", "composing"].map(|text| heard.contains(text)), [false, true, false], "{heard}");
+    desk.send(&status("held"));
+    desk.until("held");
+    let again = resume(&server, "user", &token, 2).until("held");
+    assert!(bodies(&again) == ["wake up"] && !again.contains("newer"), "{again}");
+}
+
+#[test]
+fn a_node_that_stops_says_how_much_it_has_handled() {
+    let server = Running::start();
+    let mut phone = server.bind("user", "phone");
+    phone.send(&format!("{REQUEST}<enable xmlns='urn:xmpp:sm:3' resume='true'/>{PING}"));
+    phone.until("<enabled xmlns='urn:xmpp:sm:3'/>");
+    phone.until("type='result'/>");
+    drop(server);
+    phone.until("<a xmlns='urn:xmpp:sm:3' h='1'/><stream:error><system-shutdown");
+}
+
+#[test]
+fn stream_management_is_offered_only_with_resumption() {
+    for (settings, is_offered) in [(&[RESUMING][..], true), (&[], false)] {
+        let server = Running::start_with(settings);
+        let mut client = Client::after(server.c2s, 2, "user", "r");
+        client.send(&running::HEADER);
+        assert_eq!(client.until("</stream:features>").contains("urn:xmpp:sm:3"), is_offered);
+    }
+}

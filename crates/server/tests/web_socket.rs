@@ -1,0 +1,85 @@
+//! WebSocket (RFC 7395) at the real program, with tungstenite as the other side.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod running;
+
+use std::net::TcpStream;
+
+use running::{LIMIT, Running};
+use tungstenite::{ClientRequestBuilder, Message, WebSocket};
+
+const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>";
+const PLAIN: &str = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHVzZXIAcGFzc3dvcmQ=</auth>";
+
+struct Page(WebSocket<TcpStream>);
+
+impl Page {
+    fn open(server: &Running, origin: &str) -> Result<Page, String> {
+        let uri: tungstenite::http::Uri = server.websocket.parse().unwrap();
+        let tcp = TcpStream::connect(uri.authority().unwrap().as_str()).unwrap();
+        tcp.set_read_timeout(Some(LIMIT)).unwrap();
+        let request = ClientRequestBuilder::new(uri).with_sub_protocol("xmpp").with_header("Origin", origin);
+        tungstenite::client(request, tcp).map(|(socket, _)| Page(socket)).map_err(|error| error.to_string())
+    }
+
+    fn logged_in(server: &Running) -> Page {
+        let mut page = Page::open(server, "https://chat.example.org").unwrap();
+        for (said, answer) in [(OPEN, "PLAIN"), (PLAIN, "<success"), (OPEN, "<bind")] {
+            page.ask(said, answer);
+        }
+        page
+    }
+
+    fn ask(&mut self, said: &str, answer: &str) -> String {
+        self.0.send(Message::text(said)).unwrap();
+        self.until(answer)
+    }
+
+    /// The next message that has this text in it.
+    fn until(&mut self, text: &str) -> String {
+        std::iter::repeat_with(|| self.0.read().unwrap().to_string()).find(|message| message.contains(text)).unwrap()
+    }
+}
+
+#[test]
+fn a_page_talks_and_its_session_goes_on_over_the_other_transport() {
+    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "300")]);
+    let mut desk = server.bind("user2", "desk");
+    desk.enter("web", "Desk");
+    desk.open_room("web");
+    let mut page = Page::logged_in(&server);
+    page.ask("<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>page</resource></bind></iq>", "</jid>");
+    page.ask("<presence to='web@conference.localhost/Page'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject");
+    let enabled = page.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled");
+    let token = enabled.split_once(" id='").unwrap().1.split_once('\'').unwrap().0;
+    let resume = |has| format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='{has}'/>");
+
+    let long = "ä".repeat(40_000);
+    let from_room = page.ask("<message type='groupchat' to='web@conference.localhost'><body>hello</body></message>", "hello");
+    desk.send(&format!("<message to='user@localhost/page'><body>{long}</body></message>"));
+    for message in [from_room, page.until(&long)] {
+        assert!(message.starts_with("<message xmlns='jabber:client' ") && message.ends_with("</message>"), "{message}");
+        assert_eq!(message.matches("jabber:client").count(), 1);
+    }
+
+    // A browser closes like this when it loads the page again.
+    page.0.close(None).unwrap();
+    while page.0.read().is_ok() {}
+    desk.say("web", "meanwhile");
+    let mut plain = server.log_in("user");
+    plain.send(&resume(2));
+    plain.until("meanwhile");
+    let mut page = Page::logged_in(&server);
+    page.ask(&resume(2), "meanwhile");
+    page.ask("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'/>", "<close");
+    assert!(page.0.read().unwrap().is_close());
+    desk.until("type='unavailable'");
+}
+
+#[test]
+fn a_page_from_elsewhere_and_half_a_stanza_are_refused() {
+    let server = Running::start_with(&[("CONCLAVE_WEBSOCKET_ORIGINS", "https://chat.example.org/")]);
+    assert!(Page::open(&server, "https://elsewhere.example").is_err_and(|error| error.contains("403")));
+    Page::logged_in(&server).ask("<iq type='set'", "a message holds one whole element");
+}

@@ -1,0 +1,146 @@
+//! The one HTTP request of a connection at `websocket`: the upgrade (RFC 6455 §4.2), or the question where that is (XEP-0156).
+//!
+//! No request has a body or a successor, so hyper's parser is enough.
+
+use conclave_node::settings::WebSocket;
+use conclave_xmpp::web_socket;
+use httparse::{EMPTY_HEADER, Request, Status};
+
+const PATH: &str = "/xmpp-websocket";
+const RELATION: &str = "urn:xmpp:alt-connections:websocket";
+
+/// Bytes of a request, at most. Browsers send the cookies of the whole domain along.
+const HEAD_BYTES_MAX: usize = 16 * 1024;
+
+/// Fields of a request, at most. Each proxy adds some.
+const FIELDS_MAX: usize = 100;
+
+/// The answer to a request.
+pub struct Response {
+    pub text: String,
+    /// After an upgrade, the length of the request: frames follow it. Otherwise the connection ends.
+    pub frames_at: Option<usize>,
+}
+
+/// `None` if the request is not whole yet.
+pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Response> {
+    let mut fields = [EMPTY_HEADER; FIELDS_MAX];
+    let mut request = Request::new(&mut fields);
+    let length = match request.parse(bytes) {
+        Ok(Status::Complete(length)) => length,
+        Ok(Status::Partial) if bytes.len() < HEAD_BYTES_MAX => return None,
+        Ok(Status::Partial) => {
+            return Some(refusal(
+                "431 Request Header Fields Too Large",
+                "",
+                &format!("a request has at most {HEAD_BYTES_MAX} bytes"),
+            ));
+        }
+        Err(cause) => return Some(refusal("400 Bad Request", "", &format!("this is no request of HTTP/1.1: {cause}"))),
+    };
+    Some(match (request.method, request.path.and_then(|path| path.split('?').next()).map(|path| path.trim_end_matches('/'))) {
+        (Some("GET"), Some(PATH)) => upgrade(&request, length, settings),
+        (Some("GET"), Some(path @ ("/.well-known/host-meta" | "/.well-known/host-meta.json"))) => {
+            match settings.url.clone().or_else(|| url_at_host(&request, is_secure)) {
+                Some(url) => host_meta(&url, path.ends_with(".json")),
+                None => refusal("400 Bad Request", "", "Host: it is missing, or no host"),
+            }
+        }
+        (Some("GET"), _) => refusal("404 Not Found", "", &format!("XMPP clients connect to {PATH} by WebSocket")),
+        _ => refusal("405 Method Not Allowed", "Allow: GET\r\n", "there is only GET"),
+    })
+}
+
+/// The items of all fields of this name.
+fn values<'a>(request: &'a Request, name: &'a str) -> impl Iterator<Item = &'a str> {
+    let fields = request.headers.iter().filter(move |field| field.name.eq_ignore_ascii_case(name));
+    fields.flat_map(|field| str::from_utf8(field.value).unwrap_or_default().split(',')).map(str::trim)
+}
+
+fn upgrade(request: &Request, length: usize, settings: &WebSocket) -> Response {
+    let has = |name, wanted: &str| values(request, name).any(|value| value.eq_ignore_ascii_case(wanted));
+    if !(has("Upgrade", "websocket") && has("Connection", "upgrade") && has("Sec-WebSocket-Version", "13")) {
+        let text = "XMPP clients connect here by WebSocket, version 13. A proxy has to pass on Upgrade and Connection";
+        return refusal("426 Upgrade Required", "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n", text);
+    }
+    if !has("Sec-WebSocket-Protocol", "xmpp") {
+        return refusal("400 Bad Request", "", "Sec-WebSocket-Protocol: it has to name xmpp (RFC 7395)");
+    }
+    let is_listed = |origin: &str| settings.origins.iter().any(|listed| listed.eq_ignore_ascii_case(origin));
+    if !settings.origins.is_empty() && !values(request, "Origin").all(is_listed) {
+        return refusal("403 Forbidden", "", "Origin: `websocket_origins` does not name the site of this page");
+    }
+    let Some(accept) = values(request, "Sec-WebSocket-Key").next().and_then(web_socket::accept) else {
+        return refusal("400 Bad Request", "", "Sec-WebSocket-Key: it has to be 16 bytes in base64");
+    };
+    let text = format!(
+        "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
+         Sec-WebSocket-Accept: {accept}\r\nSec-WebSocket-Protocol: xmpp\r\n\r\n"
+    );
+    Response { text, frames_at: Some(length) }
+}
+
+fn url_at_host(request: &Request, is_secure: bool) -> Option<String> {
+    let is_host =
+        |host: &&str| !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+    let host = values(request, "Host").next().filter(is_host)?;
+    Some(format!("{}://{host}{PATH}", if is_secure { "wss" } else { "ws" }))
+}
+
+/// Pages of any site may read it (XEP-0156 §3).
+fn host_meta(url: &str, is_json: bool) -> Response {
+    let (kind, body) = if is_json {
+        ("application/json", format!(r#"{{"links":[{{"rel":"{RELATION}","href":"{url}"}}]}}"#))
+    } else {
+        let link = format!("<Link rel='{RELATION}' href='{}'/>", url.replace('&', "&amp;"));
+        ("application/xrd+xml", format!("<XRD xmlns='http://docs.oasis-open.org/ns/xri/xrd-1.0'>{link}</XRD>"))
+    };
+    last("200 OK", "Access-Control-Allow-Origin: *\r\n", kind, &body)
+}
+
+/// `fields` are whole lines.
+pub fn refusal(status: &str, fields: &str, text: &str) -> Response {
+    last(status, fields, "text/plain; charset=utf-8", text)
+}
+
+fn last(status: &str, fields: &str, kind: &str, body: &str) -> Response {
+    let length = body.len() + 1;
+    let text = format!(
+        "HTTP/1.1 {status}\r\n{fields}Content-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}\n"
+    );
+    Response { text, frames_at: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UPGRADE: &str = "GET /xmpp-websocket?room=a HTTP/1.1\r\nHost: h:1\r\nupgrade: WebSocket\r\nConnection: keep-alive, Upgrade\r\n\
+                           Sec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: chat, xmpp\r\nOrigin: https://Ours\r\n\
+                           Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
+
+    #[test]
+    fn each_request_has_its_answer() {
+        let settings = WebSocket { origins: vec!["https://ours".into()], ..WebSocket::default() };
+        assert!((0..UPGRADE.len()).all(|cut| respond(&UPGRADE.as_bytes()[..cut], &settings, true).is_none()));
+        for (part, instead, expected) in [
+            ("", "", "101"),
+            ("Origin:", "Other:", "101"),
+            ("Ours", "ours.elsewhere", "403"),
+            (", xmpp", "", "has to name xmpp"),
+            ("13", "8", "426"),
+            ("dGhl", "", "16 bytes"),
+            ("GET", "POST", "405"),
+            ("GET", "<stream", "no request"),
+            ("xmpp-websocket", "", "404"),
+            ("\r\n\r\n", &"a".repeat(HEAD_BYTES_MAX), "431"),
+            ("xmpp-websocket", ".well-known/host-meta", "href='wss://h:1/xmpp-websocket'"),
+            ("xmpp-websocket", ".well-known/host-meta.json", r#""href":"wss://h:1/xmpp-websocket""#),
+            ("xmpp-websocket?room=a HTTP/1.1\r\nHost: ", ".well-known/host-meta HTTP/1.1\r\nHost: '", "no host"),
+        ] {
+            let response = respond(UPGRADE.replace(part, instead).as_bytes(), &settings, true).unwrap();
+            assert!(response.text.contains(expected), "{expected}: {}", response.text);
+            assert_eq!(response.frames_at.is_some(), expected == "101");
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Client state indication (XEP-0352): presences and chat states do not wake a phone that sleeps.
+
+use crate::encoded::{Encoded, StanzaName};
+use crate::{Stanza, ns};
+
+/// Presences that are held back, at most, and their bytes. With more, the client gets them all.
+const HELD_MAX: usize = 1000;
+const HELD_BYTES_MAX: usize = 512 * 1024;
+
+/// A longer message is not parsed to see whether it is only a chat state.
+const CHAT_STATE_BYTES_MAX: usize = 1024;
+
+/// The presences that an inactive client has yet to get: the newest of each occupant, in the order in which they came.
+#[derive(Debug, Default)]
+pub struct HeldBack {
+    presences: Vec<Encoded>,
+    bytes: usize,
+}
+
+impl HeldBack {
+    /// Holds a stanza back, or drops it. False if the client has to get it now, after all that [`HeldBack::release`] gives.
+    pub fn takes(&mut self, stanza: &Encoded) -> bool {
+        match stanza.name {
+            StanzaName::Presence => self.takes_presence(stanza),
+            StanzaName::Message => may_be_chat_state(&stanza.rest) && is_chat_state(&stanza.for_receiver("a@b")),
+            StanzaName::Iq => false,
+        }
+    }
+
+    fn takes_presence(&mut self, presence: &Encoded) -> bool {
+        let text = str::from_utf8(&presence.rest).unwrap_or_default();
+        // Errors and status codes tell of events, such as a kick or the client's own entrance. No later presence repeats them.
+        let is_event = text.contains(" type='error'") || text.contains("<status code=");
+        let Some(from) = from_occupant(text).filter(|_| !is_event) else { return false };
+        if let Some(at) = self.presences.iter().position(|held| held.rest.starts_with(from.as_bytes())) {
+            self.bytes -= self.presences.remove(at).rest.len();
+        }
+        let fits = self.presences.len() < HELD_MAX && self.bytes + text.len() <= HELD_BYTES_MAX;
+        if fits {
+            self.bytes += text.len();
+            self.presences.push(presence.clone());
+        }
+        fits
+    }
+
+    /// Gives up all presences.
+    pub fn release(&mut self) -> Vec<Encoded> {
+        std::mem::take(self).presences
+    }
+}
+
+/// The beginning of an [`Encoded`] up to the end of its `from`, if that has a nick. Rooms write this attribute first.
+fn from_occupant(rest: &str) -> Option<&str> {
+    let (from, after) = rest.strip_prefix("' from='")?.split_once('\'')?;
+    from.contains('/').then(|| &rest[..rest.len() - after.len()])
+}
+
+fn may_be_chat_state(bytes: &[u8]) -> bool {
+    bytes.len() <= CHAT_STATE_BYTES_MAX
+        && str::from_utf8(bytes).is_ok_and(|text| text.contains(ns::CHAT_STATES) && !text.contains("<body"))
+}
+
+/// Whether a whole stanza says who is typing, and nothing else.
+pub fn is_chat_state(stanza: &[u8]) -> bool {
+    let Some(Ok(Stanza::Message(mut message))) = may_be_chat_state(stanza).then(|| Stanza::from_text(stanza)) else {
+        return false;
+    };
+    let is_of_room =
+        |payload: &crate::Element| matches!(payload.namespace(), ns::OCCUPANT_ID | ns::MUC_USER) && payload.nodes().is_empty();
+    message.payloads.retain(|payload| !is_of_room(payload));
+    message.is_only_chat_state()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Fragment, StanzaWriter};
+
+    fn stanza(name: StanzaName, from: &str, content: &str) -> Encoded {
+        StanzaWriter::new(name).attribute("from", from).fragment(&Fragment::from_stored(content)).finish()
+    }
+
+    #[test]
+    fn the_newest_presence_of_each_occupant_waits_up_to_a_limit() {
+        let mut held = HeldBack::default();
+        let presences = [("r@c/A", "<a/>"), ("r@c/AB", ""), ("r@c/A", "<b/>")]
+            .map(|(from, content)| stanza(StanzaName::Presence, from, content));
+        assert!(presences.iter().all(|presence| held.takes(presence)));
+        assert_eq!(held.release(), presences[1..]);
+        let taken = (0..2 * HELD_MAX).filter(|nick| held.takes(&stanza(StanzaName::Presence, &format!("r@c/{nick}"), "")));
+        assert_eq!(taken.count(), HELD_MAX);
+    }
+
+    #[test]
+    fn only_chat_states_are_dropped_and_no_event_waits() {
+        let typing =
+            "<composing xmlns='http://jabber.org/protocol/chatstates'/><occupant-id xmlns='urn:xmpp:occupant-id:0' id='1'/>";
+        for (name, from, content, is_taken) in [
+            (StanzaName::Message, "r@c/A", typing, true),
+            (StanzaName::Message, "r@c/A", &format!("{typing}<encrypted xmlns='urn:xmpp:omemo:2'/>"), false),
+            (StanzaName::Presence, "r@c/A", "<x><status code='307'/></x>", false),
+            (StanzaName::Presence, "r@c", "", false),
+            (StanzaName::Iq, "r@c/A", "", false),
+        ] {
+            assert_eq!(HeldBack::default().takes(&stanza(name, from, content)), is_taken, "{content}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! A stream over WebSocket (RFC 7395 §3): messages become the events that the parser makes of a stream over TCP.
+
+use std::sync::Arc;
+
+use super::{Action, Stream, StreamSettings, error};
+use crate::element::Element;
+use crate::ns;
+use crate::parser::{Event, StreamHeader};
+use crate::sasl::ChannelBinding;
+use crate::stream_error::{StreamCondition, StreamError};
+use crate::web_socket::{self, Framing, Received};
+
+/// The parser reads all messages as children of this element.
+const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
+
+impl Stream {
+    /// As [`Stream::new`], after the upgrade of an HTTP connection. Browsers give pages no channel binding, so there is none.
+    pub fn over_web(settings: Arc<StreamSettings>, seed: [u8; 32], is_secure: bool) -> Stream {
+        let mut stream = Stream::new(settings, seed, is_secure.then(|| ChannelBinding::from_exporter(None)));
+        stream.frames = Some(Box::default());
+        stream.parser.push(HEADER);
+        // If a limit refuses the header, the parser repeats the error at the first message.
+        let _ = stream.parser.next();
+        stream
+    }
+
+    /// How the caller has to frame [`Action::Send`] and stanzas.
+    pub fn framing(&self) -> Framing {
+        if self.frames.is_some() { Framing::Web } else { Framing::Stream }
+    }
+
+    /// The next event in either framing; `None` if more bytes are needed.
+    pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<Event>, StreamError> {
+        let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
+        while let Some(frames) = &mut self.frames {
+            match frames.next(limits.stanza_bytes_max)? {
+                None => return Ok(None),
+                Some(Received::Ping(payload)) => out.push(Action::Frame(web_socket::pong(&payload))),
+                Some(Received::Close) => {
+                    out.push(Action::Broken);
+                    self.end(out);
+                    return Ok(None);
+                }
+                // §3.8 forbids blanks as keepalives, but they do no harm.
+                Some(Received::Text(message)) if message.trim_ascii().is_empty() => {}
+                Some(Received::Text(message)) => return self.only_element(&message).and_then(event).map(Some),
+            }
+        }
+        self.parser.next()
+    }
+
+    /// §3.3.3: a message is a whole document. It may begin with a declaration.
+    fn only_element(&mut self, message: &[u8]) -> Result<Element, StreamError> {
+        let declared = message.strip_prefix(b"<?xml ").and_then(|rest| rest.splitn(2, |byte| *byte == b'>').nth(1));
+        self.parser.push(declared.unwrap_or(message).trim_ascii());
+        match self.parser.next()? {
+            Some(Event::Element(element)) if self.parser.unread() == 0 => Ok(element),
+            _ => Err(error(StreamCondition::BadFormat, "WebSocket: a message holds one whole element")),
+        }
+    }
+}
+
+fn event(element: Element) -> Result<Event, StreamError> {
+    match (element.name(), element.namespace()) {
+        ("open", ns::FRAMING) => Ok(Event::StreamOpen(StreamHeader::of(&element, ns::CLIENT))),
+        ("open", _) => Err(error(StreamCondition::InvalidNamespace, format!("<open/> is in the namespace {}", ns::FRAMING))),
+        ("close", ns::FRAMING) => Ok(Event::StreamClose),
+        _ => Ok(Event::Element(element)),
+    }
+}

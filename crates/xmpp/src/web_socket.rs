@@ -1,0 +1,246 @@
+//! WebSocket (RFC 6455) as a framing of a client's stream (RFC 7395): each element travels in a text message of its own.
+//!
+//! A library would copy each stanza into a buffer of its own. Here a stanza gets a small head, and is encoded once for all receivers.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use sha1::{Digest, Sha1};
+
+use crate::stream_error::{StreamCondition, StreamError};
+
+const FINAL: u8 = 0x80;
+const MASKED: u8 = 0x80;
+const CONTINUATION: u8 = 0;
+const TEXT: u8 = 1;
+const CLOSE: u8 = 8;
+const PING: u8 = 9;
+const PONG: u8 = 10;
+
+/// Bytes of a control frame, at most (RFC 6455 §5.5). It is also the longest length that the second byte of a frame holds.
+const SHORT_BYTES_MAX: u8 = 125;
+
+/// How the elements of a stream are told apart.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Framing {
+    /// They are the children of one long element (RFC 6120).
+    Stream,
+    /// Each is a message (RFC 7395).
+    Web,
+}
+
+impl Framing {
+    /// One element as the client gets it.
+    pub fn element(self, element: Vec<u8>) -> Vec<u8> {
+        match self {
+            Framing::Stream => element,
+            Framing::Web => message_head(&element, element.len()),
+        }
+    }
+}
+
+/// The bytes that stand for `start`, the beginning of an element of `length` bytes with its whole name. RFC 7395 §3.3.3: a message
+/// declares the namespaces that the header of a stream would.
+pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
+    let (name, rest) = start.split_at(start.iter().position(|byte| b" />".contains(byte)).unwrap_or(start.len()));
+    let declaration: &[u8] = match name {
+        b"<message" | b"<presence" | b"<iq" => b" xmlns='jabber:client'",
+        b"<stream:features" | b"<stream:error" => b" xmlns:stream='http://etherx.jabber.org/streams'",
+        _ => b"",
+    };
+    frame(TEXT, length + declaration.len(), &[name, declaration, rest])
+}
+
+/// A frame of the server with `length` bytes, of which these come first.
+fn frame(opcode: u8, length: usize, first: &[&[u8]]) -> Vec<u8> {
+    let mut frame = Vec::with_capacity(10 + first.iter().map(|part| part.len()).sum::<usize>());
+    frame.push(FINAL | opcode);
+    match u16::try_from(length) {
+        Ok(short) if short <= SHORT_BYTES_MAX.into() => frame.push(short as u8),
+        Ok(middle) => frame.extend([126].into_iter().chain(middle.to_be_bytes())),
+        Err(_) => frame.extend([127].into_iter().chain((length as u64).to_be_bytes())),
+    }
+    first.iter().for_each(|part| frame.extend_from_slice(part));
+    frame
+}
+
+/// RFC 7395 §3.8: this takes the place of a blank.
+pub fn ping() -> Vec<u8> {
+    frame(PING, 0, &[])
+}
+
+pub(crate) fn pong(payload: &[u8]) -> Vec<u8> {
+    frame(PONG, payload.len(), &[payload])
+}
+
+/// A normal closure. If there was a fault, the stream error before it has said which.
+pub(crate) fn close() -> Vec<u8> {
+    frame(CLOSE, 2, &[&1000_u16.to_be_bytes()])
+}
+
+/// `Sec-WebSocket-Accept` for a client's key; `None` if that is not 16 bytes in base64 (RFC 6455 §4.2).
+pub fn accept(key: &str) -> Option<String> {
+    STANDARD.decode(key).ok().filter(|nonce| nonce.len() == 16)?;
+    Some(STANDARD.encode(Sha1::digest(format!("{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))))
+}
+
+/// A whole message or control frame of the client.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) enum Received {
+    Text(Vec<u8>),
+    Ping(Vec<u8>),
+    Close,
+}
+
+/// Reads the frames of a client from bytes in any pieces.
+#[derive(Default)]
+pub(crate) struct Frames {
+    buffer: Vec<u8>,
+    /// Where the next frame begins in the buffer.
+    at: usize,
+    /// The fragments of a message that is not finished.
+    message: Option<Vec<u8>>,
+}
+
+impl Frames {
+    pub fn push(&mut self, bytes: &[u8]) {
+        self.buffer.drain(..std::mem::take(&mut self.at));
+        self.buffer.extend_from_slice(bytes);
+    }
+
+    pub fn unread(&self) -> usize {
+        self.buffer.len() - self.at
+    }
+
+    /// `None` if more bytes are needed. A message that is too long is refused by its head, before its bytes are kept.
+    pub fn next(&mut self, bytes_max: usize) -> Result<Option<Received>, StreamError> {
+        while let Some((first, payload)) = self.next_frame(bytes_max)? {
+            match first & !FINAL {
+                PING => return Ok(Some(Received::Ping(payload))),
+                PONG => {}
+                CLOSE => return Ok(Some(Received::Close)),
+                _ => {
+                    self.message.get_or_insert_default().extend(payload);
+                    if first & FINAL != 0 {
+                        return Ok(self.message.take().map(Received::Text));
+                    }
+                }
+            }
+        }
+        if self.unread() == 0 {
+            // An idle connection holds no buffer.
+            (self.buffer, self.at) = (Vec::new(), 0);
+        }
+        Ok(None)
+    }
+
+    /// The first byte of the next frame, and its payload without the mask.
+    fn next_frame(&mut self, bytes_max: usize) -> Result<Option<(u8, Vec<u8>)>, StreamError> {
+        let [first, second, ref rest @ ..] = self.buffer[self.at..] else { return Ok(None) };
+        self.check(first, second)
+            .map_err(|text| StreamError::new(StreamCondition::BadFormat).text(format!("WebSocket: {text}")))?;
+        let length = match second & !MASKED {
+            126 => rest.split_first_chunk().map(|(length, rest)| (u16::from_be_bytes(*length).into(), rest)),
+            127 => rest.split_first_chunk().map(|(length, rest)| (u64::from_be_bytes(*length), rest)),
+            short => Some((short.into(), rest)),
+        };
+        let Some((length, rest)) = length else { return Ok(None) };
+        let left = bytes_max.saturating_sub(self.message.as_ref().map_or(0, Vec::len));
+        if first & !FINAL < CLOSE && length > left as u64 {
+            let text = format!("WebSocket: a message has more than {bytes_max} bytes");
+            return Err(StreamError::new(StreamCondition::PolicyViolation).text(text));
+        }
+        let Some((mask, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
+        let Some((masked, rest)) = rest.split_at_checked(length as usize) else { return Ok(None) };
+        let payload = masked.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask).collect();
+        self.at = self.buffer.len() - rest.len();
+        Ok(Some((first, payload)))
+    }
+
+    /// RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2.
+    fn check(&self, first: u8, second: u8) -> Result<(), &'static str> {
+        match (first & !FINAL, self.message.is_some()) {
+            _ if second & MASKED == 0 => Err("a client masks its frames"),
+            (TEXT, false) | (CONTINUATION, true) => Ok(()),
+            (TEXT, true) => Err("a message begins within another one"),
+            (CONTINUATION, false) => Err("a frame continues no message"),
+            (CLOSE | PING | PONG, _) if first & FINAL != 0 && second & !MASKED <= SHORT_BYTES_MAX => Ok(()),
+            (CLOSE | PING | PONG, _) => Err("a control frame is whole, and has at most 125 bytes"),
+            _ => Err("only text is understood here, without extensions"),
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// A frame of a client.
+    pub fn masked(first: u8, payload: &[u8]) -> Vec<u8> {
+        let (mut frame, mask) = (frame(0, payload.len(), &[]), [0x37, 0xfa, 0x21, 0x3d]);
+        (frame[0], frame[1]) = (first, frame[1] | MASKED);
+        frame.extend(mask.into_iter().chain(payload.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask)));
+        frame
+    }
+
+    fn read(bytes: &[u8], piece: usize) -> Result<Vec<Received>, StreamError> {
+        let (mut frames, mut all) = (Frames::default(), Vec::new());
+        for piece in bytes.chunks(piece) {
+            frames.push(piece);
+            while let Some(received) = frames.next(70_000)? {
+                all.push(received);
+            }
+        }
+        Ok(all)
+    }
+
+    /// RFC 6455 §1.3 and §5.7.
+    #[test]
+    fn the_examples_of_the_standard_hold() {
+        assert_eq!(accept("dGhlIHNhbXBsZSBub25jZQ==").as_deref(), Some("s3pPLMBiTxaQ9kYGzzhZRbK+xOo="));
+        assert_eq!(masked(0x81, b"Hello"), [0x81, 0x85, 0x37, 0xfa, 0x21, 0x3d, 0x7f, 0x9f, 0x4d, 0x51, 0x58]);
+        assert_eq!(frame(2, 256, &[]), [0x82, 0x7e, 1, 0]);
+        assert_eq!(frame(2, 65_536, &[]), [0x82, 0x7f, 0, 0, 0, 0, 0, 1, 0, 0]);
+    }
+
+    #[test]
+    fn each_bad_frame_is_named() {
+        let long = masked(TEXT, &[b'a'; 70_000]);
+        for (bytes, named) in [
+            (frame(TEXT, 1, &[b"a"]), "masks its frames"),
+            ([masked(TEXT, b"a"), masked(0x81, b"b")].concat(), "within another"),
+            (masked(0x80, b"a"), "continues no message"),
+            (masked(PING, b""), "is whole"),
+            (masked(0x89, &[0; 126]), "at most 125"),
+            (masked(0x82, b"a"), "only text"),
+            (masked(0xc1, b"a"), "without extensions"),
+            ([&[0x81][..], &[0xff; 9]].concat(), "more than 70000"),
+            ([long, masked(0x80, b"a")].concat(), "more than 70000"),
+        ] {
+            assert!(read(&bytes, 1000).unwrap_err().to_string().contains(named), "{named}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(6455), ..ProptestConfig::default() })]
+
+        #[test]
+        fn fragments_with_pings_between_them_make_one_message(fragments in vec(vec(any::<u8>(), 0..300), 1..5), piece in 1..400_usize) {
+            let (mut bytes, mut expected) = (Vec::new(), Vec::new());
+            for (number, fragment) in fragments.iter().enumerate() {
+                let first = u8::from(number == 0) | if number + 1 == fragments.len() { FINAL } else { 0 };
+                bytes.extend([masked(0x89, b"?"), masked(0x8a, b"!"), masked(first, fragment)].concat());
+                expected.push(Received::Ping(b"?".to_vec()));
+            }
+            expected.push(Received::Text(fragments.concat()));
+            prop_assert_eq!(read(&bytes, piece), Ok(expected));
+        }
+
+        #[test]
+        fn any_bytes_read_the_same_in_any_pieces(bytes in vec(prop_oneof![0x80..0x8b_u8, 0..2_u8, any::<u8>()], 0..60)) {
+            prop_assert_eq!(read(&bytes, 1), read(&bytes, 60));
+        }
+    }
+}
