@@ -1,7 +1,7 @@
 //! Versions of the lists of affiliations (XEP-0463) and of presences (XEP-0436): a client that enters again gets only the changes.
 //!
 //! A room keeps versions from the first time that a client asks for them, and only clients that asked get them. The other features
-//! know nothing of versions: [`add`] reads the effects of an entry, and rewrites them for these clients.
+//! know nothing of versions: `add` reads the effects of an entry, and rewrites them for these clients.
 
 mod affiliations;
 mod presences;
