@@ -52,8 +52,11 @@ async fn the_logs_of_all_nodes_tell_what_was_said() {
     let shard = of_room[0].shard;
     let replicas: Vec<_> = logs.replicas.iter().filter(|replica| replica.shard == Some(shard)).collect();
     assert_eq!(replicas.len(), 3);
+    let last_said = of_room.iter().rfind(|entry| matches!(entry.deed, Deed::Message { .. })).unwrap().index;
     for replica in &replicas[1..] {
-        let common = replica.digests.len().min(replicas[0].digests.len());
+        // The nodes hand over leadership while they end. A log can end in an entry that a former leader wrote in vain.
+        let committed = last_said.max(replica.applied.min(replicas[0].applied));
+        let common = replica.digests.len().min(replicas[0].digests.len()).min(usize::try_from(committed).unwrap() + 1);
         assert_eq!(replica.digests[..common], replicas[0].digests[..common], "node {}", replica.node);
     }
 }
