@@ -80,13 +80,16 @@ async fn play_all(cases: Vec<Case>) {
 }
 
 /// With `CONCLAVE_EVERY_STEP=1`, all steps of [`MORE`]; with `CONCLAVE_EVERY_STEP=ours`, all of [`OURS`]; otherwise a short selection
-/// that the seed makes.
+/// that the seed makes. The variable can also name one file of `spec/`.
 fn cases(fault: Fault, handful: usize) -> Vec<Case> {
     let ours: Vec<PathBuf> = OURS.iter().map(|name| spec().join(name)).collect();
     let more: Vec<(PathBuf, usize)> = MORE.iter().filter_map(|(name, every)| Some((find(name)?, *every))).collect();
     let every_step_of = std::env::var_os("CONCLAVE_EVERY_STEP");
     if every_step_of.as_ref().is_some_and(|of| of == "ours") {
         return ours.into_iter().flat_map(|script| every_step(script, 1, fault)).collect();
+    }
+    if let Some(script) = every_step_of.as_ref().map(|of| spec().join(of)).filter(|script| script.is_file()) {
+        return every_step(script, 1, fault);
     }
     if every_step_of.is_some() {
         assert_eq!(more.len(), MORE.len(), "CONCLAVE_SCENARIOS names the directory of {MORE:?}");

@@ -5,9 +5,12 @@
 mod bench;
 
 use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
+use conclave_cluster::home::Output;
+use conclave_cluster::wire::delivery::ToEdge;
 use conclave_xmpp::{Element, Stanza, ns};
 
-use bench::{Bench, configure, join, open, session};
+use bench::{Bench, HERE, configure, join, open, session};
 
 fn invite(to: &str) -> Element {
     let invite = Element::new("invite", ns::MUC_USER).with("to", to);
@@ -47,6 +50,21 @@ fn an_invitation_follows_the_membership_that_it_brings() {
     bench.begin_again(10);
     let sent = bench.repeat(&request);
     assert_eq!((letters(&sent), bench.log.len()), (1, 0), "he is a member already: {sent:?}");
+}
+
+/// A home that answered and then died could not carry a letter, and nobody would ask again.
+#[test]
+fn the_letter_travels_in_the_answer() {
+    let mut bench = room("0");
+    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
+    let mut out = Vec::new();
+    bench.replica.request(HERE, &Request { session: session("ann"), number: 50, floor: 50, ask }, &bench.context, &mut out);
+    bench.replica.barrier_ended(true, &mut out);
+    let [Output::Barrier, Output::Frame(frame)] = &out[..] else { panic!("{out:?}") };
+    assert_eq!(letters(&bench::sent(frame)), 1);
+    let frame = SharedFrame::new(EncodedFrame { answers: frame.answers.clone(), ..EncodedFrame::default() });
+    let word = ToEdge::Frame { previous: 0, frame };
+    assert_eq!(ToEdge::decode(&word.encode_for(1)[..]), Ok(word));
 }
 
 #[test]

@@ -14,6 +14,7 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, Output};
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::delivery::{Attend, ToEdge, ToHome};
+use conclave_muc::Letter;
 use conclave_raft::{Leader, LeaderWatch, Node};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
@@ -25,7 +26,7 @@ use crate::metrics::{Metrics, Refused};
 use crate::session::table::SessionTable;
 use crate::session::tally::Turn;
 use crate::shard_task::Replicas;
-use crate::{ticks, vital};
+use crate::{letters, ticks, vital};
 
 /// A request, and its way back.
 #[derive(Debug)]
@@ -66,6 +67,8 @@ pub struct Shared {
     pub missed: watch::Sender<BTreeSet<u16>>,
     /// Takes stanzas that go back to their senders, because a session could not take them.
     pub bounces: mpsc::Sender<Bounce>,
+    /// Takes the letters of rooms to accounts.
+    pub letters: mpsc::Sender<Letter>,
     /// The figures of this node.
     pub metrics: Arc<Metrics>,
 }
@@ -186,8 +189,12 @@ impl EdgeTask {
                 Output::Say { link, word } => self.streams.say(link, word),
                 Output::Close(link) => self.streams.close(link),
                 Output::Answered { session, number, verdict } => {
-                    if verdict.is_none() {
-                        self.shared.metrics.refused.count(Refused::NoHome);
+                    match &verdict {
+                        None => self.shared.metrics.refused.count(Refused::NoHome),
+                        Some(Verdict::Letters(all)) => {
+                            all.iter().for_each(|letter| letters::post(&self.shared.letters, letter.clone()))
+                        }
+                        Some(_) => {}
                     }
                     if let Some(Waiting { done: Some(done), .. }) = self.waiting.remove(&(session, number)) {
                         // The connection may be gone already.

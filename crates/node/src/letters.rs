@@ -1,4 +1,4 @@
-//! Letters of rooms to accounts: the home of a room writes them on this node, and the homes of the accounts deliver them.
+//! Letters of rooms to accounts: the home of a room writes them, this node carries them, and the homes of the accounts deliver them.
 
 use std::sync::{Arc, Weak};
 
@@ -7,10 +7,17 @@ use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_muc::Letter;
 use conclave_xmpp::{BareJid, Message, Stanza};
 use tokio::sync::{Semaphore, mpsc};
-use tracing::debug;
+use tracing::{debug, warn};
 
 use crate::hub::Hub;
 use crate::session::asking_as::ask_as;
+
+/// Hands a letter to [`deliver`].
+pub(crate) fn post(letters: &mpsc::Sender<Letter>, letter: Letter) {
+    if let Err(refused) = letters.try_send(letter) {
+        warn!(room = %refused.into_inner().room, "too many invitations are under way at once; one is lost");
+    }
+}
 
 /// Delivers letters until the node ends.
 pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Letter>) {

@@ -268,11 +268,7 @@ impl ShardTask {
                 }
                 Output::Close(stream_id) => self.streams.close(stream_id),
                 Output::Bounce(bounce) => self.bounced.push_back(bounce),
-                Output::Letter(letter) => {
-                    if self.shared.letters.try_send(*letter).is_err() {
-                        warn!(shard = self.shard, "too many invitations are under way at once; one is lost");
-                    }
-                }
+                Output::Letter(letter) => crate::letters::post(&self.shared.letters, *letter),
                 Output::Cleared(account, number) => {
                     // If there is no room for it now, the driver says it again later.
                     let _ = self.shared.cleared.try_send((account, number, self.shard));

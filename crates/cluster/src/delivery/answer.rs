@@ -1,6 +1,6 @@
 //! Answers to requests. The home answers every request once, in a frame, after everything that the request led to.
 
-use conclave_muc::{Listing, RoomPage};
+use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
 
 /// The answer to one request of one session.
@@ -48,6 +48,8 @@ pub enum Verdict {
     AskAccount(BareJid),
     /// The home has not changed the vCard. The client may try again.
     Declined,
+    /// The node of the session takes these letters of the room to their receivers.
+    Letters(Vec<Letter>),
 }
 
 /// A room as administrators see it.

@@ -12,6 +12,10 @@ use crate::delivery::answer::{Answer, Verdict};
 use crate::home::barrier::Soft;
 use crate::shard::{Folded, Shard};
 
+/// Since this feature level, letters travel in the answer, and the node of the sender carries them. An edge takes one answer, so the
+/// death of the home neither loses nor doubles them. At lower levels, the node of the home carries them.
+const IN_ANSWERS_SINCE_LEVEL: u32 = 4;
+
 impl Home {
     /// Proposes the change that has to come first, if there is one, and lets the letters wait for it.
     pub(super) fn send_letters(
@@ -28,7 +32,12 @@ impl Home {
             return self.refuse_size(room, stanza, asking, out);
         }
         let Asking { request, at } = asking;
-        let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Done };
+        let (verdict, letters) = if self.settings.feature_level >= IN_ANSWERS_SINCE_LEVEL {
+            (Verdict::Letters(letters), Vec::new())
+        } else {
+            (Verdict::Done, letters)
+        };
+        let answer = Answer { session: request.session.id, number: request.number, verdict };
         let soft = Soft { letters, answers: vec![(answer, at)], ..Soft::default() };
         self.barrier.push(soft, self.ahead.proposed());
     }

@@ -1,5 +1,6 @@
 //! The words between edges and homes as bytes (`proto/delivery.proto`). The generated types never leave this module.
 
+mod letters;
 mod listings;
 mod parts;
 
@@ -245,6 +246,7 @@ fn encode_answer(answer: &Answer) -> proto::Answer {
         }
         Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
         Verdict::AskAccount(account) => Some(To::AskAccount(account.to_string())),
+        Verdict::Letters(all) => Some(To::Letters(proto::Letters { letters: all.iter().map(letters::encode).collect() })),
         Verdict::Declined => Some(To::Declined(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
         Verdict::Rooms(rooms) => {
@@ -287,6 +289,9 @@ fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Listings(rooms)) => Verdict::Listings(rooms.listings.into_iter().map(listings::decode).collect()),
         Some(From::Vcard(card)) => Verdict::VCard(card.xml.as_deref().map(Fragment::from_stored)),
         Some(From::AskAccount(account)) => Verdict::AskAccount(BareJid::from_stored(&account)),
+        Some(From::Letters(all)) => {
+            all.letters.into_iter().map(letters::decode).collect::<Option<_>>().map_or(Verdict::Unreadable, Verdict::Letters)
+        }
         Some(From::Declined(_)) => Verdict::Declined,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
         Some(From::Rooms(rooms)) => {

@@ -203,11 +203,12 @@ pub fn sent(frame: &Frame) -> Vec<String> {
         Effect::Seat(_) => None,
     };
     let reply = |answer: &Answer| match &answer.verdict {
-        Verdict::Reply(reply) => Some(format!("{reply:?}")),
-        _ => None,
+        Verdict::Reply(reply) => vec![format!("{reply:?}")],
+        Verdict::Letters(letters) => letters.iter().map(|letter| format!("letter: {}", told(letter))).collect(),
+        _ => Vec::new(),
     };
     let effects = frame.sections.iter().flat_map(|section| &section.effects).filter_map(|routed| stanza(&routed.effect));
-    effects.chain(frame.answers.iter().filter_map(reply)).collect()
+    effects.chain(frame.answers.iter().flat_map(reply)).collect()
 }
 
 pub fn join(nick: &str) -> Element {

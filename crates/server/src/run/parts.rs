@@ -79,7 +79,7 @@ pub(super) async fn start(
     let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta());
     let shard_shared = shard_task::Shared {
         bounces: bounces.clone(),
-        letters,
+        letters: letters.clone(),
         cleared,
         replicas: replicas.clone(),
         me: cluster.me(),
@@ -95,7 +95,7 @@ pub(super) async fn start(
             shard_task::start(shard_shared.clone(), shard, group, applied);
         }
     });
-    let hub = edges(settings, terms, &cluster, sessions.clone(), replicas.clone(), metrics.clone(), (bounces, bounced));
+    let hub = edges(settings, terms, &cluster, sessions.clone(), replicas.clone(), metrics.clone(), (letters, bounces, bounced));
     vital::spawn("the letters of rooms", letters::deliver(Arc::downgrade(&hub), letters_sent));
     health::count(&metrics, &cluster, &replicas);
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, metrics })
@@ -134,7 +134,7 @@ fn edges(
     sessions: Arc<SessionTable>,
     replicas: Arc<Replicas>,
     metrics: Arc<Metrics>,
-    (bounces, bounced): (mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
+    (letters, bounces, bounced): (mpsc::Sender<conclave_muc::Letter>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
 ) -> Arc<Hub> {
     let shards = cluster.meta().borrow().shards();
     let missed = watch::Sender::new(BTreeSet::new());
@@ -147,6 +147,7 @@ fn edges(
         homes: Arc::new(Homes::new(shards)),
         missed: missed.clone(),
         bounces,
+        letters,
         metrics,
     };
     let hub = Hub::start(settings.domain.clone(), settings.service_domain.clone(), terms, shards, shared, bounced);
