@@ -27,9 +27,14 @@ EVENTS = [
 ]
 
 
+def node_of(directory, node):
+    """What `nodes.json` says of the node."""
+    return json.loads((Path(directory) / "nodes.json").read_text())[node - 1]
+
+
 def address(directory, node):
     """Where the node listens for clients: host and port."""
-    host, port = json.loads((Path(directory) / "nodes.json").read_text())[node - 1]["c2s"].rsplit(":", 1)
+    host, port = node_of(directory, node)["c2s"].rsplit(":", 1)
     return host, int(port)
 
 
