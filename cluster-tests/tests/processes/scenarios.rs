@@ -7,9 +7,7 @@ use cluster_tests::arena::awaiting::LIMIT;
 use conclave_scansion::{Options, Targets, files, play_file};
 
 use crate::{PROGRAM, more_scenarios, spec};
-
-/// As `conclave dev` sets it.
-const CONTACTS: (&str, &str) = ("CONCLAVE_CONTACTS", "admin=xmpp:admin@localhost");
+use cluster_tests::arena::runner::upgrade::scenarios::CONTACTS;
 
 /// Plays every scenario once for each way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
 async fn all_scenarios_on(nodes: u32) {

@@ -13,6 +13,8 @@
 //! | `6f18778-killed` | 2 | All shards of three nodes with every kind of traffic, while homes are killed and frozen |
 //! | `1e0c760` | 3 | As `017f495` |
 //! | `1e0c760-killed` | 3 | As `6f18778-killed` |
+//! | `f96fe42` | 4 | As `017f495` |
+//! | `f96fe42-killed` | 4 | As `6f18778-killed` |
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 

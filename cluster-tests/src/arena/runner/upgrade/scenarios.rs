@@ -14,6 +14,9 @@ use crate::arena::{Arena, Ground};
 /// The cluster is whole within this time after a change.
 const WHOLE_MAX: Duration = Duration::from_secs(90);
 
+/// The setting that the scenarios expect, as `conclave dev` sets it.
+pub const CONTACTS: (&str, &str) = ("CONCLAVE_CONTACTS", "admin=xmpp:admin@localhost");
+
 const NODES: u32 = 3;
 
 /// Plays the scenarios that both versions promise while one of three nodes has the program under test and the others the released one,
@@ -23,7 +26,7 @@ pub fn hold_on_two_versions(programs: &Programs, source: &Path) -> Result<bool, 
     let released = programs.released.as_ref().ok_or("there is no released program")?;
     let scripts = promised_by_both(&source.join("spec"))?;
     let ground = Ground::new(&released.to_string_lossy(), NODES).and(&programs.tested.to_string_lossy());
-    let arena = Arena::start(ground)?;
+    let arena = Arena::start(ground.with(CONTACTS.0, CONTACTS.1))?;
     arena.restart_with_other(2)?;
     arena.await_serving(2, WHOLE_MAX)?;
     arena.await_whole_again(WHOLE_MAX)?;
