@@ -1,8 +1,8 @@
 //! Judges a run: a verdict for each promise, and one outcome for all. A run passes only if every promise that it aims at was
 //! tested and kept. Otherwise it fails or is inconclusive, and both are red.
 //!
-//! There is no checker yet for I17 (stream management), because no client here resumes. I22 (versions side by side) has none of its
-//! own: in runs with nodes of two versions, the others judge it. A plan that names one of these two is inconclusive.
+//! I22 (versions side by side) has no checker of its own: in runs with nodes of two versions, the others judge it. A plan that names
+//! it is inconclusive.
 
 pub mod act;
 pub mod checkers;
@@ -73,6 +73,7 @@ pub(crate) const PROMISES: &[Promise] = &[
     promise("I14", "no ghosts", i14_no_ghosts::check),
     promise("I15", "no false departure", i15_no_false_departure::check),
     promise("I16", "self-ping is honest", i16_self_ping::check),
+    promise("I17", "resumed as if unbroken", i17_resumed::check),
     promise("I18", "a minority refuses", i18_minority_refuses::check),
     promise("I19", "privacy", i19_privacy::check),
     promise("I20", "recovery", i20_recovery::check).without_journal(),

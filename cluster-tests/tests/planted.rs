@@ -11,7 +11,10 @@ use cluster_tests::planted::{PLANTED, Planted, Proof};
 use cluster_tests::simulation::Trial;
 use cluster_tests::traffic::Profile;
 use cluster_tests::traffic::simulated::{Story, play};
+use conclave_cluster::shard::repeats::Repeats;
+use conclave_muc::Origin;
 use conclave_node::planted;
+use conclave_xmpp::{FullJid, Session, Timestamp};
 
 /// A planted bug is in the whole process. A test that plants one holds this lock, and the others wait.
 static GARDEN: Mutex<()> = Mutex::new(());
@@ -30,7 +33,7 @@ macro_rules! bugs {
             let tested = [$($name),*];
             for name in planted::names() {
                 let known = Planted::named(name).unwrap_or_else(|| panic!("{name} is not in the table"));
-                let simulated = known.proofs.iter().any(|proof| !matches!(proof, Proof::Run { .. }));
+                let simulated = known.proofs.iter().any(|proof| !matches!(proof, Proof::Run { .. } | Proof::Test { .. }));
                 assert_eq!(tested.contains(&name), simulated, "{name}: is there a test?");
             }
             for known in PLANTED {
@@ -74,6 +77,27 @@ fn sync_skipped() {
 #[test]
 fn detach_endless_in_processes() {
     found_by_runs("detach-endless");
+}
+
+#[test]
+fn checkpoint_ahead() {
+    found_by_runs("checkpoint-ahead");
+}
+
+/// No run logs a hundred thousand entries while a client is away.
+#[test]
+fn repeats_forgotten() {
+    let _only_one = GARDEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_remembered = || {
+        let mut repeats = Repeats::default();
+        for (id, index, seconds) in [(1, 1, 1), (2, 1_000_000, 30)] {
+            let session = Session { jid: FullJid::parse("a@h/r").expect("it is one"), id };
+            let origin = Origin { session, attachment: Default::default(), number: 1, floor: 1, iq: None, presence: None };
+            repeats.note(&origin, index, Timestamp(seconds * 1000));
+        }
+        repeats.find(1, 1).is_some()
+    };
+    assert_eq!((with("repeats-forgotten", is_remembered), is_remembered()), (false, true));
 }
 
 /// How many seeds of runs are tried. The same seed can end in two ways: sometimes the bug leaves too few nodes to judge anything.
@@ -131,7 +155,7 @@ fn found(name: &str) {
         match proof {
             Proof::Simulated { trial, seed, promise } => trial_finds(name, trial, *seed, promise),
             Proof::Judged { profile, seed, promise } => judge_finds(name, *profile, *seed, promise),
-            Proof::Run { .. } => {}
+            Proof::Run { .. } | Proof::Test { .. } => {}
         }
     }
 }

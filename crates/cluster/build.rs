@@ -9,11 +9,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={}", proto.display());
     let mut files: Vec<_> = std::fs::read_dir(&proto)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     // What is in these is none of this crate's business.
-    let of_others = |path: &std::path::Path| path.ends_with("raft.proto") || path.ends_with("peers.proto");
+    let of_others =
+        |path: &std::path::Path| ["raft.proto", "peers.proto", "keeper.proto"].iter().any(|name| path.ends_with(name));
     files.retain(|path| path.extension().is_some_and(|extension| extension == "proto") && !of_others(path));
     files.sort();
     let descriptors = protox::compile(&files, [&proto])?;
-    prost_build::Config::new().bytes([".conclave.delivery.v1"]).compile_fds(descriptors)?;
+    let mut config = prost_build::Config::new();
+    config.bytes([".conclave.delivery.v1", ".conclave.journal.v1"]).btree_map([".conclave.journal.v1"]);
+    config.boxed(".conclave.journal.v1.Page.cover").compile_fds(descriptors)?;
     ["level1", "level2", "level3", "level4"].into_iter().try_for_each(describe_released)
 }
 

@@ -1,10 +1,10 @@
-//! Compiles `proto/peers.proto`, `proto/entering.proto`, `proto/backup.proto` and `proto/archives.proto` without a protoc on the system.
+//! Compiles the files of `proto/` that this crate reads and writes, without a protoc on the system.
 
 use std::error::Error;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let proto = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto");
-    let files = ["peers.proto", "entering.proto", "backup.proto", "archives.proto"].map(|name| proto.join(name));
+    let files = ["peers.proto", "entering.proto", "backup.proto", "archives.proto", "keeper.proto"].map(|name| proto.join(name));
     files.iter().for_each(|file| println!("cargo::rerun-if-changed={}", file.display()));
     let descriptors = protox::compile(files, [&proto])?;
     tonic_prost_build::configure().bytes(".conclave.backup.v1").compile_fds(descriptors)?;

@@ -12,7 +12,7 @@ use crate::judge::act::{Act, Answer};
 pub struct Line {
     /// Microseconds since the run began, by a clock that never goes back.
     pub at: u64,
-    /// One life of a connection. A client that connects again is another session, also with the same JID.
+    /// One life of a session. A client that connects again and does not resume is another session, also with the same JID.
     pub session: String,
     /// The node that the session is connected to.
     pub node: u32,
@@ -107,6 +107,14 @@ pub enum Event {
         /// When it stopped reading, in microseconds since the run began.
         since: u64,
     },
+    /// The client has asked for its session after its connection broke (XEP-0198). The line names no room.
+    Resumed {
+        /// When the connection broke, in microseconds since the run began.
+        since: u64,
+        /// The node of that connection.
+        from: u32,
+        outcome: Resumption,
+    },
     /// This machine or its disk was late. The session of the line is `machine`.
     Stalled {
         /// When it began to be late, in microseconds since the run began.
@@ -120,6 +128,24 @@ pub enum Event {
     /// A fault begins, is felt or ends. The session of the line is `injector`, and the node is the one that has the fault, if it
     /// is a single one.
     Fault(FaultLine),
+}
+
+/// What came of a client's wish to go on with its session.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Resumption {
+    /// The session goes on under its name.
+    Done,
+    /// A node has said that the session is gone.
+    Refused,
+    /// No node has answered in time.
+    Unanswered,
+    /// A node has said that it has handled fewer stanzas than were acknowledged, or more than were sent.
+    Miscounted,
+    /// The client came after its time, on purpose, and was refused.
+    TooLate,
+    /// The client came after its time, on purpose, and its session was still there.
+    Overdue,
 }
 
 /// The parts of a run, in this order.
@@ -206,7 +232,10 @@ impl History {
     /// Reads JSON lines.
     pub fn parse(text: &str) -> Result<History, HistoryError> {
         let line = |(index, line)| serde_json::from_str(line).map_err(|cause| HistoryError { number: index + 1, cause });
-        Ok(History { lines: text.lines().enumerate().map(line).collect::<Result<_, _>>()? })
+        let mut lines: Vec<Line> = text.lines().enumerate().map(line).collect::<Result<_, _>>()?;
+        // A client that cannot resume learns late that its session has ended.
+        lines.sort_by_key(|line| line.at);
+        Ok(History { lines })
     }
 
     pub fn of_room(&self, room: &str) -> Vec<&Line> {

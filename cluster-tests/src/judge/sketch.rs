@@ -120,6 +120,10 @@ fn event(words: &[&str]) -> Event {
             let (complete, count) = (must(2) == "complete", word(3).map(|count| count.parse().expect("a number")));
             done(Answer::Page { complete, first: word(4), last: word(5), count })
         }
+        "resumed" => {
+            let outcome = serde_json::from_value(must(2).into()).expect("an outcome");
+            Event::Resumed { since: must(1).parse::<u64>().expect("seconds") * 1_000_000, from: 1, outcome }
+        }
         "slept" => Event::Slept { since: must(1).parse::<u64>().expect("seconds") * 1_000_000 },
         "stalled" => Event::Stalled { since: must(1).parse::<u64>().expect("seconds") * 1_000_000 },
         "seen" => Event::Seen { stanza: must(1) },

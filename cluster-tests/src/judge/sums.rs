@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use crate::judge::act::{Act, Answer};
-use crate::judge::history::Event;
+use crate::judge::history::{Event, Resumption};
 use crate::judge::journal::Deed;
 use crate::judge::run_dir::Run;
 
@@ -31,6 +31,10 @@ pub struct Sums {
     pub doubled: usize,
     /// How often a session was shown a message after one that is later in the log, apart from history.
     pub out_of_order: Option<usize>,
+    /// How often a session went on after a break, how often it did so at another node, and how often it could not.
+    pub resumed: usize,
+    pub moved: usize,
+    pub not_resumed: usize,
 }
 
 impl Sums {
@@ -38,6 +42,12 @@ impl Sums {
         let mut counting = Counting::new(run);
         for line in &run.history.lines {
             counting.take(&line.session, &line.room, &line.event);
+            if let Event::Resumed { from, outcome, .. } = line.event {
+                let Sums { resumed, moved, not_resumed, .. } = &mut counting.sums;
+                *resumed += usize::from(outcome == Resumption::Done);
+                *moved += usize::from(outcome == Resumption::Done && from != line.node);
+                *not_resumed += usize::from(matches!(outcome, Resumption::Refused | Resumption::Unanswered));
+            }
         }
         counting.sums
     }

@@ -50,6 +50,11 @@ pub enum Proof {
         /// Words of a node that finds the damage itself, before a promise is broken.
         complaint: Option<&'static str>,
     },
+    /// A test that plants the bug by itself.
+    Test {
+        /// The arguments of `cargo test`.
+        command: &'static str,
+    },
 }
 
 impl Planted {
@@ -65,6 +70,10 @@ pub fn markdown() -> String {
     for Planted { name, what, proofs } in PLANTED {
         for proof in *proofs {
             let (by, seed, promise) = match proof {
+                Proof::Test { command } => {
+                    text += &format!("| `{name}` | {what} | a test of its own | | I17 | `cargo test --workspace {command}` |\n");
+                    continue;
+                }
                 Proof::Simulated { trial, seed, promise } => (format!("simulation: `{trial}`"), seed, (*promise).to_owned()),
                 Proof::Judged { profile, seed, promise } => {
                     (format!("judge: people of {}", profile.name()), seed, (*promise).to_owned())
@@ -94,6 +103,7 @@ mod tests {
         assert!(PLANTED.is_sorted_by_key(|planted| planted.name));
         for proof in PLANTED.iter().flat_map(|planted| planted.proofs) {
             match proof {
+                Proof::Test { .. } => {}
                 Proof::Simulated { trial, .. } => {
                     assert!(crate::simulation::Trial::named(trial).is_some(), "{trial}");
                     assert!(!trial.starts_with("people_"), "the judge is asked for {trial}");

@@ -12,6 +12,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 1, "I21"), judged(Chat, 8, "I3")],
     },
     Planted {
+        name: "acknowledged-unkept",
+        what: "A client is told that its stanza is handled before the keeper knows.",
+        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+    },
+    Planted {
         name: "ban-unseen",
         what: "Only the home folds bans, so the next home does not know them.",
         proofs: &[
@@ -23,6 +28,16 @@ pub const PLANTED: &[Planted] = &[
         name: "barrier-off",
         what: "The home answers without a proof that it still is the home.",
         proofs: &[simulated("a_deposed_home_answers_nothing", 0, "I16")],
+    },
+    Planted {
+        name: "checkpoint-ahead",
+        what: "A checkpoint does not wait until the archive is on disk.",
+        proofs: &[run("chat", &["power_loss_all"], 1, &["I8"])],
+    },
+    Planted {
+        name: "deaf-after-move",
+        what: "The edges learn of a session that arrives only after its seats have moved.",
+        proofs: &[Proof::Test { command: "--test processes moves_while" }],
     },
     Planted {
         name: "detach-endless",
@@ -49,6 +64,16 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 0, "I15"), judged(Nicks, 7, "I15")],
     },
     Planted {
+        name: "floor-ahead",
+        what: "A shard is told to forget requests that a client may send again at another node.",
+        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+    },
+    Planted {
+        name: "former-node-heard",
+        what: "A home takes requests from a node that has their session no more.",
+        proofs: &[Proof::Test { command: "--test processes is_not_ended" }],
+    },
+    Planted {
         name: "frame-dropped",
         what: "An edge loses every 97th frame, and takes it for delivered.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2"), judged(Chat, 1, "I2")],
@@ -62,6 +87,16 @@ pub const PLANTED: &[Planted] = &[
         name: "ghost-sweep-off",
         what: "Sessions of nodes that died are not detached.",
         proofs: &[simulated("an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen", 0, "I13"), judged(Rooms, 13, "I14")],
+    },
+    Planted {
+        name: "heir-unkept",
+        what: "The journal of an heir lacks the sessions that wait there.",
+        proofs: &[Proof::Test { command: "--test processes survives_a_drain" }],
+    },
+    Planted {
+        name: "held-unkept",
+        what: "The journal lacks the presences that are held back for a client that sleeps.",
+        proofs: &[Proof::Test { command: "--test processes survives_a_kill" }],
     },
     Planted {
         name: "home-clung-to",
@@ -87,9 +122,19 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2")],
     },
     Planted {
+        name: "new-before-old",
+        what: "A session that arrives gets new stanzas out of their order.",
+        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+    },
+    Planted {
         name: "refusal-overtakes",
         what: "Answers and refusals do not wait for what was proposed before them.",
         proofs: &[simulated("answers_come_in_the_order_of_what_was_asked", 0, "I1"), judged(Nicks, 0, "I1")],
+    },
+    Planted {
+        name: "repeats-forgotten",
+        what: "A busy shard forgets a request before its client may repeat it at another node.",
+        proofs: &[Proof::Test { command: "--test planted repeats_forgotten" }],
     },
     Planted {
         name: "retraction-unwiped",
@@ -126,6 +171,11 @@ pub const PLANTED: &[Planted] = &[
         name: "whisper-astray",
         what: "A private message goes to the occupant next to its receiver.",
         proofs: &[simulated("a_private_message_reaches_its_occupant_alone", 0, "I19"), judged(Whispers, 0, "I19")],
+    },
+    Planted {
+        name: "written-unkept",
+        what: "A stanza is written to a client before the keeper has it.",
+        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
     },
 ];
 

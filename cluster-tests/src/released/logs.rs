@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::building::{cargo_in, source, succeed, workspace};
 use crate::arena::faults::Class;
-use crate::arena::runner::upgrade::scenarios::{play_all, scenarios};
+use crate::arena::runner::upgrade::scenarios::{CONTACTS, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
 use crate::arena::{Arena, Ground};
 use crate::judge::journal::reading::proposals;
@@ -43,7 +43,9 @@ pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
 
 /// All shards of a single node on which the scenarios play.
 fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
-    let arena = Arena::start(Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_LOG_ENTRIES_KEPT", ALL))?;
+    let arena = Arena::start(
+        Ground::new(&program.to_string_lossy(), 1).with(CONTACTS.0, CONTACTS.1).with("CONCLAVE_LOG_ENTRIES_KEPT", ALL),
+    )?;
     let failed = play_all(&arena, 0, &scenarios()?)?;
     arena.end(END_MAX)?;
     if failed > 0 {
@@ -56,7 +58,7 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
 fn of_killed_homes(program: &Path) -> Result<Vec<u8>, String> {
     let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
     let faults = vec![Class::KillHome, Class::Freeze];
-    let order = Order { traffic: Profile::Mixed, faults, nodes: 3, safety: TROUBLED, ..Order::of(SEED) };
+    let order = Order { traffic: Profile::Mixed, faults, nodes: 3, safety: TROUBLED, is_of_released: true, ..Order::of(SEED) };
     let mut entries = Vec::new();
     run(&order, &Programs::only(program), dir.path(), |arena| {
         entries = entries_of(arena)?;

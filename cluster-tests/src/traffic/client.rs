@@ -33,6 +33,18 @@ impl Client {
         opened.unwrap_or_else(|error| panic!("{user} does not get in at {address}: {error}"))
     }
 
+    /// Enables resumption, after all stanzas that are under way.
+    pub async fn enable(&mut self) {
+        self.ask("localhost", "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+        let enabled = self.connection.enable(300, deadline(LIMIT)).await;
+        enabled.unwrap_or_else(|error| panic!("{} cannot enable resumption: {error}", self.jid()));
+    }
+
+    /// Goes on with the session at an address. This client must not read any more.
+    pub async fn resume(&self, address: &str) -> Result<Client, ConnectionError> {
+        Ok(Client { connection: self.connection.resume(address, "password", deadline(LIMIT)).await?, passed: Vec::new() })
+    }
+
     pub fn jid(&self) -> &str {
         self.connection.jid().as_str()
     }

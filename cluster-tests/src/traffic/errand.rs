@@ -119,6 +119,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         Stage {
             has_archives: true,
+            resumes: false,
             cast: Profile::Chat.cast(),
             seed: 1,
             pause: Duration::from_secs(1),

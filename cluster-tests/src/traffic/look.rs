@@ -130,7 +130,7 @@ async fn ask_in_all(session: &mut Session<'_>, rooms: &[(usize, &str)], name: &s
 async fn open<'a>(what: &str, door: (u32, &str), rooms: &'a [Room], recorder: &'a Recorder) -> Result<Session<'a>, String> {
     let jid = format!("{}/{what}{}", bare(LOOKER), door.0);
     let seats = rooms.iter().map(|_| Seat::outside(LOOKER)).collect();
-    Session::open(door, &Login { jid: &jid, life: 1 }, (rooms, seats), recorder).await
+    Session::open(door, &Login { jid: &jid, life: 1, resumes: false }, (rooms, seats), recorder).await
 }
 
 /// Waits until no more than this many questions are open. The session gives up a question that gets no answer in time.

@@ -61,6 +61,8 @@ pub struct Manner {
     /// Whether the cluster was founded at a feature level with archives. Otherwise people ping instead of reading, retracting and
     /// inviting.
     pub has_archives: bool,
+    /// Whether some people resume their sessions. The cluster must have the feature level for that.
+    pub resumes: bool,
     /// All chance of the traffic comes from this seed.
     pub seed: u64,
     /// How many things all people together ask for in a second.
@@ -80,9 +82,19 @@ impl Traffic {
     pub fn begin(manner: Manner, doors: Doors, recorder: Recorder, phase: watch::Receiver<Phase>) -> Traffic {
         let cast = manner.profile.cast();
         let pause = Duration::from_secs_f64(cast.parts.len() as f64 / f64::from(manner.rate.max(1)));
-        let Manner { seed, kept, has_archives, .. } = manner;
-        let stage =
-            Arc::new(Stage { cast, seed, pause, kept, has_archives, doors, recorder, phase, board: watch::Sender::default() });
+        let Manner { seed, kept, has_archives, resumes, .. } = manner;
+        let stage = Arc::new(Stage {
+            cast,
+            seed,
+            pause,
+            kept,
+            has_archives,
+            resumes,
+            doors,
+            recorder,
+            phase,
+            board: watch::Sender::default(),
+        });
         let people = (0..stage.cast.parts.len()).map(|at| Person::new(stage.clone(), at).play()).collect();
         Traffic { stage, people }
     }

@@ -1,5 +1,7 @@
 //! A person of the play. It has one connection after the other, and does in its rooms what its dice say.
 
+mod breaks;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -37,6 +39,10 @@ const OUT: Duration = Duration::from_secs(10);
 /// The pause after all nodes have refused to let a person in.
 const KNOCK_AGAIN: Duration = Duration::from_millis(100);
 
+/// Why a person gives up a session although its connection has not broken.
+const NO_ANSWER: &str = "no answer at the door";
+const STREAM_ERROR: &str = "stream error ";
+
 pub(super) struct Person {
     pub stage: Arc<Stage>,
     /// The person's index in the parts of the cast.
@@ -56,6 +62,8 @@ pub(super) struct Person {
     next_storm: Option<Instant>,
     /// How long the server may be silent.
     patience: Duration,
+    /// Only if the person resumes its sessions.
+    breaks: Option<breaks::Breaks>,
 }
 
 /// Why a connection is over.
@@ -66,6 +74,8 @@ enum End {
     BreakOff,
     /// The person leaves it open and does not read it any more. Another connection takes its place.
     Forsake,
+    /// The person breaks it on purpose, and asks for its session when the time for that is over.
+    Late,
     /// The person closes it on purpose.
     Close,
     /// The play is over.
@@ -93,6 +103,7 @@ impl Person {
             next_wish: Instant::now(),
             next_storm: None,
             patience: Duration::from_secs(10),
+            breaks: breaks::Breaks::of(&stage, at),
             stage,
         }
     }
@@ -108,11 +119,11 @@ impl Person {
         let mut seats: Vec<Seat> = stage.cast.rooms.iter().map(|_| Seat::outside(&nick)).collect();
         let mut node = 1 + self.at as u32 % 3;
         while let Some(mut session) = self.connect(&stage, node, seats).await {
-            let end = self.live(&mut session).await;
+            let end = self.live_through_breaks(&mut session).await;
             node = session.node;
             let why = match &end {
                 End::Cut(why) => format!("cut off: {why}"),
-                End::BreakOff | End::Forsake => "cut off: by itself".to_owned(),
+                End::BreakOff | End::Forsake | End::Late => "cut off: by itself".to_owned(),
                 End::Close | End::Over => "left".to_owned(),
             };
             for news in session.end(&why) {
@@ -126,6 +137,7 @@ impl Person {
             match end {
                 End::Close | End::Over => session.close().await,
                 End::Forsake => session.forsake(),
+                End::Late => session.resume_late(&stage.doors).await,
                 End::Cut(_) | End::BreakOff => drop(session),
             }
             if over {
@@ -140,7 +152,7 @@ impl Person {
         self.life += 1;
         self.patience = Duration::from_millis(8000 + self.dice.below(8000) as u64);
         let jid = self.part().jid();
-        let login = Login { jid: &jid, life: self.life };
+        let login = Login { jid: &jid, life: self.life, resumes: self.breaks.is_some() };
         loop {
             if stage.phase() >= Phase::Looking {
                 return self.stay_away().await;
@@ -221,13 +233,17 @@ impl Person {
         self.do_errands(session).await?;
         self.open_rooms(session);
         match self.stage.phase() {
-            Phase::Setting => self.arrive(session),
+            Phase::Setting => {
+                self.rehearse(session)?;
+                self.arrive(session);
+            }
             Phase::Liveness => {
                 self.play_finale(session);
                 self.wish(session).await?;
             }
             _ => {
                 self.weather().await?;
+                self.break_by_chance()?;
                 self.wish(session).await?;
             }
         }
@@ -417,7 +433,7 @@ impl Person {
     /// Reacts to what the session was told.
     fn heed(&mut self, news: News, seats: &mut [Seat]) -> Option<End> {
         match news {
-            News::Ending(why) => return Some(End::Cut(format!("stream error {why}"))),
+            News::Ending(why) => return Some(End::Cut(format!("{STREAM_ERROR}{why}"))),
             News::Turn(room, Turn::Left(_)) => {
                 seats[room].not_before = self.later(1000);
                 self.errands.drop_those_in(room);
@@ -434,7 +450,7 @@ impl Person {
     fn heed_settled(&mut self, room: usize, act: &Act, event: &Event, seats: &mut [Seat]) -> Option<End> {
         match (act, event) {
             (Act::Enter { .. }, Event::Refused { .. }) => seats[room].not_before = self.later(1500),
-            (Act::Enter { .. }, Event::Unknown { .. }) => return Some(End::Cut("no answer at the door".to_owned())),
+            (Act::Enter { .. }, Event::Unknown { .. }) => return Some(End::Cut(NO_ANSWER.to_owned())),
             (Act::Enter { .. }, Event::Ok { answer: Answer::Inside { created: true, .. }, .. })
                 if self.stage.cast.rooms[room].kind == Kind::Race =>
             {

@@ -40,12 +40,23 @@ impl Recorder {
 
     /// Keeps a line. The line gets its time and its place together, so both have the same order.
     pub fn record(&self, session: &str, node: u32, room: &str, event: Event) {
+        self.record_since(None, session, node, room, event);
+    }
+
+    /// Keeps a line about an earlier moment, if there is one. In the file it comes after lines of later moments.
+    pub fn record_since(&self, since: Option<Instant>, session: &str, node: u32, room: &str, event: Event) {
         // A thread that panicked while it recorded has failed the test already.
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let at = self.time_of(since.unwrap_or_else(Instant::now));
         let line = Line { at, session: session.to_owned(), node, room: room.to_owned(), event };
         writeln!(kept.file, "{line}").unwrap_or_else(|error| panic!("{}: {error}", self.path.display()));
-        kept.history.lines.push(line);
+        let place = kept.history.lines.partition_point(|line| line.at <= at);
+        kept.history.lines.insert(place, line);
+    }
+
+    /// A moment as the history names it.
+    pub fn time_of(&self, moment: Instant) -> u64 {
+        u64::try_from(moment.saturating_duration_since(self.start).as_micros()).unwrap_or(u64::MAX)
     }
 
     /// All lines so far.

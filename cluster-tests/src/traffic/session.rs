@@ -1,4 +1,6 @@
-//! One connection of a person: what it asks, what it is shown, and all of it in the history.
+//! One session of a person: what it asks, what it is shown, and all of it in the history.
+
+mod resuming;
 
 use conclave_client::{Connection, ConnectionError};
 use conclave_xmpp::{Element, Jid, ns};
@@ -10,6 +12,7 @@ use super::cast::Room;
 use super::seat::{Place, Seat, Turn};
 use super::sends::{Sends, Settled};
 use crate::judge::act::Act;
+use crate::judge::checkers::i17_resumed::RESUMABLE_FOR;
 use crate::judge::history::Event;
 use crate::traffic::recorder::Recorder;
 use crate::traffic::speaker::spoken;
@@ -39,6 +42,8 @@ pub(super) struct Session<'a> {
     /// One seat for each room of the play.
     pub seats: Vec<Seat>,
     alive: Alive,
+    /// When its connection broke, until it is resumed.
+    broken: Option<Instant>,
 }
 
 /// Whether the server is still there.
@@ -54,6 +59,8 @@ pub(super) struct Login<'a> {
     pub jid: &'a str,
     /// The connections of a JID are numbered from 1.
     pub life: u32,
+    /// Whether the session can be resumed.
+    pub resumes: bool,
 }
 
 /// What a session was told.
@@ -88,10 +95,13 @@ impl<'a> Session<'a> {
         let jid = Jid::parse(login.jid).and_then(|jid| jid.to_bare().with_resource(jid.resource().unwrap_or("talk")));
         let jid = jid.map_err(|error| format!("{}: {error}", login.jid))?;
         let opened = Connection::open(address, jid, "password", Instant::now() + OPEN_LIMIT).await;
-        let connection = opened.map_err(|error| error.to_string())?;
+        let mut connection = opened.map_err(|error| error.to_string())?;
+        if login.resumes {
+            connection.enable(RESUMABLE_FOR.as_secs(), Instant::now() + OPEN_LIMIT).await.map_err(|error| error.to_string())?;
+        }
         let name = format!("{}#{}", login.jid, login.life);
         let sends = Sends::default();
-        Ok(Session { connection, name, node, rooms, recorder, sends, seats, alive: Alive::Heard(Instant::now()) })
+        Ok(Session { connection, name, node, rooms, recorder, sends, seats, alive: Alive::Heard(Instant::now()), broken: None })
     }
 
     /// Asks for something. No other send of the run has the name `send`.
@@ -104,17 +114,22 @@ impl<'a> Session<'a> {
         self.record(room, Event::Invoke { send: send.to_owned(), act: act.clone() });
         let stanzas = Asking { send, room: &jid, nick: &nick }.stanzas(&act);
         self.sends.begin(send, room, act);
+        // A session that is resumed sends all of them again.
+        let mut written = Ok(());
         for stanza in stanzas {
-            self.write(&stanza).await?;
+            written = written.and(self.write(&stanza).await);
         }
-        Ok(())
+        written
     }
 
     /// Waits for a stanza until the deadline, and returns what it says; nothing if none comes.
     pub async fn next(&mut self, deadline: Instant) -> Result<Vec<News>, ConnectionError> {
-        let Some(stanza) = self.connection.next(deadline).await? else { return Ok(Vec::new()) };
+        let Some(stanza) = self.connection.next(deadline).await.inspect_err(|error| self.note_miscount(error))? else {
+            return Ok(Vec::new());
+        };
         if let Some(answer) = courtesy(&stanza) {
-            self.write(&answer).await?;
+            // The next read notices a break, and this stanza is counted already.
+            let _ = self.write(&answer).await;
         }
         Ok(self.take(&stanza))
     }
@@ -143,8 +158,7 @@ impl<'a> Session<'a> {
     /// Notes that the person has not read since this time. It is not the server's fault if the person has missed an answer
     /// meanwhile.
     pub fn awake(&mut self, since: Instant) {
-        let since = since.into_std().saturating_duration_since(self.recorder.start());
-        let since = u64::try_from(since.as_micros()).unwrap_or(u64::MAX);
+        let since = self.recorder.time_of(since.into_std());
         self.recorder.record(&self.name, self.node, "", Event::Slept { since });
         if let Alive::Asked(at) = &mut self.alive {
             *at = Instant::now();
@@ -172,11 +186,7 @@ impl<'a> Session<'a> {
 
     /// Leaves the connection open for a while, and does not read it any more. The server cannot know that.
     pub fn forsake(self) {
-        let connection = self.connection;
-        tokio::spawn(async move {
-            tokio::time::sleep(FORSAKEN).await;
-            drop(connection);
-        });
+        forsake(self.connection);
     }
 
     fn take(&mut self, stanza: &Element) -> Vec<News> {
@@ -226,12 +236,19 @@ impl<'a> Session<'a> {
     }
 
     fn record(&self, room: usize, event: Event) {
-        self.recorder.record(&self.name, self.node, &self.rooms[room].jid(), event);
+        self.recorder.record_since(self.broken.map(Instant::into_std), &self.name, self.node, &self.rooms[room].jid(), event);
     }
 
     async fn write(&mut self, stanza: &Element) -> Result<(), ConnectionError> {
         self.connection.send(stanza, Instant::now() + OPEN_LIMIT).await
     }
+}
+
+fn forsake(connection: Connection) {
+    tokio::spawn(async move {
+        tokio::time::sleep(FORSAKEN).await;
+        drop(connection);
+    });
 }
 
 pub(super) fn event_of(turn: &Turn) -> Event {

@@ -23,6 +23,8 @@ pub(super) struct Stage {
     pub kept: Option<usize>,
     /// As in [`super::Manner`].
     pub has_archives: bool,
+    /// Whether some people resume their sessions.
+    pub resumes: bool,
     /// The addresses of the nodes.
     pub doors: Doors,
     pub recorder: Recorder,

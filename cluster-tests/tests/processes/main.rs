@@ -12,6 +12,7 @@ mod journal;
 mod minority;
 mod races;
 mod restart;
+mod resuming;
 mod scenarios;
 mod sessions;
 mod settings;

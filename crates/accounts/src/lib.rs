@@ -14,4 +14,4 @@ pub mod sessions;
 pub mod vcard;
 
 pub use credentials::{AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
-pub use sessions::{BoundSession, BoundSessions, Replaced, SessionChange, SessionRefusal, SessionRequest};
+pub use sessions::{BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest};

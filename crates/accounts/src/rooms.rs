@@ -18,6 +18,11 @@ impl RoomsOfSession {
         }
     }
 
+    /// The rooms.
+    pub fn iter(&self) -> impl Iterator<Item = &BareJid> {
+        self.0.iter()
+    }
+
     /// Judges a request to enter a room, as if the `undecided` earlier ones will all succeed. A `max` of 0 is no limit.
     pub fn admit(&self, room: &BareJid, undecided: usize, max: usize) -> Result<(), StanzaError> {
         if max == 0 || self.0.len() + undecided < max || self.0.contains(room) {

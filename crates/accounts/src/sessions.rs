@@ -38,6 +38,17 @@ pub struct BoundSession {
     pub attachment: Attachment,
     /// The priority of its presence (RFC 6121 §4.7.2.3); `None` if it has sent no presence, or is unavailable.
     pub priority: Option<i8>,
+    /// Only if its client can resume it at any node. Since feature level 5.
+    pub resumption: Option<Resumption>,
+}
+
+/// What the account knows of a session that outlives its node (XEP-0198).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Resumption {
+    /// How often the session has gone to another node.
+    pub moves: u32,
+    /// Whether its node has ended. The session stays bound for the grace, and its stanzas wait at the replicas.
+    pub is_detached: bool,
 }
 
 /// A request of a session about itself. The caller has prepared the resource, and knows that the account is the session's own.
@@ -73,6 +84,11 @@ pub enum SessionRequest {
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
+    /// The client may resume the session at any node. Since feature level 5.
+    Resumable {
+        /// The session.
+        session: Session,
+    },
 }
 
 /// A decision, as the log holds it. Except for `Bound`, a change of a session does nothing if the session does not hold its full
@@ -102,7 +118,7 @@ pub enum SessionChange {
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// An incarnation of a node has ended, or is about to end. All its sessions are gone.
+    /// An incarnation of a node has ended, or is about to end. Its sessions are gone, or detached if they can be resumed.
     Ended {
         /// The incarnation.
         attachment: Attachment,
@@ -113,6 +129,13 @@ pub enum SessionChange {
         session: Session,
         /// The new way to its connection.
         attachment: Attachment,
+    },
+    /// The session can be resumed at any node, or has gone to another one. Since feature level 5.
+    Resumable {
+        /// The session.
+        session: Session,
+        /// How often it has gone to another node.
+        moves: u32,
     },
     /// An account has another vCard. Since feature level 4.
     VCard {
@@ -158,6 +181,10 @@ impl BoundSessions {
                 .get(session)
                 .filter(|bound| bound.priority != *priority)
                 .map(|_| SessionChange::Priority { session: session.clone(), priority: *priority })),
+            SessionRequest::Resumable { session } => Ok(self
+                .get(session)
+                .filter(|bound| bound.resumption.is_none())
+                .map(|_| SessionChange::Resumable { session: session.clone(), moves: 0 })),
         }
     }
 
@@ -176,7 +203,10 @@ impl BoundSessions {
             // The session holds the full JID already. It keeps its presence; at most its attachment changes.
             Some(holder) if holder.attachment == attachment => return Ok(None),
             Some(_) => return Ok(Some(SessionChange::Moved { session, attachment })),
-            None if self.of(&session.jid.to_bare()).count() >= per_account_max => return Err(SessionRefusal::TooMany),
+            // The sessions of a dead node must not keep an account out.
+            None if self.of(&session.jid.to_bare()).filter(|bound| !bound.is_detached()).count() >= per_account_max => {
+                return Err(SessionRefusal::TooMany);
+            }
             None => None,
         };
         Ok(Some(SessionChange::Bound { session, attachment, priority: None, replaces }))
@@ -221,14 +251,22 @@ impl BoundSessions {
             }
             SessionChange::Ended { attachment } => {
                 for session in self.of_attachment(*attachment) {
-                    self.take(&session.jid);
+                    if let Some(bound @ BoundSession { resumption: Some(resumption), .. }) = self.take(&session.jid) {
+                        self.put(BoundSession { resumption: Some(Resumption { is_detached: true, ..resumption }), ..bound });
+                    }
+                }
+            }
+            SessionChange::Resumable { session, moves } => {
+                if let Some(bound) = self.get(session).cloned() {
+                    self.put(BoundSession { resumption: Some(Resumption { moves: *moves, is_detached: false }), ..bound });
                 }
             }
             SessionChange::Moved { session, attachment } => {
                 if self.get(session).is_some()
                     && let Some(bound) = self.take(&session.jid)
                 {
-                    self.put(BoundSession { attachment: *attachment, ..bound });
+                    let resumption = bound.resumption.map(|resumption| Resumption { is_detached: false, ..resumption });
+                    self.put(BoundSession { attachment: *attachment, resumption, ..bound });
                 }
             }
             SessionChange::VCard { account, vcard: Some(vcard) } => self.vcards.insert_mut(account.clone(), vcard.clone()),
@@ -243,7 +281,7 @@ impl BoundSessions {
     /// told.
     fn apply_bound(&mut self, session: &Session, attachment: Attachment, priority: Option<i8>) -> Vec<Replaced> {
         let held = self.take(&session.jid);
-        self.put(BoundSession { session: session.clone(), attachment, priority });
+        self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
         let replaced = held.filter(|held| held.session.id != session.id);
         replaced.map(|held| Replaced { session: held.session, attachment: held.attachment }).into_iter().collect()
     }
@@ -279,9 +317,10 @@ impl BoundSessions {
         jids.filter_map(|jid| self.holder(jid)).map(|bound| bound.session.clone()).collect()
     }
 
-    /// All attachments by way of which a session is bound.
+    /// All attachments by way of which a session is bound. Detached sessions do not count.
     pub fn attachments(&self) -> BTreeSet<Attachment> {
-        self.attached.keys().copied().collect()
+        let is_attached = |jid: &FullJid| self.holder(jid).is_some_and(|bound| !bound.is_detached());
+        self.attached.iter().filter(|(_, jids)| jids.iter().any(is_attached)).map(|(attachment, _)| *attachment).collect()
     }
 
     /// How many sessions there are.

@@ -1,7 +1,8 @@
 //! A client that reads and writes elements.
 //!
-//! It sends no initial presence, asks for no stream management and answers no questions. It reads from its socket only while
-//! the caller waits for a stanza.
+//! It sends no initial presence, and answers no IQs. It reads from its socket only while the caller waits for a stanza.
+
+mod resuming;
 
 use std::io;
 
@@ -33,6 +34,10 @@ pub struct Connection {
     jid: FullJid,
     /// Whether the server has closed its stream or the connection.
     closed: bool,
+    /// Only with stream management.
+    counts: Option<resuming::Counts>,
+    /// Bytes that a dropped future has not written.
+    unwritten: io::Cursor<Vec<u8>>,
 }
 
 /// What went wrong between a client and the server.
@@ -71,6 +76,19 @@ pub enum ConnectionError {
         /// The server's answer.
         answer: String,
     },
+    /// The server has no session for the client any more.
+    #[error("the server does not resume the session")]
+    NotResumed,
+    /// The server's count of the client's stanzas goes back, or is too high (XEP-0198).
+    #[error("the server says that it has handled {said} stanzas; it had acknowledged {acknowledged}, and was sent {sent}")]
+    Miscount {
+        /// The count.
+        said: String,
+        /// The server's highest count so far.
+        acknowledged: usize,
+        /// How many stanzas the client has sent.
+        sent: usize,
+    },
     /// The server may bind another resource than the client asks for (RFC 6120 §7.7).
     #[error("the server bound `{bound}` instead of `{wished}`")]
     OtherAddress {
@@ -84,15 +102,28 @@ pub enum ConnectionError {
 impl Connection {
     /// Logs in and binds the resource of the JID. `address` is host and port.
     pub async fn open(address: &str, jid: FullJid, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
+        let mut connection = Connection::logged_in(address, jid, password, deadline).await?;
+        connection.bind(deadline).await?;
+        Ok(connection)
+    }
+
+    async fn logged_in(address: &str, jid: FullJid, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
         let unreachable = |source| ConnectionError::Unreachable { address: address.to_owned(), source };
         let socket = match timeout_at(deadline, TcpStream::connect(address)).await {
             Ok(connected) => connected.map_err(unreachable)?,
             Err(_) => return Err(unreachable(io::ErrorKind::TimedOut.into())),
         };
         socket.set_nodelay(true)?;
-        let mut connection = Connection { socket, parser: Parser::new(LIMITS), jid, closed: false };
+        let mut connection = Connection {
+            socket,
+            parser: Parser::new(LIMITS),
+            jid,
+            closed: false,
+            counts: None,
+            unwritten: io::Cursor::default(),
+        };
         connection.log_in(password, deadline).await?;
-        connection.bind(deadline).await?;
+        connection.open_stream(deadline).await?;
         Ok(connection)
     }
 
@@ -103,18 +134,27 @@ impl Connection {
 
     /// Sends a stanza.
     pub async fn send(&mut self, stanza: &Element, deadline: Instant) -> Result<(), ConnectionError> {
-        self.write(&stanza.to_string(), deadline).await
+        let text = match &mut self.counts {
+            Some(counts) => counts.sent(stanza),
+            None => stanza.to_string(),
+        };
+        self.write(&text, deadline).await
     }
 
     /// The next stanza, or nothing if the deadline passes first. Dropping the future loses nothing.
     pub async fn next(&mut self, deadline: Instant) -> Result<Option<Element>, ConnectionError> {
         while !self.closed {
             match self.parser.next().map_err(|error| ConnectionError::Xml(error.to_string()))? {
-                Some(Event::Element(stanza)) => return Ok(Some(stanza)),
+                Some(Event::Element(element)) => match self.count(element)? {
+                    Some(stanza) => return Ok(Some(stanza)),
+                    None => continue,
+                },
                 Some(Event::StreamClose) => break,
                 Some(Event::StreamOpen(_)) => continue,
                 None => {}
             }
+            // The stanzas before a break are still to be read.
+            let _ = self.write("", deadline).await;
             let mut bytes = [0; READ_BYTES];
             match timeout_at(deadline, self.socket.read(&mut bytes)).await {
                 Err(_) => return Ok(None),
@@ -162,7 +202,6 @@ impl Connection {
     }
 
     async fn bind(&mut self, deadline: Instant) -> Result<(), ConnectionError> {
-        self.open_stream(deadline).await?;
         self.send(&login::bind(&self.jid), deadline).await?;
         let answer = self.awaited("answer the binding of the resource", deadline).await?;
         let bound = answer.child("bind", ns::BIND).and_then(|bind| bind.child("jid", ns::BIND)).map(Element::text);
@@ -190,8 +229,16 @@ impl Connection {
         self.next(deadline).await?.ok_or(ConnectionError::Late(what))
     }
 
+    fn queue(&mut self, text: &str) {
+        let written = self.unwritten.position() as usize;
+        self.unwritten.set_position(0);
+        self.unwritten.get_mut().drain(..written);
+        self.unwritten.get_mut().extend_from_slice(text.as_bytes());
+    }
+
     async fn write(&mut self, text: &str, deadline: Instant) -> Result<(), ConnectionError> {
-        match timeout_at(deadline, self.socket.write_all(text.as_bytes())).await {
+        self.queue(text);
+        match timeout_at(deadline, self.socket.write_all_buf(&mut self.unwritten)).await {
             Ok(written) => Ok(written?),
             Err(_) => Err(ConnectionError::Late("read what was sent")),
         }

@@ -3,14 +3,14 @@
 
 mod astray;
 pub mod driver;
+mod sessions;
 mod shutdown;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use conclave_accounts::sessions::SessionRequest;
 use conclave_muc::{Audience, SeatChange, Seats, View};
-use conclave_xmpp::{BareJid, Condition, Encoded, Session, StanzaError, StanzaName};
+use conclave_xmpp::{BareJid, Condition, Session, StanzaError, StanzaName};
 
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
@@ -18,6 +18,7 @@ use crate::delivery::request::{Ask, Request};
 use crate::delivery::{EncodedFrame, Part, Views};
 use crate::planted;
 use astray::Astray;
+pub use sessions::Sessions;
 
 /// Milliseconds for which an edge waits for the answer to a request. Then it tells the session itself that the outcome is
 /// unknown.
@@ -25,61 +26,6 @@ pub const PATIENCE_MS: u64 = 4_500;
 
 /// Entries after which an edge acknowledges its frames, so that replicas need not keep them.
 const ACKNOWLEDGE_EVERY: u64 = 64;
-
-/// The sessions of this node. The owner of their connections implements this.
-pub trait Sessions {
-    /// The edge keeps this of a session, to send to it.
-    type Handle: Clone;
-
-    /// The handle of a session, if the session still lives.
-    fn find(&self, session: &Session) -> Option<Self::Handle>;
-
-    /// Queues a stanza for a session. This never blocks: a client that does not read holds up no other.
-    fn send(&self, to: &Self::Handle, stanza: &Encoded);
-
-    /// Queues a stanza that has its `to` already, and returns whether the queue had room. A full queue must not end the session
-    /// here: any user could then end the session of another by sending more than it reads.
-    fn send_whole(&self, to: &Self::Handle, bytes: &[u8]) -> bool;
-
-    /// Notes that a session has taken or lost a seat in a room. The edge may say the same twice.
-    fn seated(&self, _session: &Self::Handle, _room: &BareJid, _sits: bool) {}
-
-    /// Ends a session because a newer one holds its full JID.
-    fn replaced(&self, session: &Self::Handle);
-
-    /// Ends a session because an administrator wants it to end.
-    fn ended(&self, session: &Self::Handle) {
-        self.replaced(session);
-    }
-}
-
-impl<S: Sessions> Sessions for Arc<S> {
-    type Handle = S::Handle;
-
-    fn find(&self, session: &Session) -> Option<S::Handle> {
-        S::find(self, session)
-    }
-
-    fn send(&self, to: &S::Handle, stanza: &Encoded) {
-        S::send(self, to, stanza);
-    }
-
-    fn send_whole(&self, to: &S::Handle, bytes: &[u8]) -> bool {
-        S::send_whole(self, to, bytes)
-    }
-
-    fn seated(&self, session: &S::Handle, room: &BareJid, sits: bool) {
-        S::seated(self, session, room, sits);
-    }
-
-    fn replaced(&self, session: &S::Handle) {
-        S::replaced(self, session);
-    }
-
-    fn ended(&self, session: &S::Handle) {
-        S::ended(self, session);
-    }
-}
 
 /// Tasks for the edge's driver, which carries them out in this order.
 #[derive(Clone, PartialEq, Debug)]
@@ -213,6 +159,14 @@ impl<H: Clone> Edge<H> {
         }
     }
 
+    /// Drops all requests of a session that has gone to another node. Its client sends them again there.
+    pub fn let_go(&mut self, session: u64, out: &mut Vec<Output>) {
+        self.relayed.retain(|(asker, _), _| *asker != session);
+        for request in self.take_waiting(session, u64::MAX, |_| true) {
+            out.push(Output::Answered { session, number: request.number, verdict: Some(Verdict::Moved) });
+        }
+    }
+
     /// A replica lets this edge attend, as the incarnation with the number `life`. The replica is the home if it names an
     /// `epoch`.
     pub fn joined(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<Output>) {
@@ -283,22 +237,18 @@ impl<H: Clone> Edge<H> {
                 // The session is on another node, whose edge gets this stanza, too.
                 Direct::Stanza { node, .. } if *node != self.node => {}
                 Direct::Stanza { session, bytes, .. } => {
+                    let send = if Direct::are_copies(&frame.direct) { Sessions::send_copy } else { Sessions::send_whole };
                     let why = match sessions.find(session) {
-                        Some(handle) if sessions.send_whole(&handle, bytes) => continue,
+                        Some(handle) if send(sessions, &handle, bytes) => continue,
                         Some(_) => Undelivered::Crowded,
                         None => Undelivered::Gone,
                     };
                     out.push(Output::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why }));
                 }
-                Direct::Replaced(session) => {
-                    if let Some(handle) = sessions.find(session) {
-                        sessions.replaced(&handle);
-                    }
-                }
-                Direct::Ended(session) => {
-                    if let Some(handle) = sessions.find(session) {
-                        sessions.ended(&handle);
-                    }
+                Direct::Replaced(session) => sessions.find(session).iter().for_each(|handle| sessions.replaced(handle)),
+                Direct::Ended(session) => sessions.find(session).iter().for_each(|handle| sessions.ended(handle)),
+                Direct::Moved { session, moves } => {
+                    sessions.find(session).iter().for_each(|handle| sessions.moved(handle, *moves))
                 }
             }
         }
@@ -340,7 +290,7 @@ impl<H: Clone> Edge<H> {
         let mut request = waiting.request.clone();
         let session = request.session.id;
         let lowest = self.places.range((session, 0)..=(session, u64::MAX)).next();
-        request.floor = lowest.map_or(request.number, |((_, number), _)| *number);
+        request.floor = lowest.map_or(request.number, |((_, number), _)| *number).min(request.floor);
         out.push(Output::Ask(request));
     }
 
@@ -351,13 +301,17 @@ impl<H: Clone> Edge<H> {
                 // Do not seat a session again until it has been told that it was removed.
                 Part::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
                 Part::Seat(change) => {
-                    if let SeatChange::Left(jid) = change
-                        && let Some(handle) = seats.find(jid)
-                    {
-                        sessions.seated(handle, room, false);
-                    }
-                    seats.fold(change, |session| sessions.find(session).inspect(|handle| sessions.seated(handle, room, true)));
+                    let (former, is_here) = match change {
+                        SeatChange::Left(jid) => (seats.find(jid), false),
+                        SeatChange::Taken { session, attachment, .. } => (seats.get(session), attachment.node() == self.node),
+                        SeatChange::Moderator(..) | SeatChange::RealJidsForAll(_) => (None, false),
+                    };
+                    former.into_iter().for_each(|handle| sessions.seated(handle, room, false));
+                    let find = |session: &Session| sessions.find(session).filter(|_| is_here);
+                    seats.fold(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, true)));
                 }
+                // The session was at another node then.
+                Part::Send { only: Some(node), .. } if *node != self.node => {}
                 Part::Send { to, shown_nick, views, .. } => {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()
@@ -402,7 +356,7 @@ impl<H: Clone> Edge<H> {
     }
 
     fn answered(&mut self, answer: &Answer, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
-        let Answer { session, number, verdict } = answer.clone();
+        let Answer { session, number, mut verdict } = answer.clone();
         let key = (session, number);
         let waiting = self.places.remove(&key).and_then(|place| self.waiting.remove(&place));
         let request = match (waiting, &verdict) {
@@ -419,7 +373,11 @@ impl<H: Clone> Edge<H> {
                 None => return,
             },
         };
-        match (&verdict, request) {
+        match (&mut verdict, request) {
+            (Verdict::CaughtUp { upto, stanzas }, Some(request)) => {
+                sessions.find(&request.session).iter().for_each(|handle| sessions.caught_up(handle, std::mem::take(stanzas)));
+                self.nothing_until(*upto, out);
+            }
             (Verdict::Reply(reply), Some(request)) => {
                 if let Some(handle) = sessions.find(&request.session) {
                     sessions.send(&handle, reply);
@@ -447,7 +405,8 @@ impl<H: Clone> Edge<H> {
     /// Gives up what a session asked before it left all rooms. The home has decided these requests, and their answers are lost. A
     /// repeat would be carried out after the session has left.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
-        for request in self.take_waiting(gone.session.id, gone.number, |_| true) {
+        let is_of_node = |ask: &Ask| ask.is_repeated_until_answered() && !matches!(ask, Ask::LeaveRooms(_));
+        for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {
             let text = "the answer to this was lost before you left; whether it was carried out is not known";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }

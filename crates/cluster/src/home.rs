@@ -10,6 +10,7 @@ mod answered;
 mod asking;
 mod barrier;
 mod deleted_accounts;
+mod detached_sessions;
 mod endings;
 mod grace;
 mod late_repeats;
@@ -19,10 +20,11 @@ mod proposing;
 mod questions;
 mod reading;
 mod refused;
+mod resuming;
 mod undelivered;
 mod vcards;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use conclave_muc::room_pace::RoomPace;
@@ -42,10 +44,12 @@ use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, ShardEntry};
+use crate::shard::repeats::Holder;
 use crate::shard::{Folded, Shard};
 use absent::Absent;
 use asking::Asking;
 use deleted_accounts::DeletedAccounts;
+use detached_sessions::DetachedSession;
 use endings::Endings;
 use grace::Grace;
 
@@ -107,6 +111,10 @@ pub struct Home {
     /// Questions to archives that are not answered yet: the id of the session, and the number of its request.
     reading: BTreeSet<(u64, u64)>,
     grace: Grace,
+    /// Bound sessions whose node has ended, in the order in which their graces began.
+    detached_sessions: VecDeque<DetachedSession>,
+    /// The next holders of sessions whose move is in flight.
+    moving: BTreeMap<u64, Holder>,
     endings: Endings,
     /// The time of the next entry.
     time: Timestamp,
@@ -153,6 +161,8 @@ impl Home {
             questions: Questions::default(),
             reading: BTreeSet::new(),
             grace: Grace::default(),
+            detached_sessions: VecDeque::new(),
+            moving: BTreeMap::new(),
             endings: Endings::default(),
             time: shard.time.max(now),
             clock,
@@ -210,6 +220,9 @@ impl Home {
         // Leaving is judged again even if it was answered. The edge may have repeated an earlier request before it, such as a
         // join, and that was judged again, too.
         let is_answered = is_answered && !matches!(request.ask, Ask::LeaveRooms(_));
+        if self.has_moved_away(shard, asking) {
+            return self.tell(asking, Verdict::Moved, out);
+        }
         if self.ahead.has(session, number) || is_answered || self.reading.contains(&(session, number)) {
             return;
         }
@@ -227,6 +240,7 @@ impl Home {
             Ask::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
             Ask::VCardOf(account) => self.tell(asking, Verdict::VCard(self.vcard_of(shard, account)), out),
             Ask::SetVCard(vcard) => self.set_vcard(shard, vcard.clone(), asking, out),
+            Ask::Resume(resume) => self.resume(shard, *resume, asking, out),
             Ask::EdgeEnds => self.edge_ends(shard, asking, out),
             Ask::Unreadable => self.tell(asking, Verdict::Unreadable, out),
             Ask::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
@@ -261,6 +275,7 @@ impl Home {
             ShardChange::Activate { home, office } if home == self.me && office == self.office => {
                 (self.epoch, self.served_since) = (Some(index), entry.time);
                 self.begin_graces(shard, shard.rooms.keys(), 0, now);
+                self.await_clients(shard.sessions.iter(), None, now);
                 shard.rooms.values().for_each(|room| self.endings.note(room));
                 true
             }
@@ -283,7 +298,15 @@ impl Home {
         }
         if let ShardChange::Ended(attachment) = entry.change {
             self.begin_graces(shard, folded.rooms.iter(), index, now);
+            let had = self.last_heard.get(&attachment).copied().unwrap_or(Some(index));
+            let bound = shard.sessions.of_attachment(attachment);
+            self.await_clients(bound.iter().filter_map(|session| shard.sessions.get(session)), had, now);
             self.give_back(shard, attachment, index, out);
+        }
+        if let ShardChange::Resumed { session, .. } = &entry.change
+            && self.moving.get(&session.id).copied() == shard.repeats.holder(session.id)
+        {
+            self.moving.remove(&session.id);
         }
         if ours {
             out.extend(letters::to_mentioned(shard, folded));
@@ -319,6 +342,7 @@ impl Home {
     /// is the same moment by the shard's clock, which tells how long bans last.
     pub fn tick(&mut self, shard: &Shard, now: u64, (time, clock): (Timestamp, ClockTime), out: &mut Vec<Output>) {
         (self.time, self.clock) = (self.time.max(time), clock);
+        self.end_detached_sessions(shard, now, out);
         self.absent.tick(now, self.settings.grace_ms);
         self.clear_deleted_accounts(shard, now, out);
         self.end_what_is_over(shard, out);
@@ -359,9 +383,12 @@ impl Home {
 
     /// Answers the requests whose questions are settled. If such a request has an answer already, the edge drops this one.
     fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<Output>) {
-        for Settled { asker, at, number, reply } in settled {
+        for Settled { asker, at, has_moved, number, mut reply } in settled {
+            // The new edge of a session that has moved does not know the request.
+            let direct = reply.take_if(|_| has_moved).map(|reply| reply.for_receiver(asker.jid.as_str()));
+            let direct = direct.map(|bytes| (asking::direct(asker.clone(), at, bytes), at)).into_iter().collect();
             let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
-            let soft = Soft { answers: vec![(answer, at)], ..Soft::default() };
+            let soft = Soft { direct, answers: vec![(answer, at)], ..Soft::default() };
             self.barrier.push(soft, self.ahead.proposed());
         }
         self.begin_barrier(out);
@@ -394,6 +421,9 @@ impl Home {
             out.extend(soft.cleared.take().map(|(account, number)| Output::Cleared(account, number)));
             out.extend(soft.reading.take().map(|reading| Output::Read(reading.of_committed(shard))));
             out.extend(std::mem::take(&mut soft.letters).into_iter().map(Box::new).map(Output::Letter));
+            if let (Some((session, after)), Some((answer, _))) = (soft.catching_up.take(), soft.answers.first_mut()) {
+                answer.verdict = resuming::caught_up(shard, &session, after);
+            }
             for (answer, at) in &soft.answers {
                 self.answered.note(Incarnation::of(*at).node, answer.session, answer.number);
             }

@@ -51,6 +51,10 @@ pub enum Bug {
     SnapshotWithoutOccupancy,
     /// A snapshot does not say which requests are in the log.
     SnapshotWithoutRepeats,
+    /// A busy shard forgets a request before its client may repeat it at another node.
+    RepeatsForgotten,
+    /// The home takes requests from a node that has their session no more.
+    FormerNodeHeard,
 }
 
 /// All bugs, by name.
@@ -74,6 +78,8 @@ pub const BUGS: &[(&str, Bug)] = &[
     ("ghost-sweep-off", Bug::GhostSweepOff),
     ("snapshot-without-occupancy", Bug::SnapshotWithoutOccupancy),
     ("snapshot-without-repeats", Bug::SnapshotWithoutRepeats),
+    ("repeats-forgotten", Bug::RepeatsForgotten),
+    ("former-node-heard", Bug::FormerNodeHeard),
 ];
 
 /// Every Nth frame is lost.

@@ -4,6 +4,7 @@ pub mod entry;
 mod graves;
 pub mod map;
 pub mod repeats;
+pub(crate) mod resumed;
 pub mod ring;
 mod seen;
 pub mod stored;
@@ -24,7 +25,7 @@ use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::graves::Graves;
 use crate::shard::repeats::Repeats;
-use crate::shard::ring::Ring;
+use crate::shard::ring::{JOURNAL_LAG_MS, Ring};
 use crate::shard::stored::Dirty;
 
 /// The rooms and the bound sessions of one shard, as committed.
@@ -124,6 +125,7 @@ impl Shard {
         self.number = entry.number;
         let ended = self.free_addresses();
         let mut frame = Frame::of_entry(index, self.time);
+        let noted = (index, if entry.resumes { self.time } else { Timestamp::default() });
         match &entry.change {
             ShardChange::Activate { .. } => {
                 (self.epoch, self.number) = (index, 0);
@@ -141,7 +143,7 @@ impl Shard {
                 let (notes_use, archives) = (entry.notes_use, entry.archives);
                 let entry = Entry { index, time: self.time, origin, notes_use, archives, change };
                 self.fold_room(room, &entry, &mut frame, &mut folded);
-                self.answer(entry.origin.as_ref(), index, &mut frame);
+                self.answer(entry.origin.as_ref(), noted, &mut frame);
             }
             ShardChange::Ended(attachment) => {
                 let change = Change::Detach { attachment: *attachment };
@@ -164,9 +166,12 @@ impl Shard {
                     self.fold_session(&SessionChange::Moved { session, attachment: *to }, &mut frame);
                 }
             }
+            ShardChange::Resumed { session, attachment, moves } => {
+                self.fold_resumed(session, (*attachment, *moves), index, &mut frame, &mut folded);
+            }
             ShardChange::Session { origin, change } => {
                 self.fold_session(change, &mut frame);
-                self.answer(origin.as_ref(), index, &mut frame);
+                self.answer(origin.as_ref(), noted, &mut frame);
             }
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
@@ -174,13 +179,13 @@ impl Shard {
                     let node = Incarnation::of(bound.attachment).node;
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
-                self.answer(Some(origin), index, &mut frame);
+                self.answer(Some(origin), noted, &mut frame);
             }
         }
         // These come last, because a message has to be the first record of its entry.
         folded.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
         self.archived = folded.archived.iter().map(Archived::index).fold(self.archived, u64::max);
-        self.ring.trim(entry.acknowledged);
+        self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
         if !frame.nodes.is_empty() {
             let frame = Arc::new(frame);
             self.ring.push(frame.clone());
@@ -212,11 +217,20 @@ impl Shard {
         let known = self.rooms.remove(jid).or_else(|| self.graves.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone()));
         self.dirty.room(jid, &room);
-        let effects = room.apply_and_archive(entry, &mut folded.archived);
+        let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
+        let before = (!is_talk).then(|| room.seated());
+        let effects = match &entry.change {
+            // The new edge of the session knows nothing of the room.
+            Change::Reattach { session, .. } if self.repeats.holder(session.id).is_some() => {
+                room.apply(entry);
+                room.seated().seat_of(session)
+            }
+            _ => room.apply_and_archive(entry, &mut folded.archived),
+        };
         self.note_seats(jid, &effects);
         let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
         let mut seats = self.seating.remove(jid).unwrap_or_default();
-        frame.add(jid.clone(), effects, &mut seats, asker);
+        frame.add(jid.clone(), effects, (before, &mut seats), asker);
         if !seats.is_empty() {
             self.seating.insert(jid.clone(), seats);
         }
@@ -293,9 +307,9 @@ impl Shard {
     }
 
     /// Adds the answer to the request that led to an entry, and remembers the request in order to recognise repeats.
-    fn answer(&mut self, origin: Option<&Origin>, index: u64, frame: &mut Frame) {
+    fn answer(&mut self, origin: Option<&Origin>, (index, time): (u64, Timestamp), frame: &mut Frame) {
         if let Some(origin) = origin {
-            self.repeats.note(origin, index);
+            self.repeats.note(origin, index, time);
             self.dirty.repeats.insert(origin.session.id);
             frame.answer_origin(origin);
         }

@@ -4,6 +4,7 @@
 pub mod accounts;
 pub mod archive;
 pub mod delivery;
+pub mod journal;
 pub mod log;
 pub mod meta;
 pub(crate) mod room;

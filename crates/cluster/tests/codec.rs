@@ -27,6 +27,7 @@ fn entry(change: ShardChange) -> ShardEntry {
         acknowledged: 6,
         notes_use: true,
         archives: true,
+        resumes: true,
         change,
     }
 }

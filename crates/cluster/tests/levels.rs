@@ -36,6 +36,7 @@ fn entries_of_an_earlier_level_have_no_field_that_came_later() {
                 acknowledged: 6,
                 notes_use: true,
                 archives: true,
+                resumes: true,
                 change,
             };
             assert_eq!(released.unknown(".conclave.log.v1.Entry", &encode(&entry, level)), NONE, "level {level}: {entry:?}");
@@ -148,6 +149,7 @@ fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
         acknowledged: 6,
         notes_use: true,
         archives: true,
+        resumes: true,
         change,
     };
     let unknown = level_1.unknown(".conclave.log.v1.Entry", &encode(&entry, 2));

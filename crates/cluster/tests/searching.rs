@@ -42,6 +42,7 @@ impl Logged {
             acknowledged: 0,
             notes_use,
             archives: notes_use,
+            resumes: true,
             change,
         };
         assert!(!self.shard.fold(self.index, &entry).void);

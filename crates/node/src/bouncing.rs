@@ -5,26 +5,44 @@ use std::sync::{Arc, Weak};
 use conclave_cluster::delivery::request::{Ask, Request};
 use conclave_cluster::edge::{Bounce, Undelivered};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
-use conclave_xmpp::{Condition, FullJid, Iq, IqKind, Jid, Message, MessageKind, Session, Stanza, StanzaError};
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{
+    BareJid, Condition, Encoded, FullJid, Iq, IqKind, Jid, Message, MessageKind, Session, Stanza, StanzaError, StanzaName,
+};
 use tokio::sync::{Semaphore, mpsc};
-use tracing::debug;
 
 use crate::edge_task::PendingRequest;
 use crate::hub::Hub;
 use crate::metrics::Refused;
-use crate::outbound::Outflow;
-use crate::session::handle::SessionHandle;
 use crate::session::tally::Turn;
 
-/// Gives back what the client of an ended session never read, as long as there is room for it.
-pub(crate) fn give_back(hub: &Hub, handle: &SessionHandle, unread: Outflow) {
-    for stanza in unread.stanzas_of_users() {
-        let bounce = Bounce { session: handle.session.clone(), stanza: stanza.to_vec(), why: Undelivered::Gone };
-        if hub.bounces.try_send(bounce).is_err() {
-            debug!(session = %handle.session.jid, "too many stanzas go back at once; some senders are not told");
-            return;
+/// Gives back the stanzas of other users that the client of an ended session never read.
+pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
+    for outgoing in unread {
+        if let Outgoing::Whole(stanza) = outgoing {
+            // The way back ends only with the process.
+            let _ = hub.bounces.send(Bounce { session: session.clone(), stanza: stanza.to_vec(), why: Undelivered::Gone }).await;
         }
     }
+}
+
+/// The errors for the newest private messages of occupants that a client never read, each with the room that passes it on. They
+/// take no turn, so there are at most as many as a session may leave unanswered.
+pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
+    let error = |outgoing| {
+        let Outgoing::Stanza(stanza @ Encoded { name: StanzaName::Message, .. }) = outgoing else { return None };
+        // Nearly all of them are of this type, and parsing thousands would take long.
+        let head = stanza.rest.split(|byte| *byte == b'>').next()?;
+        str::from_utf8(head).ok().filter(|head| !head.contains(" type='groupchat'"))?;
+        let stanza = Stanza::from_text(&stanza.for_receiver(session.jid.as_str())).ok()?;
+        matches!(&stanza, Stanza::Message(message) if message.is_talk()).then_some(())?;
+        let (sender, Stanza::Message(mut error)) = bounced(stanza, Undelivered::Gone)? else { return None };
+        (error.head.from, error.head.to) = (Some(session.jid.clone().into()), Some(sender.clone().into()));
+        Some((sender.to_bare(), Stanza::Message(error))).filter(|_| sender.domain() == rooms.domain())
+    };
+    let mut errors: Vec<_> = unread.into_iter().rev().filter_map(error).take(UNANSWERED_MAX).collect();
+    errors.reverse();
+    errors
 }
 
 /// Sends each stanza back as an error, in the name of the session that did not take it.
@@ -43,7 +61,7 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         // In the session's name, but with a number of the node's: the session's own are the connection's to give.
         let session = Session { jid: session.jid, id: hub.own.id };
         let request = Request { session, number, floor: number, ask: Ask::User(Jid::from(sender), error) };
-        hub.put(shard, PendingRequest { request, turn: Turn { permit, stanza: None }, done: None });
+        hub.put(shard, PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
     }
 }
 

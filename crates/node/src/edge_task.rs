@@ -22,8 +22,9 @@ use tracing::{debug, warn};
 
 use crate::delivery::edge_end::Attending;
 use crate::homes::Homes;
+use crate::journal::Journal;
 use crate::metrics::{Metrics, Refused};
-use crate::session::table::SessionTable;
+use crate::session::table::{SessionTable, ShardSessions};
 use crate::session::tally::Turn;
 use crate::shard_task::Replicas;
 use crate::{letters, ticks, vital};
@@ -44,6 +45,8 @@ pub struct PendingRequest {
 pub enum Errand {
     /// Ask the home.
     Ask(PendingRequest),
+    /// Drop the requests of this session, which has gone to another node.
+    LetGo(u64),
     /// Tell the occupants that the service ends, and then the sender that they are told.
     ServiceEnds(oneshot::Sender<()>),
 }
@@ -53,6 +56,8 @@ pub enum Errand {
 pub struct Shared {
     /// The sessions of this node.
     pub sessions: Arc<SessionTable>,
+    /// The journal, which has the position of each edge.
+    pub journal: Arc<Journal>,
     /// Replicas of this node.
     pub replicas: Arc<Replicas>,
     /// Connections to other nodes.
@@ -84,7 +89,7 @@ pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
     // Bounded by the permits of the sessions.
     let (inbox, receiver) = mpsc::unbounded_channel();
     let me = *shared.me.borrow();
-    let driver = EdgeDriver::new(shard, me, shared.sessions.clone(), ticks::now());
+    let driver = EdgeDriver::new(shard, me, ShardSessions { table: shared.sessions.clone(), shard }, ticks::now());
     let task = EdgeTask { shared, shard, driver, leader: None, waiting: BTreeMap::new(), streams: Streams::default() };
     vital::spawn("a shard's edge", task.run(receiver));
     inbox
@@ -93,7 +98,7 @@ pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
 struct EdgeTask {
     shared: Shared,
     shard: u16,
-    driver: EdgeDriver<Arc<SessionTable>>,
+    driver: EdgeDriver<ShardSessions>,
     /// The shard's leader, if there is a replica on this node.
     leader: Option<LeaderWatch>,
     /// Requests without an answer, by the session's id and the request's number.
@@ -103,16 +108,17 @@ struct EdgeTask {
 
 impl EdgeTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Errand>) {
-        let mut me = self.shared.me.clone();
+        let (mut me, journal) = (self.shared.me.clone(), self.shared.journal.clone());
         let mut deadline = self.driver.deadline();
         let alarm = sleep_until(deadline.map_or_else(Instant::now, ticks::at));
         tokio::pin!(alarm);
         loop {
             tokio::select! {
                 biased;
-                (link, said) = self.streams.next() => self.hear(link, said),
+                (link, said) = self.streams.next() => self.at_one_moment(&journal, |task| task.hear(link, said)),
                 errand = inbox.recv() => match errand {
                     Some(Errand::Ask(asked)) => self.ask(asked),
+                    Some(Errand::LetGo(session)) => self.driver.let_go(session),
                     Some(Errand::ServiceEnds(told)) => {
                         self.driver.service_ends();
                         // The node may wait no longer.
@@ -122,7 +128,7 @@ impl EdgeTask {
                 },
                 leader = changed(&mut self.leader) => self.note_leader(leader),
                 Ok(()) = me.changed() => self.driver.note_me(*me.borrow_and_update(), ticks::now()),
-                () = &mut alarm, if deadline.is_some() => self.wake(),
+                () = &mut alarm, if deadline.is_some() => self.at_one_moment(&journal, EdgeTask::wake),
             }
             self.carry_out();
             let next = self.driver.deadline();
@@ -134,6 +140,14 @@ impl EdgeTask {
                 }
             }
         }
+    }
+
+    /// A batch of the journal has the stanzas of a step, its answers and the position after it, or none of them.
+    fn at_one_moment(&mut self, journal: &Journal, step: impl FnOnce(&mut EdgeTask)) {
+        let _moment = journal.moment();
+        step(self);
+        self.carry_out();
+        self.driver.position().inspect(|position| journal.set_position(self.shard, *position));
     }
 
     fn ask(&mut self, asked: PendingRequest) {

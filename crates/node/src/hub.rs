@@ -20,11 +20,14 @@ use tokio::time::timeout;
 use crate::edge_task::{self, Errand, PendingRequest};
 use crate::home_terms::HomeTerms;
 use crate::homes::Homes;
+use crate::journal::fetching::Peers;
+use crate::journal::keeper::Keeper;
+use crate::journal::{Journal, telling};
 use crate::metrics::Metrics;
 use crate::session::binding::Rebindings;
 use crate::session::handle::SessionHandle;
 use crate::session::table::SessionTable;
-use crate::session::tally::Turn;
+use crate::session::tally::{Numbered, Turn};
 use crate::{bouncing, vital};
 
 /// How long a shard may take to list its rooms.
@@ -49,6 +52,10 @@ pub struct Hub {
     pub sessions: Arc<SessionTable>,
     /// What is counted.
     pub metrics: Arc<Metrics>,
+    /// The sessions that can go on at other nodes.
+    pub journal: Arc<Journal>,
+    /// The nodes at which they do.
+    pub peers: Peers,
     terms: watch::Receiver<HomeTerms>,
     map: ShardMap,
     edges: Vec<mpsc::UnboundedSender<Errand>>,
@@ -66,19 +73,36 @@ impl Hub {
         domain: BareJid,
         service_domain: BareJid,
         terms: watch::Receiver<HomeTerms>,
-        shards: u16,
+        (shards, keeper): (u16, Keeper),
         shared: edge_task::Shared,
         bounces: mpsc::Receiver<Bounce>,
     ) -> Arc<Hub> {
         let (sessions, homes, metrics) = (shared.sessions.clone(), shared.homes.clone(), shared.metrics.clone());
-        let back = shared.bounces.clone();
+        let (back, journal) = (shared.bounces.clone(), shared.journal.clone());
+        let peers = Peers { raft: shared.raft.clone(), meta: shared.meta.clone(), me: shared.me.clone(), keeper };
         let own = Session { jid: own_jid(&domain), id: sessions.next_id() };
         let edges = (0..shards).map(|shard| edge_task::start(shared.clone(), shard)).collect();
         let (rebindings, began, map) = (Rebindings::default(), Instant::now(), ShardMap::new(shards));
-        let hub =
-            Hub { domain, service_domain, sessions, metrics, terms, map, edges, homes, own, rebindings, began, bounces: back };
+        let hub = Hub {
+            domain,
+            service_domain,
+            sessions,
+            metrics,
+            journal,
+            peers,
+            terms,
+            map,
+            edges,
+            homes,
+            own,
+            rebindings,
+            began,
+            bounces: back,
+        };
         let hub = Arc::new(hub);
         vital::spawn("the way back of stanzas", bouncing::bounce(Arc::downgrade(&hub), bounces));
+        vital::spawn("the journal", telling::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id));
+        hub.peers.keeper.open(&hub);
         hub
     }
 
@@ -110,9 +134,11 @@ impl Hub {
 
     /// Asks a shard in the name of a session.
     pub(crate) fn ask(&self, handle: &SessionHandle, shard: u16, ask: Ask, turn: Turn) -> Answer {
-        let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
-        // The edge sets the floor when it sends the request.
-        let request = Request { session: handle.session.clone(), number, floor: number, ask };
+        let Numbered { number, floor } = turn.numbered.unwrap_or_else(|| {
+            let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
+            Numbered { number, floor: number }
+        });
+        let request = Request { session: handle.session.clone(), number, floor, ask };
         let (done, answer) = oneshot::channel();
         self.put(shard, PendingRequest { request, turn, done: Some(done) });
         answer
@@ -123,6 +149,16 @@ impl Hub {
             // An edge ends only with the process.
             let _ = edge.send(Errand::Ask(asked));
         }
+    }
+
+    /// Drops the requests to a shard of a session that has gone to another node.
+    pub(crate) fn let_go(&self, shard: u16, session: u64) {
+        self.edges.get(usize::from(shard)).inspect(|edge| drop(edge.send(Errand::LetGo(session))));
+    }
+
+    /// For how long the seats of a node that has ended wait for their clients.
+    pub(crate) fn grace(&self) -> Duration {
+        Duration::from_millis(self.terms.borrow().home.grace_ms)
     }
 
     /// Has the homes detach all sessions of this node, which is about to end their streams. Returns the shards whose homes have not committed that within

@@ -3,7 +3,8 @@
 //! This crate is I/O for the machines of `conclave_cluster`: [`shard_task`] and [`edge_task`] carry out the outputs of the drivers, and [`delivery`] is the way
 //! between them. [`session`] has the sessions of clients, and [`membership`] keeps the node in its cluster. No rule of a room or an account is here.
 //!
-//! Promises of `cluster-tests/README.md` that this crate keeps: a node that ends hands over first (I20), and every queue has a bound (I23).
+//! Promises of `cluster-tests/README.md` that this crate keeps: a node that ends hands over first (I20), a session goes on at any node
+//! (I17, see [`journal`]), and every queue has a bound (I23).
 
 pub mod about;
 pub mod accounts;
@@ -15,6 +16,7 @@ pub mod edge_task;
 pub mod home_terms;
 pub mod homes;
 pub mod hub;
+pub mod journal;
 pub mod letters;
 pub mod listening;
 pub mod logging;
@@ -23,6 +25,8 @@ pub mod membership;
 pub mod metrics;
 pub mod node;
 pub mod outbound;
+#[cfg(not(feature = "planted"))]
+mod planted;
 #[cfg(feature = "planted")]
 pub mod planted;
 pub mod seed;

@@ -15,6 +15,7 @@ use crate::about::About;
 use crate::accounts::Accounts;
 use crate::archives::Archives;
 use crate::hub::Hub;
+use crate::journal::bequeathing;
 use crate::membership::Cluster;
 use crate::metrics::Metrics;
 use crate::session::handle::End;
@@ -87,8 +88,8 @@ pub struct Addresses {
 }
 
 impl Node {
-    /// Takes no more clients, and ends the streams of those that are here. If they can come back through other nodes, the homes first detach their seats, so that
-    /// they find them again. If that fails, or if there is no other node, the occupants are told that the service ends. Returns when the clients are gone, or
+    /// Takes no more clients, and ends the streams of those that are here. Sessions that can be resumed go to an heir. If the other clients can come back through
+    /// other nodes, the homes first detach their seats, so that they find them again. If that fails, or if there is no other node, the occupants are told that the service ends. Returns when the clients are gone, or
     /// have had their time. A second call waits for the first.
     pub async fn end_streams(&self) {
         self.streams_ended.get_or_init(|| self.end_all_streams()).await;
@@ -96,6 +97,7 @@ impl Node {
 
     async fn end_all_streams(&self) {
         self.shutdown.cancel();
+        bequeathing::bequeath(&self.hub).await;
         let others_stay = self.cluster.meta().borrow().nodes().len() > 1;
         let ended: Vec<u16> = match (self.sessions.is_empty(), others_stay) {
             (true, _) => Vec::new(),

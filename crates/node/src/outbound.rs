@@ -1,48 +1,20 @@
 //! The queue of stanzas to one session: bounded, of shared bytes. Each vectored write takes all that is ready.
 
+mod batch;
 mod outflow;
 
-use std::collections::VecDeque;
-use std::io::IoSlice;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
-use conclave_xmpp::web_socket::{Framing, message_head};
-use conclave_xmpp::{Encoded, management};
-use tokio::io::{AsyncWrite, AsyncWriteExt};
-use tokio::sync::mpsc::{self, UnboundedSender};
+use conclave_xmpp::backlog::{Amount, Backlog, Excerpt, Outgoing};
+use conclave_xmpp::management::Miscount;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::planted::{self, Bug};
+pub use batch::Batch;
 pub use outflow::Outflow;
-
-/// So many bytes at the start of a write are copied into one slice, because the system takes longer for three small slices than for
-/// the copy. The rest stays shared, so that a client that does not read holds little memory of its own.
-const COPIED_BYTES_MAX: usize = 16 * 1024;
-
-/// Slices of one write, at most (Linux takes 1024).
-const SLICES_MAX: usize = 1020;
-
-/// Bytes after which a batch is full. A larger one gains nothing, and the connection has to finish it before it can end the stream.
-const BATCH_BYTES_MAX: usize = 128 * 1024;
-
-/// One thing to be written.
-#[derive(Clone, Debug)]
-pub enum Outgoing {
-    /// A stanza for this very session; its JID is spliced in.
-    Stanza(Encoded),
-    /// A stanza that has its `to`.
-    Whole(Bytes),
-    /// Bytes that are no stanza, in the framing of the present connection.
-    Framed(Bytes),
-}
-
-/// How much may wait for a session that does not read.
-#[derive(Clone, Copy, Debug)]
-pub struct OutboundLimits {
-    pub bytes_max: usize,
-    pub stanzas_max: usize,
-}
 
 /// A session above its limits that takes nothing for so long does not read. To be above them is not enough: one room's history, or one long list, may be longer
 /// than the limits before its first byte can be written.
@@ -54,15 +26,33 @@ const BURST_FACTOR: usize = 8;
 /// The end of the queue for all that send to the session.
 #[derive(Debug)]
 pub struct Outbound {
-    queue: UnboundedSender<Outgoing>,
-    limits: OutboundLimits,
-    bytes: AtomicUsize,
-    stanzas: AtomicUsize,
-    /// When the client last took something, or the queue stopped being empty; in milliseconds from `start`.
-    moved: AtomicU64,
-    start: Instant,
+    queue: Mutex<Queue>,
+    ready: Notify,
+    /// How much may wait for a session that does not read.
+    limits: Amount,
     /// Length of the session's escaped JID.
     to_len: usize,
+}
+
+#[derive(Debug)]
+struct Queue {
+    backlog: Backlog,
+    /// The batch that the client has not taken yet.
+    under_way: Amount,
+    /// When the client last took something, or the queue stopped being empty.
+    moved: Instant,
+    stage: Stage,
+    /// When another node got the session's parcel, unless the session was resumed here since.
+    given: Option<Instant>,
+}
+
+#[derive(Debug)]
+enum Stage {
+    /// The session comes from another node. Its stanzas wait here, by shard, until all shards have said what it has missed.
+    Arriving(Box<(BTreeMap<Option<u16>, Vec<Outgoing>>, Amount)>),
+    Open,
+    /// This node has the session no more.
+    Closed,
 }
 
 /// The queue is full: the session reads too slowly to be kept.
@@ -71,223 +61,217 @@ pub struct Full;
 
 impl Outbound {
     /// A queue for a session whose escaped JID has `to_len` bytes.
-    pub fn new(limits: OutboundLimits, to_len: usize) -> (Outbound, Outflow) {
-        // Bounded by `push`, in bytes and in stanzas.
-        let (queue, receiver) = mpsc::unbounded_channel();
-        let (bytes, stanzas, moved) = (AtomicUsize::new(0), AtomicUsize::new(0), AtomicU64::new(0));
-        let outbound = Outbound { queue, limits, bytes, stanzas, moved, start: Instant::now(), to_len };
-        (outbound, Outflow::of(receiver))
+    pub fn new(limits: Amount, to_len: usize) -> Outbound {
+        let queue = Queue {
+            backlog: Backlog::new(to_len),
+            under_way: Amount::default(),
+            moved: Instant::now(),
+            stage: Stage::Open,
+            given: None,
+        };
+        Outbound { queue: Mutex::new(queue), ready: Notify::new(), limits, to_len }
     }
 
-    /// Queues, never blocks.
-    pub fn push(&self, outgoing: Outgoing) -> Result<(), Full> {
-        let length = self.length(&outgoing);
-        let before = self.bytes.fetch_add(length, Ordering::Relaxed);
-        let stanzas = self.stanzas.fetch_add(1, Ordering::Relaxed) + 1;
-        if before == 0 {
-            self.note_movement();
+    /// Queues a stanza of a shard, or of this node. Never blocks.
+    pub fn push(&self, shard: Option<u16>, outgoing: Outgoing) -> Result<(), Full> {
+        let mut queue = self.queue();
+        let (before, length, was_ready) = (queue.unread(), outgoing.len_with(self.to_len), queue.is_ready());
+        if before.stanzas == 0 {
+            queue.moved = Instant::now();
         }
-        if self.is_full(before + length, stanzas) {
-            return Err(Full);
+        let is_full = self.is_full(Amount { stanzas: before.stanzas + 1, bytes: before.bytes + length }, queue.moved);
+        match &mut queue.stage {
+            Stage::Closed => {}
+            _ if is_full => {
+                // No later stanza may follow the gap.
+                queue.stage = Stage::Closed;
+                return Err(Full);
+            }
+            Stage::Arriving(arrived) => {
+                arrived.0.entry(shard).or_default().push(outgoing);
+                arrived.1 = Amount { stanzas: arrived.1.stanzas + 1, bytes: arrived.1.bytes + length };
+            }
+            Stage::Open => queue.backlog.push(outgoing),
         }
-        // A closed queue belongs to a connection that is gone.
-        let _ = self.queue.send(outgoing);
+        self.wake(queue, was_ready);
         Ok(())
     }
 
     /// Whether the queue is so long that a stanza should be refused if its sender can be told.
     pub fn is_crowded(&self) -> bool {
-        let OutboundLimits { bytes_max, stanzas_max } = self.limits;
-        self.bytes.load(Ordering::Relaxed) > bytes_max / 2 || self.stanzas.load(Ordering::Relaxed) > stanzas_max / 2
-    }
-
-    fn is_full(&self, bytes: usize, stanzas: usize) -> bool {
-        let OutboundLimits { bytes_max, stanzas_max } = self.limits;
-        if bytes <= bytes_max && stanzas <= stanzas_max {
-            return false;
-        }
-        bytes / BURST_FACTOR > bytes_max || stanzas / BURST_FACTOR > stanzas_max || self.unmoved() > STALL_MAX
-    }
-
-    /// How long the client has taken nothing of a queue that is not empty.
-    fn unmoved(&self) -> Duration {
-        self.start.elapsed().saturating_sub(Duration::from_millis(self.moved.load(Ordering::Relaxed)))
-    }
-
-    fn note_movement(&self) {
-        let now = u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX);
-        self.moved.store(now, Ordering::Relaxed);
-    }
-
-    fn length(&self, outgoing: &Outgoing) -> usize {
-        match outgoing {
-            Outgoing::Stanza(encoded) => encoded.len_with(self.to_len),
-            Outgoing::Whole(bytes) | Outgoing::Framed(bytes) => bytes.len(),
-        }
+        let unread = self.queue().unread();
+        unread.bytes > self.limits.bytes / 2 || unread.stanzas > self.limits.stanzas / 2
     }
 
     /// The client took a batch, or its connection broke.
-    pub fn written(&self, batch: &Batch) {
-        self.bytes.fetch_sub(batch.bytes, Ordering::Relaxed);
-        self.stanzas.fetch_sub(batch.stanzas, Ordering::Relaxed);
-        self.note_movement();
+    pub fn written(&self) {
+        let mut queue = self.queue();
+        (queue.under_way, queue.moved) = (Amount::default(), Instant::now());
     }
 
-    /// The next batch of slices. The rest stays for the one after it.
-    pub fn batch(&self, outflow: &mut Outflow, to: &Bytes, framing: Framing) -> Batch {
-        let copied = Vec::with_capacity(self.bytes.load(Ordering::Relaxed).min(COPIED_BYTES_MAX));
-        let mut batch = Batch { copied, ..Batch::default() };
-        while batch.length < BATCH_BYTES_MAX && batch.slices.len() + 3 <= SLICES_MAX {
-            let Some(outgoing) = self.next(outflow, &mut batch) else { break };
-            let length = self.length(&outgoing);
-            if let Some(counted) = &mut outflow.counted {
-                counted.note(&outgoing, length, self.limits);
-            }
-            batch.length += length;
-            batch.push(outgoing, to, framing);
-        }
-        if batch.length > 0 && outflow.counted.as_mut().is_some_and(|counted| counted.asks(outflow.held_back.is_some())) {
-            batch.slices.push_back(framing.element(management::REQUEST.to_vec()).into());
-        }
-        if !batch.copied.is_empty() {
-            batch.slices.push_front(std::mem::take(&mut batch.copied).into());
-        }
-        batch
+    /// Reads or changes the backlog.
+    pub fn with<T>(&self, change: impl FnOnce(&mut Backlog) -> T) -> T {
+        let mut queue = self.queue();
+        let was_ready = queue.is_ready();
+        let result = change(&mut queue.backlog);
+        self.wake(queue, was_ready);
+        result
     }
 
-    /// The next thing to write. The batch accounts for all that leaves the queue, also if it is held back or dropped.
-    fn next(&self, outflow: &mut Outflow, batch: &mut Batch) -> Option<Outgoing> {
-        loop {
-            if let Some(outgoing) = outflow.first.pop_front() {
-                return Some(outgoing);
-            }
-            let outgoing = outflow.taken.pop_front()?;
-            batch.bytes += self.length(&outgoing);
-            batch.stanzas += 1;
-            if !outflow.sifts() {
-                return Some(outgoing);
-            }
-            if let Some(outgoing) = outflow.sift(outgoing) {
-                return Some(outgoing);
+    /// Another node gets the session's parcel. Nothing is written until the session is resumed here.
+    pub(crate) fn give(&self) {
+        self.queue().given = Some(Instant::now());
+        self.ready.notify_one();
+    }
+
+    /// When that was.
+    pub fn given(&self) -> Option<Instant> {
+        self.queue().given
+    }
+
+    /// The client is back with `has` stanzas.
+    pub fn resume(&self, has: u32) -> Result<(), Miscount> {
+        let mut queue = self.queue();
+        queue.backlog.resume(has).map(|()| queue.given = None)
+    }
+
+    /// Begins with the backlog that the session had at another node.
+    pub(crate) fn begin_arrival(&self, backlog: Excerpt) {
+        let mut queue = self.queue();
+        (queue.backlog, queue.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
+    }
+
+    /// A shard has said all that it has sent to the session since that backlog. Some of it may have come already.
+    pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>) {
+        if let Stage::Arriving(arrived) = &mut self.queue().stage {
+            let early = arrived.0.insert(Some(shard), missed);
+            if planted::is(Bug::NewBeforeOld) {
+                arrived.0.entry(None).or_default().extend(early.unwrap_or_default());
             }
         }
+    }
+
+    /// All shards have done so.
+    pub(crate) fn end_arrival(&self) {
+        let mut queue = self.queue();
+        if let Stage::Arriving(arrived) = &mut queue.stage {
+            let arrived = std::mem::take(&mut arrived.0);
+            arrived.into_values().flatten().for_each(|outgoing| queue.backlog.push(outgoing));
+            (queue.stage, queue.moved) = (Stage::Open, Instant::now());
+        }
+    }
+
+    /// Takes nothing any more. Returns the stanzas that the client may lack.
+    pub(crate) fn close(&self) -> impl Iterator<Item = Outgoing> + use<> {
+        let mut queue = self.queue();
+        queue.stage = Stage::Closed;
+        queue.backlog.take().into_iter()
+    }
+
+    fn is_full(&self, Amount { stanzas, bytes }: Amount, moved: Instant) -> bool {
+        let max = self.limits;
+        let is_far_above = bytes / BURST_FACTOR > max.bytes || stanzas / BURST_FACTOR > max.stanzas;
+        (bytes > max.bytes || stanzas > max.stanzas) && (is_far_above || moved.elapsed() > STALL_MAX)
+    }
+
+    fn wake(&self, queue: MutexGuard<'_, Queue>, was_ready: bool) {
+        let is_ready = queue.is_ready();
+        drop(queue);
+        if is_ready && !was_ready {
+            self.ready.notify_one();
+        }
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Slices that go out in as few writes as possible.
-#[derive(Debug, Default)]
-pub struct Batch {
-    /// The first slice, while the batch is filled.
-    copied: Vec<u8>,
-    slices: VecDeque<Bytes>,
-    /// Bytes of its stanzas.
-    length: usize,
-    /// What it has taken out of the queue.
-    bytes: usize,
-    stanzas: usize,
-}
-
-impl Batch {
-    fn push(&mut self, outgoing: Outgoing, to: &Bytes, framing: Framing) {
-        match outgoing {
-            Outgoing::Whole(bytes) if framing == Framing::Web => self.slices.push_back(message_head(&bytes, bytes.len()).into()),
-            Outgoing::Whole(bytes) | Outgoing::Framed(bytes) => self.slices.push_back(bytes),
-            Outgoing::Stanza(stanza) => {
-                let head = match framing {
-                    Framing::Stream => Bytes::from_static(stanza.name.head()),
-                    Framing::Web => message_head(stanza.name.head(), stanza.len_with(to.len())).into(),
-                };
-                if self.slices.is_empty() && self.length <= COPIED_BYTES_MAX {
-                    [&head, to, &stanza.rest].into_iter().for_each(|part| self.copied.extend_from_slice(part));
-                } else {
-                    self.slices.extend([head, to.clone(), stanza.rest]);
-                }
-            }
-        }
+impl Queue {
+    fn is_ready(&self) -> bool {
+        let (written, released) = self.backlog.progress();
+        written < released
     }
 
-    /// Writes the rest. A cancelled write can be continued.
-    pub async fn write<W: AsyncWrite + Unpin>(&mut self, io: &mut W) -> std::io::Result<()> {
-        while !self.slices.is_empty() {
-            let written = {
-                let mut slices = Vec::with_capacity(self.slices.len().min(SLICES_MAX));
-                slices.extend(self.slices.iter().take(SLICES_MAX).map(|bytes| IoSlice::new(bytes)));
-                io.write_vectored(&slices).await?
-            };
-            if written == 0 {
-                return Err(std::io::ErrorKind::WriteZero.into());
-            }
-            self.advance(written);
-        }
-        io.flush().await
-    }
-
-    fn advance(&mut self, mut written: usize) {
-        while let Some(first) = self.slices.front_mut() {
-            if written < first.len() {
-                first.advance(written);
-                return;
-            }
-            written -= first.len();
-            self.slices.pop_front();
-        }
+    fn unread(&self) -> Amount {
+        let arrived = if let Stage::Arriving(arrived) = &self.stage { arrived.1 } else { Amount::default() };
+        let all = [self.backlog.waiting(), self.under_way, arrived];
+        Amount { stanzas: all.iter().map(|part| part.stanzas).sum(), bytes: all.iter().map(|part| part.bytes).sum() }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use conclave_xmpp::web_socket::Framing;
     use conclave_xmpp::{StanzaName, StanzaWriter};
 
     use super::*;
 
-    const LIMITS: OutboundLimits = OutboundLimits { bytes_max: 200, stanzas_max: 3 };
+    const LIMITS: Amount = Amount { bytes: 200, stanzas: 3 };
 
-    #[tokio::test]
-    async fn everything_ready_goes_out_with_the_receiver_spliced_in() {
-        let (outbound, mut outflow) = Outbound::new(LIMITS, 3);
-        let stanza = StanzaWriter::new(StanzaName::Message).attribute("id", "1").finish();
-        outbound.push(Outgoing::Stanza(stanza)).unwrap();
-        outbound.push(Outgoing::Whole(Bytes::from_static(b"<a/>"))).unwrap();
-        outflow.ready().await;
-        let mut batch = outbound.batch(&mut outflow, &Bytes::from_static(b"a@b"), Framing::Stream);
+    fn whole(text: &str) -> Outgoing {
+        Outgoing::Whole(text.to_owned().into())
+    }
+
+    async fn written(outbound: &Outbound, outflow: &mut Outflow) -> String {
         let mut out = Vec::new();
-        batch.write(&mut out).await.unwrap();
-        assert_eq!(String::from_utf8(out).unwrap(), "<message to='a@b' id='1'/><a/>");
-        outbound.written(&batch);
-        assert_eq!((outbound.bytes.into_inner(), outbound.stanzas.into_inner()), (0, 0));
+        outflow.batch(outbound, &"a@b".into(), Framing::Stream).write(&mut out).await.unwrap();
+        outbound.written();
+        String::from_utf8(out).unwrap()
     }
 
     #[tokio::test]
-    async fn a_write_that_stops_anywhere_goes_on_there() {
-        for at in 1..30 {
-            let (outbound, mut outflow) = Outbound::new(LIMITS, 3);
-            let stanza = StanzaWriter::new(StanzaName::Iq).attribute("id", "12").finish();
-            outbound.push(Outgoing::Whole(Bytes::from_static(b"<a/>"))).unwrap();
-            outbound.push(Outgoing::Stanza(stanza)).unwrap();
-            outflow.ready().await;
-            let mut batch = outbound.batch(&mut outflow, &Bytes::from_static(b"a@b"), Framing::Stream);
-            let whole: Vec<u8> = batch.slices.iter().flatten().copied().collect();
-            batch.advance(at.min(whole.len()));
-            let rest: Vec<u8> = batch.slices.iter().flatten().copied().collect();
-            assert_eq!(rest, whole[at.min(whole.len())..]);
-        }
+    async fn everything_ready_goes_out_in_order_with_the_receiver_spliced_in() {
+        let (outbound, mut outflow) = (Outbound::new(LIMITS, 3), Outflow::default());
+        let stanza = StanzaWriter::new(StanzaName::Message).attribute("id", "1").finish();
+        outbound.push(None, Outgoing::Stanza(stanza)).unwrap();
+        outflow.push(&outbound, "<a/>".into());
+        outbound.push(None, whole("<iq/>")).unwrap();
+        outflow.ready(&outbound).await;
+        assert_eq!(written(&outbound, &mut outflow).await, "<message to='a@b' id='1'/><a/><iq/>");
+        assert_eq!(outbound.queue().unread(), Amount::default());
+    }
+
+    #[tokio::test]
+    async fn a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once() {
+        let outbound = Outbound::new(Amount { stanzas: 10, ..LIMITS }, 3);
+        outbound.begin_arrival(Excerpt { before: 7, end: 8, stanzas: [whole("1")].into(), ..Excerpt::default() });
+        outbound.push(Some(5), whole("3")).unwrap();
+        outbound.caught_up(5, vec![whole("2"), whole("3")]);
+        outbound.push(Some(5), whole("4")).unwrap();
+        outbound.end_arrival();
+        assert_eq!(outbound.resume(7), Ok(()));
+        outbound.with(Backlog::prove);
+        assert!(written(&outbound, &mut Outflow::default()).await.starts_with("1234<r "));
+    }
+
+    #[tokio::test]
+    async fn nothing_is_written_after_another_node_has_the_parcel() {
+        let (outbound, mut outflow) = (Outbound::new(LIMITS, 3), Outflow::default());
+        outbound.push(None, whole("<iq/>")).unwrap();
+        outflow.push(&outbound, "<a/>".into());
+        outbound.give();
+        assert_eq!(written(&outbound, &mut outflow).await, "");
+        assert_eq!(outbound.resume(0), Ok(()));
+        assert_eq!(written(&outbound, &mut outflow).await, "<iq/><a/>");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_queue_is_full_when_nothing_moves_or_when_it_is_far_too_much() {
-        let bytes = |n| Outgoing::Whole(Bytes::from(vec![b' '; n]));
-        let (outbound, mut outflow) = Outbound::new(LIMITS, 3);
+        let push = |outbound: &Outbound, bytes| outbound.push(None, whole(&" ".repeat(bytes)));
+        let [stalled, reading] = [(); 2].map(|()| Outbound::new(LIMITS, 3));
         tokio::time::advance(Duration::from_secs(60)).await;
-        assert_eq!((outbound.push(bytes(150)), outbound.push(bytes(51))), (Ok(()), Ok(())), "a burst may pass the limit");
-        assert!(outbound.is_crowded());
+        for outbound in [&stalled, &reading] {
+            assert_eq!((push(outbound, 150), push(outbound, 51)), (Ok(()), Ok(())), "a burst may pass the limit");
+            assert!(outbound.is_crowded());
+        }
         tokio::time::advance(STALL_MAX + Duration::from_millis(1)).await;
-        assert_eq!(outbound.push(bytes(1)), Err(Full), "but must be read");
-        outflow.ready().await;
-        outbound.written(&outbound.batch(&mut outflow, &Bytes::new(), Framing::Stream));
-        assert_eq!(outbound.push(bytes(150)), Ok(()), "a session that reads is let off");
-        assert_eq!(outbound.push(bytes(BURST_FACTOR * 200)), Err(Full), "to a point");
-        let (outbound, _outflow) = Outbound::new(LIMITS, 3);
-        let accepted = (0..100).filter(|_| outbound.push(bytes(1)).is_ok()).count();
-        assert_eq!(accepted, LIMITS.stanzas_max * BURST_FACTOR + BURST_FACTOR - 1, "stanzas have their limit, too");
+        assert_eq!(push(&stalled, 1), Err(Full), "but must be read");
+        written(&reading, &mut Outflow::default()).await;
+        assert_eq!(push(&reading, 250), Ok(()), "a session that reads is let off");
+        assert_eq!(push(&reading, BURST_FACTOR * 200), Err(Full), "to a point");
+        let outbound = Outbound::new(LIMITS, 3);
+        let accepted = (0..100).take_while(|_| push(&outbound, 1).is_ok()).count();
+        assert_eq!(accepted, LIMITS.stanzas * BURST_FACTOR + BURST_FACTOR - 1, "stanzas have their limit, too");
     }
 }

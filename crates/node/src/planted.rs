@@ -1,79 +1,50 @@
-//! Bugs on purpose, to prove that the tests find such bugs. This module lists them, and plants one. It exists only with the
-//! feature `planted`.
+//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Without the feature `planted` there are
+//! none.
 
-use std::fmt;
+#[cfg(feature = "planted")]
+mod switch;
 
-use conclave_cluster::planted as cluster;
-use conclave_muc::planted as muc;
-use conclave_segments::planted as segments;
+#[cfg(feature = "planted")]
+pub(crate) use switch::is;
+#[cfg(feature = "planted")]
+pub use switch::{NoSuchBug, VARIABLE, names, plant, plant_by_environment, weed};
 
-/// The variable of the environment that names the bug that a node is to have.
-pub const VARIABLE: &str = "CONCLAVE_PLANTED";
-
-/// There is no bug of this name.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct NoSuchBug(String);
-
-/// The names of all bugs, sorted.
-pub fn names() -> Vec<&'static str> {
-    let (cluster, muc, segments) = (cluster::BUGS.iter(), muc::BUGS.iter(), segments::BUGS.iter());
-    let names = cluster.map(|(name, _)| *name).chain(muc.map(|(name, _)| *name)).chain(segments.map(|(name, _)| *name));
-    let mut names: Vec<&str> = names.collect();
-    names.sort_unstable();
-    names.dedup();
-    names
+/// A bug that can be planted in this crate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Bug {
+    /// The client is told that a stanza is handled before the keeper knows.
+    AcknowledgedUnkept,
+    /// A stanza is written to the client before the keeper has it.
+    WrittenUnkept,
+    /// A shard is told to forget requests that the client may send again.
+    FloorAhead,
+    /// The edges learn of a session that arrives only after its seats have moved.
+    DeafAfterMove,
+    /// A session that arrives gets new stanzas before those that it has missed.
+    NewBeforeOld,
+    /// The journal lacks the presences that are held back for a client that sleeps.
+    HeldUnkept,
+    /// The journal of an heir lacks the sessions that wait there for their clients.
+    HeirUnkept,
+    /// A checkpoint does not wait until the archive is on disk.
+    CheckpointAhead,
 }
 
-/// Plants a bug in the whole process, instead of the one that it had before.
-pub fn plant(name: &str) -> Result<(), NoSuchBug> {
-    // A bug may be in two crates.
-    let known = [cluster::plant(name), muc::plant(name), segments::plant(name)];
-    if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
-}
+/// All bugs, by name.
+#[cfg(feature = "planted")]
+const BUGS: &[(&str, Bug)] = &[
+    ("acknowledged-unkept", Bug::AcknowledgedUnkept),
+    ("written-unkept", Bug::WrittenUnkept),
+    ("floor-ahead", Bug::FloorAhead),
+    ("deaf-after-move", Bug::DeafAfterMove),
+    ("new-before-old", Bug::NewBeforeOld),
+    ("held-unkept", Bug::HeldUnkept),
+    ("heir-unkept", Bug::HeirUnkept),
+    ("checkpoint-ahead", Bug::CheckpointAhead),
+];
 
-/// Removes the planted bug.
-pub fn weed() {
-    cluster::plant("");
-    muc::plant("");
-    segments::plant("");
-}
-
-/// Plants the bug that the environment names, if it names one.
-pub fn plant_by_environment() -> Result<(), NoSuchBug> {
-    match std::env::var(VARIABLE) {
-        Ok(name) => plant(&name),
-        Err(std::env::VarError::NotPresent) => Ok(()),
-        Err(std::env::VarError::NotUnicode(name)) => Err(NoSuchBug(name.to_string_lossy().into_owned())),
-    }
-}
-
-impl fmt::Display for NoSuchBug {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{VARIABLE}: there is no bug of the name `{}`; there are: {}", self.0, names().join(", "))
-    }
-}
-
-impl std::error::Error for NoSuchBug {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_that_is_none_is_answered_with_all_names() {
-        let error = plant("nonsense").unwrap_err().to_string();
-        assert!(
-            error.starts_with("CONCLAVE_PLANTED: there is no bug of the name `nonsense`; there are: acknowledge-before-"),
-            "{error}"
-        );
-        assert!(error.contains("sync-skipped") && error.contains("whisper-astray"), "{error}");
-    }
-
-    #[test]
-    fn every_bug_can_be_planted() {
-        for name in names() {
-            assert_eq!(plant(name), Ok(()));
-        }
-        weed();
-    }
+/// Whether this bug is planted. Without the feature this is always false, and the compiler drops the code of the bugs.
+#[cfg(not(feature = "planted"))]
+pub(crate) const fn is(_: Bug) -> bool {
+    false
 }

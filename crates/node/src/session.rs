@@ -2,20 +2,29 @@
 //!
 //! A session begins with an id of this node. The home of its account then decides whether it holds its full JID, and ends another session that held it. At its
 //! end the session leaves its rooms, the home forgets it, and stanzas that its client never read go back to their senders. When the node stops, the homes
-//! keep the session's seats instead.
+//! keep the session's seats instead. A session that its client can resume may also come from another node, or go to one.
 
+pub mod arriving;
 pub mod asking_as;
 pub mod binding;
+mod departing;
 pub mod handle;
+pub(crate) mod kept;
 pub mod requests;
 pub mod table;
 pub mod tally;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_xmpp::{BareJid, JidError};
+use conclave_accounts::SessionRequest;
+use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::journal::{self, Cover};
+use conclave_xmpp::{BareJid, JidError, Timestamp};
+use futures_util::future::join;
 use tokio::runtime::Handle;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::bouncing;
@@ -23,15 +32,19 @@ use crate::hub::Hub;
 use crate::outbound::Outflow;
 use handle::{End, SessionHandle};
 use requests::Requests;
+use tally::{Tally, Turn};
 
 /// How long a session that ends waits until a home has committed that. The home carries it out in any case.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
+
+/// How long a client that enables resumption waits until other nodes can do that. They learn of the session in any case.
+const KEEPING_MAX: Duration = Duration::from_secs(1);
 
 /// One session of a client. It ends when this is dropped, by a panic too.
 pub struct OpenSession {
     /// The way of its stanzas into the node.
     pub requests: Requests,
-    /// Stanzas that wait for the client to read them.
+    /// The present connection's end of its queue.
     pub outflow: Outflow,
     /// Cancelled when the node is drained or ends.
     shutdown: CancellationToken,
@@ -79,8 +92,22 @@ impl OpenSession {
         resource: &str,
         shutdown: &CancellationToken,
     ) -> Result<OpenSession, JidError> {
-        let (handle, outflow) = hub.sessions.begin(account, resource)?;
-        Ok(OpenSession { requests: Requests::new(hub.clone(), handle), outflow, shutdown: shutdown.clone() })
+        let requests = Requests::new(hub.clone(), hub.sessions.begin(account, resource)?, BTreeSet::new());
+        Ok(OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone() })
+    }
+
+    /// Lets the client resume the session at any node within so many seconds, if the cluster has the feature level for that.
+    pub async fn keep(&self, seconds: u32, tally: Arc<Tally>) {
+        let (hub, handle) = (self.requests.hub(), self.handle());
+        if hub.service().feature_level < journal::SINCE_LEVEL {
+            return;
+        }
+        let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
+        let account = hub.shard_of(&jid.to_bare());
+        let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
+        handle.keep(&hub.journal, Cover { jid, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() }, tally);
+        let ask = Ask::Session(SessionRequest::Resumable { session: handle.session.clone() });
+        let _ = timeout(KEEPING_MAX, join(hub.ask(handle, account, ask, Turn::default()), hub.journal.flush())).await;
     }
 
     /// How others reach it, and how it is told to end.
@@ -104,20 +131,24 @@ impl Drop for OpenSession {
     fn drop(&mut self) {
         // The homes may be out of reach for a while, in which nobody must bind the session again.
         self.handle().standing().bound = false;
+        if self.handle().why_ended() == Some(End::Moved) {
+            return departing::let_go(self.requests.hub(), self.handle());
+        }
+        self.handle().unkeep();
         // A node that stops leaves its sessions in their rooms: they have the grace to come back through another node.
         if self.shutdown.is_cancelled() {
             return self.requests.hub().sessions.forget(self.handle());
         }
         // Without a runtime the process is at its end.
         let Ok(runtime) = Handle::try_current() else { return };
-        runtime.spawn(end(self.requests.take(), self.outflow.take()));
+        runtime.spawn(end(self.requests.take()));
     }
 }
 
-async fn end(mut requests: Requests, unread: Outflow) {
-    requests.leave_rooms(&[]).await;
+async fn end(mut requests: Requests) {
+    requests.end_in_rooms(false).await;
     let (hub, handle) = (requests.hub(), requests.handle());
     binding::unbind(hub, handle).await;
     hub.sessions.forget(handle);
-    bouncing::give_back(hub, handle, unread);
+    bouncing::give_back(hub, &handle.session, handle.outbound().close().collect()).await;
 }

@@ -6,7 +6,7 @@ mod running;
 
 use running::{Client, Running};
 
-const RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "300");
+const NOT_RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "0");
 const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
 const PING: &str = "<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>";
 
@@ -56,7 +56,7 @@ fn train(server: &Running) -> (Client, Client, String) {
 
 #[test]
 fn a_hundred_breaks_with_stanzas_under_way_lose_nothing_and_double_nothing() {
-    let server = Running::start_with(&[RESUMING]);
+    let server = Running::start();
     let (mut desk, mut phone, token) = train(&server);
     let (mut handled, mut heard) = (0, String::new());
     for round in 1..=100 {
@@ -80,7 +80,7 @@ fn a_hundred_breaks_with_stanzas_under_way_lose_nothing_and_double_nothing() {
 
 #[test]
 fn an_acknowledgement_comes_after_the_answers_and_faulty_stanzas_count_both_ways() {
-    let server = Running::start_with(&[RESUMING]);
+    let server = Running::start();
     let (_desk, mut phone, token) = train(&server);
     phone.send(&format!("<iq type='get' id='empty'/>{}{REQUEST}", talk("sure")));
     let before = phone.until(" h='2'/>");
@@ -94,7 +94,7 @@ fn an_acknowledgement_comes_after_the_answers_and_faulty_stanzas_count_both_ways
 
 #[test]
 fn only_the_account_resumes_and_only_with_a_count_that_fits() {
-    let server = Running::start_with(&[RESUMING]);
+    let server = Running::start();
     let (mut desk, mut phone, token) = train(&server);
     for (user, token) in [("user2", &token), ("user", &format!("{}{:032}", &token[..16], 0)), ("user", &String::new())] {
         let mut stranger = resume(&server, user, token, 0);
@@ -106,9 +106,12 @@ fn only_the_account_resumes_and_only_with_a_count_that_fits() {
     let mut twins = [(); 2].map(|()| resume(&server, "user", &token, 1));
     assert_eq!(twins.each_mut().map(resumed), [1, 1]);
     phone.until("<conflict");
-    resume(&server, "user", &token, 0).until(" h='1'><item-not-found");
+    let mut last = resume(&server, "user", &token, 1);
+    resumed(&mut last);
     twins.iter_mut().for_each(|twin| drop(twin.until("<conflict")));
-    desk.until("type='unavailable'");
+    resume(&server, "user", &token, 0).until("<item-not-found");
+    last.say("train", "not disturbed by a count that goes back");
+    assert!(!desk.until("goes back").contains("type='unavailable'"));
 
     let mut tablet = server.bind("user", "tablet");
     resume(&server, "user", &enable(&mut tablet), 1).until("<handled-count-too-high");
@@ -121,15 +124,34 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
     let mut friend = server.bind("user3", "r");
     friend.send("<message type='chat' id='unread' to='user@localhost/phone'><body>there?</body></message>");
     phone.until("there?");
+    desk.send("<message type='chat' id='whisper' to='train@conference.localhost/Phone'><body>psst</body></message>");
+    phone.until("psst");
     drop(phone);
-    desk.until("type='unavailable'");
+    assert!(desk.until("type='unavailable'").contains("id='whisper' type='error'"));
     assert!(friend.until("<error").contains("id='unread'"));
     resume(&server, "user", &token, 0).until(" h='0'><item-not-found");
 }
 
 #[test]
+fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
+    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
+    let (mut desk, mut phone, _) = train(&server);
+    let mut tablet = server.bind("user", "tablet");
+    for client in [&mut phone, &mut tablet] {
+        client.send(&format!("<presence/>{PING}"));
+        client.until("type='result'/>");
+    }
+    desk.send("<message type='chat' id='both' to='user@localhost'><body>one</body></message>");
+    desk.send("<message type='chat' id='phone' to='user@localhost/phone'><body>two</body></message>");
+    phone.until("two");
+    drop(phone);
+    let returned = desk.until("<error");
+    assert!(returned.contains("id='phone'") && !returned.contains("id='both'"), "{returned}");
+}
+
+#[test]
 fn a_parked_session_ends_when_its_queue_runs_over() {
-    let server = Running::start_with(&[RESUMING, ("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
+    let server = Running::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
     let (mut desk, phone, token) = train(&server);
     drop(phone);
     let has_left = (0..100).any(|_| {
@@ -142,7 +164,7 @@ fn a_parked_session_ends_when_its_queue_runs_over() {
 
 #[test]
 fn a_parked_session_keeps_nobody_out_and_a_closed_one_is_not_parked() {
-    let server = Running::start_with(&[RESUMING, ("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "1")]);
+    let server = Running::start_with(&[("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "1")]);
     let (mut desk, mut phone, _) = train(&server);
     phone.tcp.shutdown(std::net::Shutdown::Write).unwrap();
     phone.rest();
@@ -156,7 +178,7 @@ fn a_parked_session_keeps_nobody_out_and_a_closed_one_is_not_parked() {
 
 #[test]
 fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
-    let server = Running::start_with(&[RESUMING]);
+    let server = Running::start();
     let (mut desk, mut phone, token) = train(&server);
     phone.send(&format!("<inactive xmlns='urn:xmpp:csi:0'/>{PING}"));
     phone.until("type='result'/>");
@@ -175,7 +197,7 @@ fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
 
 #[test]
 fn a_node_that_stops_says_how_much_it_has_handled() {
-    let server = Running::start();
+    let server = Running::start_with(&[NOT_RESUMING]);
     let mut phone = server.bind("user", "phone");
     phone.send(&format!("{REQUEST}<enable xmlns='urn:xmpp:sm:3' resume='true'/>{PING}"));
     phone.until("<enabled xmlns='urn:xmpp:sm:3'/>");
@@ -186,7 +208,7 @@ fn a_node_that_stops_says_how_much_it_has_handled() {
 
 #[test]
 fn stream_management_is_offered_only_with_resumption() {
-    for (settings, is_offered) in [(&[RESUMING][..], true), (&[], false)] {
+    for (settings, is_offered) in [(&[NOT_RESUMING][..], false), (&[], true)] {
         let server = Running::start_with(settings);
         let mut client = Client::after(server.c2s, 2, "user", "r");
         client.send(&running::HEADER);

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use conclave_node::metrics::Metrics;
 use conclave_node::node::Node;
-use conclave_node::outbound::OutboundLimits;
 use conclave_node::session::handle::End;
 use conclave_node::session::table::SessionTable;
 use conclave_node::settings::{Limits, PlainWithoutTls};
+use conclave_xmpp::backlog::Amount;
 use conclave_xmpp::parser::{Limits as ParserLimits, NAMESPACES_MAX};
 use conclave_xmpp::stream::{StreamSettings, TlsPolicy};
 use tokio::net::TcpListener;
@@ -28,7 +28,7 @@ const DEPTH_BEFORE_LOGIN: usize = 8;
 
 /// An empty table of sessions with the limits of the settings.
 pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> SessionTable {
-    let outbound = OutboundLimits { bytes_max: limits.outbound_queue_bytes_max, stanzas_max: limits.outbound_queue_stanzas_max };
+    let outbound = Amount { bytes: limits.outbound_queue_bytes_max, stanzas: limits.outbound_queue_stanzas_max };
     SessionTable::new(outbound, node, metrics)
 }
 
@@ -50,7 +50,8 @@ pub async fn end_deleted(node: Arc<Node>) {
 pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: impl Iterator<Item = (TcpListener, Entrance)>) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
     let places = Places::new(connections_max, connections_per_address_max);
-    let parking = Parking::new(node.accounts.secret("resume"), node.settings.limits.resume_seconds_max);
+    let parking = Parking::new(node);
+    tokio::spawn(parking.clone().inherit(node.hub.peers.keeper.bequests()));
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {
         node.metrics.register_certificate(move || tls.borrow().end());
@@ -98,7 +99,7 @@ pub fn terms(
         blank_after: if is_web { WEB_BLANK_AFTER } else { BLANK_AFTER },
         pings: (limits.ping_after_seconds > 0).then(|| if is_web { pings.over_web() } else { pings }),
         rooms_max: limits.rooms_per_session_max,
-        pace: Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst },
+        pace: Pace::of(limits),
         look_up: Arc::new(move |account| accounts.credentials(account)),
         parking,
         hub: node.hub.clone(),

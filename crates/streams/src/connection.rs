@@ -15,11 +15,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use conclave_node::metrics::{SessionEnd, TurnedAway};
-use conclave_node::outbound::Outgoing;
 use conclave_node::session::OpenSession;
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
@@ -129,7 +128,7 @@ enum Woken {
     Silence(Measure),
     Outgoing,
     Acknowledgement,
-    /// Another connection resumes the session.
+    /// Another connection resumes the session, here or at another node.
     Claimed,
     End(StreamError),
 }
@@ -142,7 +141,8 @@ impl Connection {
                     self.farewell = SessionEnd::Lost;
                     return Ok(Done::Closed);
                 }
-                Woken::Read(_) | Woken::Early => {}
+                Woken::Read(_) => self.note_life(),
+                Woken::Early => {}
                 Woken::Silence(Measure::GiveUp) => {
                     self.farewell = SessionEnd::Lost;
                     // A client that reads a closing tag does not resume.
@@ -150,7 +150,12 @@ impl Connection {
                 }
                 Woken::Claimed => {
                     self.park();
-                    return self.end(resumed_elsewhere()).await;
+                    // The clients of a node that stops are to resume, and one that reads a closing tag does not.
+                    return if self.terms.shutdown.is_cancelled() {
+                        Ok(Done::Closed)
+                    } else {
+                        self.end(resumed_elsewhere()).await
+                    };
                 }
                 Woken::Acknowledgement => {
                     self.acknowledge();
@@ -209,10 +214,10 @@ impl Connection {
             }
         };
         let pause = self.meter.pause();
-        let outflow = self.session.as_mut().map(|session| &mut session.outflow);
+        let outflow = self.session.as_ref().map(|session| (&session.outflow, session.handle().outbound()));
         let outgoing = async {
             match outflow {
-                Some(outflow) => outflow.ready().await,
+                Some((outflow, outbound)) => outflow.ready(outbound).await,
                 None => pending().await,
             }
         };
@@ -229,7 +234,7 @@ impl Connection {
         };
         tokio::select! {
             error = ended => Ok(Woken::End(error)),
-            () = outgoing => Ok(Woken::Outgoing),
+            is_ready = outgoing => Ok(if is_ready { Woken::Outgoing } else { Woken::Claimed }),
             woken = managing::woken(self.managed.as_deref_mut()) => Ok(woken),
             woken = read => woken,
         }
@@ -258,8 +263,8 @@ impl Connection {
                 Action::Refused(reply) => {
                     if let Some((session, managed)) =
                         self.session.as_ref().filter(|session| session.is_heard()).zip(self.managed.as_ref())
+                        && let Some(_unhandled) = managed.tally.begin(None)
                     {
-                        drop(managed.tally.begin());
                         session.requests.reply(reply);
                     }
                 }
@@ -268,7 +273,12 @@ impl Connection {
                         return Ok(ControlFlow::Break(Stop::End(error)));
                     }
                 }
-                Action::Active(is_active) => self.session.iter_mut().for_each(|session| session.outflow.set_active(is_active)),
+                Action::Active(is_active) => {
+                    if let Some(handle) = self.session.as_ref().map(OpenSession::handle) {
+                        handle.outbound().with(|backlog| backlog.set_active(is_active));
+                        handle.touch();
+                    }
+                }
                 Action::Closing => {
                     self.farewell = SessionEnd::Left;
                     self.leave().await?;
@@ -288,26 +298,37 @@ impl Connection {
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
-        let unhandled = self.managed.as_ref().map(|managed| managed.tally.begin());
-        requests.routed = unhandled.as_ref().map(Arc::downgrade).unwrap_or_default();
-        let mut routed = pin!(router::route(requests, stanza, self.terms.rooms_max));
+        let (tally, rooms_max) = (self.managed.as_ref().map(|managed| managed.tally.clone()), self.terms.rooms_max);
+        let unhandled = OnceLock::new();
+        let mut routed = pin!(async {
+            if let Some(tally) = tally {
+                tally.has_room().await;
+                let Some(begun) = tally.begin(Some(&stanza)) else { return };
+                requests.routed = Arc::downgrade(unhandled.get_or_init(|| begun));
+            }
+            router::route(requests, stanza, rooms_max).await;
+        });
         let ended = loop {
             tokio::select! {
                 biased;
                 () = &mut routed => return Ok(None),
                 error = session_ended(handle.clone()) => break Ok(Some(error)),
-                () = outflow.ready() => {
+                is_ready = outflow.ready(handle.outbound()) => {
                     let (framing, managed) = (self.stream.framing(), self.managed.as_deref_mut());
-                    match write_outgoing(&mut self.io, framing, &handle, outflow, managed, &self.terms.shutdown).await {
+                    let written = match is_ready {
+                        true => write_outgoing(&mut self.io, framing, &handle, outflow, managed, &self.terms.shutdown).await,
+                        false => Err(io::ErrorKind::ConnectionAborted.into()),
+                    };
+                    match written {
                         Ok(None) => {}
                         // The stanza is counted, so a client that resumes does not send it again.
-                        Err(error) if unhandled.is_some() => return routed.map(|()| Err(error)).await,
+                        Err(error) if unhandled.get().is_some() => return routed.map(|()| Err(error)).await,
                         ended => break ended,
                     }
                 }
             }
         };
-        if let Some(unhandled) = &unhandled {
+        if let Some(unhandled) = unhandled.get() {
             unhandled.give_up();
         }
         ended
@@ -333,8 +354,8 @@ impl Connection {
     /// Sends a blank, which the client's system has to acknowledge. If the socket takes nothing, other bytes are on their way already.
     fn write_blank(&mut self) -> io::Result<()> {
         self.silence.blank = Some(Instant::now());
-        if let (Framing::Web, Some(session)) = (self.stream.framing(), &self.session) {
-            session.handle().push(Outgoing::Framed(web_socket::ping().into()));
+        if let (Framing::Web, Some(session)) = (self.stream.framing(), &mut self.session) {
+            session.outflow.push(session.requests.handle().outbound(), web_socket::ping().into());
             return Ok(());
         }
         let written = async {

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use conclave_node::settings::Limits;
 use conclave_xmpp::Stanza;
 use tokio::time::Instant;
 
@@ -15,6 +16,13 @@ pub struct Pace {
     pub per_second: u32,
     /// Stanzas that may come at once.
     pub burst: u32,
+}
+
+impl Pace {
+    /// The pace that the settings allow.
+    pub fn of(limits: &Limits) -> Pace {
+        Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst }
+    }
 }
 
 /// Measures how fast one session sends. The server does not read a session that is too fast. So no stanza is lost, and TCP makes

@@ -1,23 +1,33 @@
 //! Sessions that outlive their connections (XEP-0198 §5). A parked session keeps its seats, and its stanzas queue up. No log is written.
 //!
-//! A session has one holder: a connection, or a small task while it is parked. A connection that resumes it asks the last one that
-//! has claimed it. So of several at once each gets it in turn, the last one keeps it, and none waits for a later one.
+//! On this node a session has one holder: a connection, or a small task while it is parked. A connection that resumes it asks the
+//! last one that has claimed it. So of several at once each gets it in turn, the last one keeps it, and none waits for a later one.
 
+mod claiming;
+
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use conclave_node::Node;
+use conclave_node::hub::Hub;
+use conclave_node::journal::bequeathing::MOVES_MAX;
 use conclave_node::metrics::SessionEnd;
 use conclave_node::session::OpenSession;
+use conclave_node::session::handle::{End, SessionHandle};
 use conclave_node::session::tally::Tally;
-use conclave_xmpp::{BareJid, management};
-use tokio::sync::oneshot;
+use conclave_xmpp::management;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::connection::why_ended;
-use crate::pace::Meter;
+use crate::pace::{Meter, Pace};
+pub(crate) use claiming::Unclaimed;
 
 /// For how long, and of how many ended sessions, the count is remembered. By it, a client that comes too late repeats nothing.
 const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
@@ -25,8 +35,14 @@ const REMEMBERED_MAX: usize = 100_000;
 
 /// The sessions of this node that can be resumed.
 pub struct Parking {
+    /// Tokens are made with this. It is the same on all nodes.
     secret: [u8; 32],
     seconds_max: u32,
+    pace: Pace,
+    hub: Arc<Hub>,
+    shutdown: CancellationToken,
+    /// A session that comes from another node holds a permit meanwhile.
+    moves: Semaphore,
     table: Mutex<Table>,
 }
 
@@ -45,57 +61,81 @@ type Successor = oneshot::Sender<Box<Parked>>;
 
 /// All that goes from one connection to the next.
 pub(crate) struct Parked {
-    pub ticket: Ticket,
     pub session: OpenSession,
-    /// A client does not get a new burst by resuming.
+    pub ticket: Ticket,
+    /// A client does not get a new burst by resuming at the same node.
     pub meter: Meter,
 }
 
 /// A session can be resumed for as long as this exists.
 pub(crate) struct Ticket {
-    parking: Arc<Parking>,
-    session: u64,
+    handle: Arc<SessionHandle>,
     pub seconds: u32,
     pub tally: Arc<Tally>,
+    place: Place,
+}
+
+/// A place in the row of those that claim a session. If it is dropped, the next one learns that there is no session here.
+struct Place {
+    parking: Arc<Parking>,
+    session: u64,
     claims: oneshot::Receiver<Successor>,
     successor: Option<Successor>,
 }
 
 impl Parking {
-    /// Tokens are made with `secret`. Sessions wait at most `seconds_max` for their clients.
-    pub fn new(secret: [u8; 32], seconds_max: u32) -> Arc<Parking> {
-        Arc::new(Parking { secret, seconds_max, table: Mutex::default() })
+    /// The parking of a node, by its settings.
+    pub fn new(node: &Node) -> Arc<Parking> {
+        Arc::new(Parking {
+            secret: node.accounts.secret("resume"),
+            seconds_max: node.settings.limits.resume_seconds_max,
+            pace: Pace::of(&node.settings.limits),
+            hub: node.hub.clone(),
+            shutdown: node.shutdown.clone(),
+            moves: Semaphore::new(MOVES_MAX),
+            table: Mutex::default(),
+        })
     }
 
     /// Makes a session one that can be resumed, unless the client or the settings allow it no time. Returns its token, too.
-    pub(crate) fn issue(self: &Arc<Self>, session: &OpenSession, seconds: u32, tally: Arc<Tally>) -> Option<(String, Ticket)> {
+    pub(crate) async fn issue(
+        self: &Arc<Self>,
+        session: &OpenSession,
+        seconds: u32,
+        tally: Arc<Tally>,
+    ) -> Option<(String, Ticket)> {
         let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| *seconds > 0)?;
-        let (session, (holder, claims)) = (&session.handle().session, oneshot::channel());
-        self.table().holders.insert(session.id, (holder, None));
-        let ticket = Ticket { parking: self.clone(), session: session.id, seconds, tally, claims, successor: None };
-        Some((management::token(&self.secret, &session.jid.to_bare(), session.id), ticket))
-    }
-
-    /// Takes a session from its holder. The error has the number of its stanzas that were handled, if that is known.
-    pub(crate) async fn claim(&self, account: &BareJid, token: &str) -> Result<Box<Parked>, Option<u64>> {
-        let session = management::session_of(&self.secret, account, token).ok_or(None)?;
-        self.take(session).await.ok_or_else(|| self.table().handled.get(&session).copied())
+        let handle = session.handle().clone();
+        let place = self.first_place(handle.session.id)?;
+        session.keep(seconds, tally.clone()).await;
+        let token = management::token(&self.secret, &handle.session.jid.to_bare(), handle.session.id);
+        Some((token, Ticket { handle, seconds, tally, place }))
     }
 
     /// Takes the one of these sessions that has been parked for longest.
-    pub(crate) async fn take_oldest(&self, sessions: &[u64]) -> Option<Box<Parked>> {
+    pub(crate) async fn take_oldest(self: &Arc<Self>, sessions: &[u64]) -> Option<Box<Parked>> {
         let parked = sessions.iter().filter_map(|session| Some((self.table().holders.get(session)?.1?, *session)));
         let (_, oldest) = parked.min()?;
-        self.take(oldest).await
+        self.take(oldest).await.1
     }
 
-    async fn take(&self, session: u64) -> Option<Box<Parked>> {
+    /// Begins the row, unless there is one.
+    fn first_place(self: &Arc<Self>, session: u64) -> Option<Place> {
+        let (holder, claims) = oneshot::channel();
+        match self.table().holders.entry(session) {
+            Entry::Occupied(_) => return None,
+            Entry::Vacant(entry) => entry.insert((holder, None)),
+        };
+        Some(Place { parking: self.clone(), session, claims, successor: None })
+    }
+
+    /// Becomes the last in the row, and waits for its turn. The session is there if the one before had it.
+    async fn take(self: &Arc<Self>, session: u64) -> (Place, Option<Box<Parked>>) {
         let ((holder, claims), (successor, handed)) = (oneshot::channel(), oneshot::channel());
         // The claim is sent under the lock, so that the former holder cannot call the session parked in between.
-        std::mem::replace(self.table().holders.get_mut(&session)?, (holder, None)).0.send(successor).ok()?;
-        let mut parked = handed.await.ok()?;
-        parked.ticket.claims = claims;
-        Some(parked)
+        drop(self.table().holders.insert(session, (holder, None)).map(move |(former, _)| former.send(successor)));
+        let place = Place { parking: self.clone(), session, claims, successor: None };
+        (place, handed.await.ok())
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
@@ -105,9 +145,12 @@ impl Parking {
 
 impl Parked {
     /// Holds the session until a connection claims it, its time is over, or the server ends it.
-    pub fn park(self) {
-        self.ticket.note_parked();
-        tokio::spawn(Box::new(self).wait());
+    pub fn park(self: Box<Self>) {
+        self.ticket.place.note_parked();
+        // Without a runtime the process is at its end.
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(self.wait());
+        }
     }
 
     async fn wait(mut self: Box<Self>) {
@@ -119,7 +162,7 @@ impl Parked {
             () = self.ticket.is_claimed() => {}
             () = sleep(time) => {}
         }
-        match self.ticket.successor.take() {
+        match self.ticket.place.successor.take() {
             // A successor waits for the session until the process ends.
             Some(successor) => drop(successor.send(self)),
             None => drop(self.end()),
@@ -137,34 +180,52 @@ impl Parked {
 impl Ticket {
     /// Waits until another connection wants the session. Cancel-safe.
     pub async fn is_claimed(&mut self) {
-        if !self.claims.is_terminated() {
-            self.successor = (&mut self.claims).await.ok();
+        let place = &mut self.place;
+        if !place.claims.is_terminated() {
+            place.successor = (&mut place.claims).await.ok();
         }
-        if self.successor.is_none() {
+        if place.successor.is_none() {
             pending().await
-        }
-    }
-
-    fn note_parked(&self) {
-        let mut table = self.parking.table();
-        let is_last = self.successor.is_none() && self.claims.is_empty();
-        if let Some((_, since)) = table.holders.get_mut(&self.session).filter(|_| is_last) {
-            *since = Some(Instant::now());
         }
     }
 }
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        let Table { holders, handled, ended } = &mut *self.parking.table();
-        holders.remove(&self.session);
-        handled.insert(self.session, self.tally.handled());
-        ended.push_back((Instant::now(), self.session));
+        if self.handle.why_ended() == Some(End::Moved) {
+            return;
+        }
+        let Table { handled, ended, .. } = &mut *self.place.parking.table();
+        handled.insert(self.place.session, self.tally.handled());
+        ended.push_back((Instant::now(), self.place.session));
         while let Some((_, oldest)) =
             ended.front().filter(|(at, _)| ended.len() > REMEMBERED_MAX || at.elapsed() > REMEMBERED_FOR)
         {
             handled.remove(oldest);
             ended.pop_front();
+        }
+    }
+}
+
+impl Place {
+    /// This holds for as long as the table is locked.
+    fn is_last(&self) -> bool {
+        !self.claims.is_terminated() && self.claims.is_empty()
+    }
+
+    fn note_parked(&self) {
+        let mut table = self.parking.table();
+        if let Some((_, since)) = table.holders.get_mut(&self.session).filter(|_| self.is_last()) {
+            *since = Some(Instant::now());
+        }
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut table = self.parking.table();
+        if self.is_last() {
+            table.holders.remove(&self.session);
         }
     }
 }

@@ -43,10 +43,23 @@ impl HeldBack {
         fits
     }
 
+    /// The presences, the oldest first.
+    pub fn presences(&self) -> &[Encoded] {
+        &self.presences
+    }
+
     /// Gives up all presences.
     pub fn release(&mut self) -> Vec<Encoded> {
         std::mem::take(self).presences
     }
+}
+
+/// Adds a stanza that [`HeldBack`] has taken to a copy of its presences. A chat state is dropped.
+pub(crate) fn keep_newest(presences: &mut Vec<Encoded>, stanza: Encoded) {
+    let text = str::from_utf8(&stanza.rest).unwrap_or_default();
+    let Some(from) = from_occupant(text).filter(|_| stanza.name == StanzaName::Presence) else { return };
+    presences.retain(|held| !held.rest.starts_with(from.as_bytes()));
+    presences.push(stanza);
 }
 
 /// The beginning of an [`Encoded`] up to the end of its `from`, if that has a nick. Rooms write this attribute first.

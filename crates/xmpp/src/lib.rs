@@ -6,6 +6,7 @@
 
 #![warn(missing_docs)]
 
+pub mod backlog;
 pub mod chat_states;
 pub mod client_state;
 pub mod contacts;

@@ -1,7 +1,5 @@
 //! Stream management (XEP-0198): both sides count stanzas, so that a client can go on where its connection broke.
 
-use std::collections::VecDeque;
-
 use subtle::ConstantTimeEq;
 
 use crate::element::Element;
@@ -51,74 +49,19 @@ pub enum Miscount {
     High(u64),
 }
 
-/// The stanzas that were written to a client, and that it has not acknowledged.
-#[derive(Debug)]
-pub struct Unacknowledged<T> {
-    /// Each with its length, the oldest first.
-    stanzas: VecDeque<(T, usize)>,
-    bytes: usize,
-    /// How many stanzas came before these.
-    before: u64,
-}
-
-impl<T> Default for Unacknowledged<T> {
-    fn default() -> Self {
-        Unacknowledged { stanzas: VecDeque::new(), bytes: 0, before: 0 }
-    }
-}
-
-impl<T> Unacknowledged<T> {
-    /// Counts a stanza. Beyond the limits the oldest are forgotten: the client keeps its connection, but cannot resume before them.
-    pub fn push(&mut self, stanza: T, length: usize, (stanzas_max, bytes_max): (usize, usize)) {
-        self.stanzas.push_back((stanza, length));
-        self.bytes += length;
-        while self.stanzas.len() > stanzas_max || self.bytes > bytes_max {
-            self.forget(1);
-        }
-    }
-
-    /// The client has `h` stanzas.
-    pub fn acknowledge(&mut self, h: u32) -> Result<(), Miscount> {
-        let more = i64::from(h.wrapping_sub(self.before as u32) as i32);
-        match usize::try_from(more) {
-            Ok(more) if more <= self.stanzas.len() => self.forget(more),
-            Err(_) if more.unsigned_abs() <= self.before => return Err(Miscount::Low),
-            _ => return Err(Miscount::High(self.before + self.stanzas.len() as u64)),
-        }
-        if self.stanzas.is_empty() {
-            // An idle session is small.
-            self.stanzas = VecDeque::new();
-        }
-        Ok(())
-    }
-
-    /// Takes all stanzas out. They count again when they are pushed again.
-    pub fn take(&mut self) -> impl Iterator<Item = T> + use<T> {
-        self.bytes = 0;
-        std::mem::take(&mut self.stanzas).into_iter().map(|(stanza, _)| stanza)
-    }
-
-    fn forget(&mut self, count: usize) {
-        self.bytes -= self.stanzas.drain(..count).map(|(_, length)| length).sum::<usize>();
-        self.before += count as u64;
+/// The whole count that `h` stands for, if that is between the stanzas that are no longer kept and those that were `sent`.
+pub(crate) fn counted(h: u32, before: u64, sent: u64) -> Result<u64, Miscount> {
+    let more = i64::from(h.wrapping_sub(before as u32) as i32);
+    match before.checked_add_signed(more) {
+        Some(has) if has < before => Err(Miscount::Low),
+        Some(has) if has <= sent => Ok(has),
+        _ => Err(Miscount::High(sent)),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn counts_fit_between_the_oldest_stanza_that_is_kept_and_the_newest_also_beyond_32_bits() {
-        for before in [0, u64::from(u32::MAX) - 2] {
-            let mut sent = Unacknowledged { before, ..Unacknowledged::default() };
-            "abcde".chars().for_each(|stanza| sent.push(stanza, 10, (9, 40)));
-            let answers = [0, 6, 3, 3, 2].map(|has| sent.acknowledge((before + has) as u32));
-            assert_eq!(answers, [Err(Miscount::Low), Err(Miscount::High(before + 5)), Ok(()), Ok(()), Err(Miscount::Low)]);
-            assert_eq!(sent.take().collect::<String>(), "de");
-        }
-        assert_eq!(Unacknowledged::<char>::default().acknowledge(u32::MAX), Err(Miscount::High(0)));
-    }
 
     #[test]
     fn a_token_holds_for_one_session_of_one_account() {

@@ -167,4 +167,8 @@ namespaces! {
     CSI = "urn:xmpp:csi:0";
     /// XEP-0198 stream management.
     SM = "urn:xmpp:sm:3";
+    /// XEP-0388: a login that does more in the same step.
+    SASL2 = "urn:xmpp:sasl:2";
+    /// XEP-0386: binding a resource in that step.
+    BIND2 = "urn:xmpp:bind:0";
 }

@@ -10,13 +10,14 @@
 //!                                                      Close       the last one
 //! ```
 //!
-//! Steps come in one order only: header, STARTTLS, header, SASL, header, bind or resume, stanzas. While a question is open nothing
+//! Steps come in one order only: header, STARTTLS, header, SASL, header, bind or resume, stanzas; or those of `inline`. While a question is open nothing
 //! is read, so that no answer can overtake another.
 
 mod authentication;
 mod bind;
 mod features;
 mod header;
+mod inline;
 mod management;
 mod nonces;
 mod session;
@@ -39,6 +40,7 @@ use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{self, Frames, Framing};
 use bind::PendingBind;
+use inline::Inline;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 
@@ -161,6 +163,7 @@ enum Question {
     Credentials,
     Bind,
     Resume,
+    Enable,
 }
 
 struct Negotiation {
@@ -169,7 +172,11 @@ struct Negotiation {
     tls: Option<ChannelBinding>,
     /// The attempt to log in that is under way.
     exchange: Option<Exchange>,
+    /// Only if that attempt is one of XEP-0388.
+    inline: Option<Box<Inline>>,
     failed_logins: u8,
+    /// Who the header says that the client is.
+    from: Option<BareJid>,
     /// Who has logged in.
     account: Option<BareJid>,
     bind: Option<PendingBind>,
@@ -184,7 +191,9 @@ impl Stream {
             nonces: Nonces::new(seed),
             tls: direct_tls,
             exchange: None,
+            inline: None,
             failed_logins: 0,
+            from: None,
             account: None,
             bind: None,
             failed_binds: 0,
@@ -252,7 +261,7 @@ impl Stream {
     pub fn bound(&mut self, result: Result<FullJid, StanzaError>, out: &mut Vec<Action>) {
         if self.stage == Stage::Waiting(Question::Bind) {
             self.stage = Stage::Elements;
-            let answered = self.answer_bind(result, out);
+            let answered = if self.is_inline() { self.bound_inline(result.ok(), out) } else { self.answer_bind(result, out) };
             self.go_on(answered, out);
         }
     }
@@ -319,16 +328,24 @@ impl Stream {
     fn open(&mut self, header: StreamHeader, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let greeting = header::check(&header, &self.settings.domain, self.account())?;
         self.lang = greeting.lang;
-        let (header, mut offered) = (self.header(greeting.from.as_ref()), String::new());
-        if let Some(negotiation) = &self.negotiation {
-            features::write(&mut offered, &self.settings, negotiation.tls.as_ref(), negotiation.account.is_some());
-        }
+        let header = self.header(greeting.from.as_ref());
+        let offered = match self.negotiation.as_deref_mut() {
+            Some(Negotiation { account: None, tls, from, .. }) => {
+                *from = greeting.from;
+                features::before_login(&self.settings, tls.as_ref())
+            }
+            _ => features::after_login(&self.settings, false, false),
+        };
         self.stage = Stage::Elements;
         self.say(&[&header, &offered], out);
         Ok(())
     }
 
     fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
+        if self.is_inline() && element.namespace() != ns::SASL2 {
+            // XEP-0388 §2.4.
+            return Err(error(StreamCondition::PolicyViolation, "nothing else may come while you log in"));
+        }
         if element.is("starttls", ns::TLS) {
             return self.start_tls(out);
         }

@@ -197,7 +197,8 @@ async fn live(
     };
     enter(Phase::Setting);
     let rate = if order.upgrades > 0 { RATE_OF_UPGRADES } else { RATE };
-    let manner = Manner { profile: order.traffic, seed: order.seed, rate, kept: Some(HISTORY_MAX as usize), has_archives };
+    let (resumes, kept) = (order.resumes(), Some(HISTORY_MAX as usize));
+    let manner = Manner { profile: order.traffic, seed: order.seed, rate, kept, has_archives, resumes };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
 

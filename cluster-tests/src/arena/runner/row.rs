@@ -41,6 +41,9 @@ pub struct Row {
     /// How many times an occupant was shown a message after another one that is later in the log. The history that a newcomer is
     /// shown does not count.
     pub out_of_order: usize,
+    /// How often a session went on after a break, how often it did so at another node, and how often it could not.
+    #[serde(default)]
+    pub resumptions: [usize; 3],
     /// The numbers of the promises that were put to the test.
     #[serde(default)]
     pub tested: Vec<String>,
@@ -74,6 +77,7 @@ impl Row {
             lost: broken(&["I2", "I3"]),
             doubled: totals.doubled,
             out_of_order: totals.out_of_order.unwrap_or_else(|| broken(&["I1"])),
+            resumptions: [totals.resumed, totals.moved, totals.not_resumed],
             tested: tested.map(|(number, _, _)| (*number).to_owned()).collect(),
         }
     }
@@ -98,6 +102,7 @@ impl Row {
             lost: 0,
             doubled: 0,
             out_of_order: 0,
+            resumptions: [0; 3],
             tested: Vec::new(),
         }
     }
@@ -133,6 +138,8 @@ pub fn table(rows: &[Row]) -> String {
         sum(|row| row.doubled),
         sum(|row| row.out_of_order)
     );
+    let [resumed, moved, not] = [0, 1, 2].map(|at| rows.iter().map(|row| row.resumptions[at]).sum::<usize>());
+    let _ = writeln!(text, "sessions: resumed {resumed}, of these at another node {moved}; not resumed {not}");
     let _ = writeln!(text, "put to the test in so many runs: {}", tested(rows));
     text
 }
@@ -177,7 +184,8 @@ mod tests {
             kill_home              1          10      1     0             0
             all runs               2          20      1     0             1
             messages: sent 8, acknowledged 6, delivered 24, lost 0, doubled 0, out of order 0
-            put to the test in so many runs: I1 2, I2 1, I3 0, I4 1, I5 0, I6 0, I7 0, I8 0, I9 0, I10 0, I11 0, I12 0, I13 0, I14 0, I15 0, I16 0, I18 0, I19 0, I20 0, I21 0, I23 0
+            sessions: resumed 0, of these at another node 0; not resumed 0
+            put to the test in so many runs: I1 2, I2 1, I3 0, I4 1, I5 0, I6 0, I7 0, I8 0, I9 0, I10 0, I11 0, I12 0, I13 0, I14 0, I15 0, I16 0, I17 0, I18 0, I19 0, I20 0, I21 0, I23 0
         "#]]
         .assert_eq(&table(&rows));
     }

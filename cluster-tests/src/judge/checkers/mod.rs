@@ -11,6 +11,7 @@ pub(crate) mod i13_roster_converges;
 pub(crate) mod i14_no_ghosts;
 pub(crate) mod i15_no_false_departure;
 pub(crate) mod i16_self_ping;
+pub(crate) mod i17_resumed;
 pub(crate) mod i18_minority_refuses;
 pub(crate) mod i19_privacy;
 pub mod i1_order;

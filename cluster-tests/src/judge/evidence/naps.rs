@@ -1,4 +1,4 @@
-//! When clients did not read. They saw the answers of that time late, which says nothing of the cluster.
+//! When clients did not read, or had no connection. They saw the answers of that time late, which says nothing of the cluster.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ impl<'a> Naps<'a> {
     pub fn of(run: &'a Run) -> Naps<'a> {
         let mut naps = Naps::default();
         for line in &run.history.lines {
-            if let Event::Slept { since } = line.event {
+            if let Event::Slept { since } | Event::Resumed { since, .. } = line.event {
                 naps.0.entry(&line.session).or_default().push((since, line.at));
             }
         }

@@ -88,6 +88,10 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Ended(attachment) => detach(*attachment),
         ShardChange::Lost(attachment) => lost(*attachment),
         ShardChange::Moved { from, to } => Deed::Moved { from: life(*from), to: life(*to) },
+        ShardChange::Resumed { session, attachment, .. } => {
+            let (node, incarnation) = life(*attachment);
+            Deed::Reattach { session: session.id, node, incarnation }
+        }
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),
     }

@@ -49,7 +49,7 @@ pub(super) fn messages(sums: &Sums) -> String {
     let mut out = "<div class='cards'>".to_owned();
     let plain = [("operations", sums.operations), ("sent", sums.sent), ("acknowledged", sums.acknowledged)];
     let more = [("refused", sums.refused), ("unknown", sums.unknown), ("delivered", sums.delivered)];
-    for (name, number) in plain.into_iter().chain(more) {
+    for (name, number) in plain.into_iter().chain(more).chain([("resumed", sums.resumed), ("not resumed", sums.not_resumed)]) {
         let _ = write!(out, "<div><b>{}</b><span>{name}</span></div>", count(number));
     }
     for (name, number) in [("lost", sums.lost), ("doubled", Some(sums.doubled)), ("out of order", sums.out_of_order)] {

@@ -39,6 +39,11 @@ impl BoundSessions {
 }
 
 impl BoundSession {
+    /// Whether the node of the session has ended, and its client may still resume it.
+    pub fn is_detached(&self) -> bool {
+        self.resumption.is_some_and(|resumption| resumption.is_detached)
+    }
+
     /// Whether the session has sent an available presence.
     pub fn is_available(&self) -> bool {
         self.priority.is_some()

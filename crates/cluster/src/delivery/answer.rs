@@ -1,6 +1,7 @@
 //! Answers to requests. The home answers every request once, in a frame, after everything that the request led to.
 
 use conclave_muc::{Letter, Listing, RoomPage};
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
 
 /// The answer to one request of one session.
@@ -50,6 +51,17 @@ pub enum Verdict {
     Declined,
     /// The node of the session takes these letters of the room to their receivers.
     Letters(Vec<Letter>),
+    /// The session is at the node that asked to resume it.
+    CaughtUp {
+        /// The edge has all its frames up to this index.
+        upto: u64,
+        /// All that the session was sent since its parcel was made, up to that index.
+        stanzas: Vec<Outgoing>,
+    },
+    /// The session is at the node that asked to resume it, but some of its stanzas are lost for good.
+    Missed,
+    /// The session is at another node, or has ended there. Nothing was done.
+    Moved,
 }
 
 /// A room as administrators see it.
@@ -94,4 +106,6 @@ pub struct BoundAt {
     pub session: Session,
     /// The node.
     pub node: u32,
+    /// How often the session has gone to another node; `None` if it ends with its node.
+    pub moves: Option<u32>,
 }

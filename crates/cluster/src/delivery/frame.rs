@@ -1,6 +1,6 @@
 //! Frames, by which the home tells the edges what is committed and answered.
 
-use conclave_muc::{Audience, Effect, Origin, SeatChange, Seats, View, What};
+use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, View, What};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
 use crate::delivery::answer::{Answer, Verdict};
@@ -42,6 +42,8 @@ pub struct Section {
     pub room: BareJid,
     /// The effects, in the order of sending.
     pub effects: Vec<Routed>,
+    /// The occupants before the effects, if those change the seating.
+    pub before: Option<Seated>,
 }
 
 /// An effect, and what the home knew of its receivers when it happened.
@@ -71,6 +73,20 @@ pub enum Direct {
     Replaced(Session),
     /// An administrator ends this session.
     Ended(Session),
+    /// The session has gone to another node.
+    Moved {
+        /// The session.
+        session: Session,
+        /// How often it has done so.
+        moves: u32,
+    },
+}
+
+impl Direct {
+    /// Whether a frame with these sends one stanza to several sessions of an account.
+    pub fn are_copies(all: &[Direct]) -> bool {
+        matches!(all, [Direct::Stanza { session: one, .. }, Direct::Stanza { session: other, .. }, ..] if one != other)
+    }
 }
 
 impl Frame {
@@ -81,7 +97,14 @@ impl Frame {
 
     /// Adds the effects of an entry in a room, and folds them into the room's seating, which tells the receivers. `asker` is the
     /// session that asked for the change; it can receive answers without a seat.
-    pub fn add(&mut self, room: BareJid, effects: Vec<Effect>, seats: &mut Seats<Attachment>, asker: Option<Asker<'_>>) {
+    pub fn add(
+        &mut self,
+        room: BareJid,
+        effects: Vec<Effect>,
+        (before, seats): (Option<Seated>, &mut Seats<Attachment>),
+        asker: Option<Asker<'_>>,
+    ) {
+        let before = before.filter(|_| effects.iter().any(|effect| matches!(effect, Effect::Seat(_))));
         let routed = effects.into_iter().map(|effect| match &effect {
             Effect::Seat(change) => {
                 self.fold(change, seats);
@@ -91,7 +114,7 @@ impl Frame {
         });
         let effects: Vec<Routed> = routed.collect();
         if !effects.is_empty() {
-            self.sections.push(Section { room, effects });
+            self.sections.push(Section { room, effects, before });
         }
     }
 
@@ -101,7 +124,7 @@ impl Frame {
         let seats = seats.unwrap_or(&none);
         let effects: Vec<Routed> = effects.into_iter().map(|effect| self.route(effect, seats, asker)).collect();
         if !effects.is_empty() {
-            self.sections.push(Section { room, effects });
+            self.sections.push(Section { room, effects, before: None });
         }
     }
 
@@ -162,14 +185,18 @@ impl Frame {
         let effects: usize = effects.map(|routed| EFFECT_BYTES + said(&routed.effect)).sum();
         let direct = |direct: &Direct| match direct {
             Direct::Stanza { bytes, .. } => EFFECT_BYTES + bytes.len(),
-            Direct::Replaced(_) | Direct::Ended(_) => EFFECT_BYTES,
+            Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => EFFECT_BYTES,
         };
         size_of::<Frame>() + effects + self.direct.iter().map(direct).sum::<usize>()
     }
 
     fn fold(&mut self, change: &SeatChange, seats: &mut Seats<Attachment>) {
         match change {
-            SeatChange::Taken { attachment, .. } => {
+            SeatChange::Taken { session, attachment, .. } => {
+                // The former edge of a session that has moved drops its seat.
+                if let Some(former) = seats.get(session) {
+                    self.concern(*former);
+                }
                 self.concern(*attachment);
                 seats.fold(change, |_| Some(*attachment));
             }

@@ -9,9 +9,10 @@ use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, Presence
 pub struct Request {
     /// The session that asks.
     pub session: Session,
-    /// From 1, and one more for each request of the session, over all shards.
+    /// A later stanza of the client has a higher number: see [`crate::journal::numbers`].
     pub number: u64,
-    /// The lowest number of the session at this shard that has no answer yet. It is `number` if all earlier ones have.
+    /// No request of the session with a lower number will be repeated to this shard. The edge lowers it to the first one that has
+    /// no answer yet.
     pub floor: u64,
     /// The request itself.
     pub ask: Ask,
@@ -51,6 +52,19 @@ pub enum Ask {
     VCardOf(BareJid),
     /// The session replaces the vCard of its account, or takes it away. Its node has checked the content. Since feature level 4.
     SetVCard(Option<Fragment>),
+    /// The session goes on at the node that asks. Since feature level 5.
+    Resume(Resume),
+}
+
+/// A node takes over a session (XEP-0198).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Resume {
+    /// How often the session has gone to another node, this time included.
+    pub moves: u32,
+    /// The node has the session's stanzas of all entries up to this index.
+    pub after: u64,
+    /// Whether this is the shard of the session's account. It is asked first, and lets only one node make each move.
+    pub of_account: bool,
 }
 
 /// What administrators look for among all rooms.
@@ -89,6 +103,7 @@ impl Ask {
             | Ask::Sessions(_)
             | Ask::VCardOf(_)
             | Ask::SetVCard(_)
+            | Ask::Resume(_)
             | Ask::EndSessions(_) => None,
         }
     }
@@ -96,7 +111,8 @@ impl Ask {
     /// Whether the edge repeats the request until a home answers, however long that takes. Otherwise sessions that have ended
     /// would stay bound or seated, and living sessions would stay out of reach.
     pub fn is_repeated_until_answered(&self) -> bool {
-        matches!(self, Ask::LeaveRooms(_) | Ask::Session(SessionRequest::Unbind { .. } | SessionRequest::Rebind { .. }))
+        use SessionRequest::{Rebind, Resumable, Unbind};
+        matches!(self, Ask::LeaveRooms(_) | Ask::Resume(_) | Ask::Session(Unbind { .. } | Rebind { .. } | Resumable { .. }))
     }
 }
 

@@ -193,6 +193,17 @@ impl<S: Sessions> EdgeDriver<S> {
         self.pass_on();
     }
 
+    /// Drops all requests of a session that has gone to another node.
+    pub fn let_go(&mut self, session: u64) {
+        self.edge.let_go(session, &mut self.decided);
+        self.pass_on();
+    }
+
+    /// The sessions have the stanzas of all entries up to this index; `None` while that is not so for any.
+    pub fn position(&self) -> Option<u64> {
+        self.edge.have().filter(|_| !self.edge.is_astray())
+    }
+
     /// Takes a word of a replica.
     pub fn hear(&mut self, link: u64, said: ToEdge, now: u64) {
         for open in [&mut self.home, &mut self.away].into_iter().flatten().filter(|open| open.id == link) {

@@ -41,6 +41,13 @@ impl Answered {
         self.0.get(&node).is_some_and(|edge| edge.known.contains(&(session, number)))
     }
 
+    /// A session comes back to a node, which has forgotten what it was told about that session.
+    pub fn forget(&mut self, node: u32, session: u64) {
+        if let Some(edge) = self.0.get_mut(&node) {
+            edge.known.retain(|(asker, _)| *asker != session);
+        }
+    }
+
     /// The node attends by another stream. Answers that left by the former one may be lost.
     pub fn attends(&mut self, node: u32) {
         self.0.remove(&node);

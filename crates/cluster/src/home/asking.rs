@@ -11,6 +11,7 @@ use crate::delivery::request::Request;
 use crate::home::barrier::Soft;
 use crate::home::questions::Settled;
 use crate::incarnation::Incarnation;
+use crate::journal;
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
@@ -201,7 +202,10 @@ impl Home {
             SessionRequest::Rebind { session, priority, .. } => {
                 SessionRequest::Rebind { session: session.clone(), attachment: at, priority: *priority }
             }
-            SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } => asked.clone(),
+            SessionRequest::Resumable { .. } if self.settings.feature_level < journal::SINCE_LEVEL => {
+                return self.tell(asking, Verdict::Unreadable, out);
+            }
+            SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => asked.clone(),
         };
         match self.ahead.sessions(shard).decide(&asked, self.settings.sessions_per_account_max) {
             Ok(Some(change)) => {

@@ -30,6 +30,8 @@ pub struct Soft {
     pub cleared: Option<(BareJid, u64)>,
     /// A question to the archive of a room.
     pub reading: Option<Reading>,
+    /// The answer is to say what this session was sent after this index, up to the moment in which the answer leaves.
+    pub catching_up: Option<(Session, u64)>,
 }
 
 /// The queue of everything that waits for a proof.

@@ -61,7 +61,8 @@ impl Home {
         let number = self.ahead.proposed();
         let epoch = self.epoch.unwrap_or(0);
         let (time, clock) = (self.time, self.clock);
-        let entry = ShardEntry { time, clock, epoch, number, acknowledged, notes_use: true, archives: true, change };
+        let entry =
+            ShardEntry { time, clock, epoch, number, acknowledged, notes_use: true, archives: true, resumes: true, change };
         let bytes = log::encode(&entry, self.settings.feature_level);
         if bytes.len() > ENTRY_BYTES_MAX {
             return false;
@@ -81,8 +82,10 @@ fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
             let seats = room.seats().filter(|(_, seat)| seat.attachment == *from);
             seats.map(|(_, seat)| Change::Reattach { session: seat.session.clone(), attachment: *to }).collect()
         }
-        ShardChange::Activate { .. } | ShardChange::Room { .. } | ShardChange::Session { .. } | ShardChange::User { .. } => {
-            Vec::new()
-        }
+        ShardChange::Activate { .. }
+        | ShardChange::Room { .. }
+        | ShardChange::Resumed { .. }
+        | ShardChange::Session { .. }
+        | ShardChange::User { .. } => Vec::new(),
     }
 }

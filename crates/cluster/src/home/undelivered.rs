@@ -1,8 +1,8 @@
 //! Stanzas to a session whose node has died. Messages to a room are in its history when the session comes back. Stanzas to one
 //! person are in no history, so they go back to their senders.
 
-use conclave_muc::{Audience, Effect, What, private_undelivered};
-use conclave_xmpp::Attachment;
+use conclave_muc::{Audience, Effect, Room, What, private_undelivered};
+use conclave_xmpp::{Attachment, Nick, Session};
 
 use super::{Home, Output};
 use crate::delivery::frame::{Direct, Frame};
@@ -16,7 +16,7 @@ const SINCE_LEVEL: u32 = 2;
 
 /// Milliseconds before the beginning of an office in which the former home may have been dead already: twice the time that it
 /// takes to replace a silent home. A new home does not know what a dead edge had acknowledged to the former one.
-const UNCERTAIN_MS: u64 = 3_000;
+pub(super) const UNCERTAIN_MS: u64 = 3_000;
 
 impl Home {
     /// Sends back the stanzas that a dead edge may not have delivered. `ended` is the entry that ended its incarnation. The edge
@@ -31,8 +31,10 @@ impl Home {
             if frame.index >= Some(ended) || self.has_arrived(&frame, had) {
                 continue;
             }
-            // The stanza has arrived if another node has delivered it to another session of the receiver.
-            let to_others = |direct: &Direct| matches!(direct, Direct::Stanza { node: to, .. } if *to != node);
+            // The stanza arrives if another session of the receiver gets it, or if this one is resumed.
+            let goes_on = |session: &Session| shard.sessions.get(session).is_some() || has_moved(shard, session, node);
+            let to_others =
+                |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));
             if let (Some(Direct::Stanza { session, bytes, .. }), false) =
                 (frame.direct.first(), frame.direct.iter().any(to_others))
             {
@@ -40,7 +42,7 @@ impl Home {
             }
             let is_over = |at: &Attachment| *at == attachment || self.living.has_ended(Incarnation::of(*at));
             if frame.whispered.contains(&attachment) && frame.whispered.iter().all(is_over) {
-                self.give_back_whispers(&frame);
+                self.give_back_whispers(shard, &frame, node);
             }
         }
     }
@@ -52,10 +54,12 @@ impl Home {
         }
     }
 
-    fn give_back_whispers(&mut self, frame: &Frame) {
+    fn give_back_whispers(&mut self, shard: &Shard, frame: &Frame, node: u32) {
         for section in &frame.sections {
+            let seats = || shard.room(&section.room).into_iter().flat_map(Room::seats);
+            let is_resumed = |to: &Nick| seats().any(|(nick, seat)| nick == to && has_moved(shard, &seat.session, node));
             let errors = section.effects.iter().filter_map(|routed| match &routed.effect {
-                Effect::Send { what: What::Private { room, private, .. }, .. } => {
+                Effect::Send { what: What::Private { room, private, .. }, .. } if !is_resumed(&private.to) => {
                     let what = What::Stanza(private_undelivered(room, private));
                     Some(Effect::Send { to: Audience::Occupant(private.from.clone()), what })
                 }
@@ -67,4 +71,9 @@ impl Home {
             }
         }
     }
+}
+
+/// Whether another node than this one has resumed a session.
+fn has_moved(shard: &Shard, session: &Session, from: u32) -> bool {
+    shard.repeats.holder(session.id).is_some_and(|holder| holder.node != from)
 }

@@ -203,6 +203,7 @@ mod tests {
                 acknowledged: 0,
                 notes_use: true,
                 archives: true,
+                resumes: true,
                 change,
             };
             assert!(!shard.fold(index, &entry).void);

@@ -25,6 +25,9 @@ pub struct ShardEntry {
     pub notes_use: bool,
     /// Whether messages go into the archives of rooms. Since feature level 4.
     pub archives: bool,
+    /// Whether clients may resume their sessions at other nodes, so that requests and frames are needed for longer. Since
+    /// feature level 5.
+    pub resumes: bool,
     /// The change.
     pub change: ShardChange,
 }
@@ -48,7 +51,8 @@ pub enum ShardChange {
         /// The change.
         change: Change,
     },
-    /// An incarnation has ended, or is about to end. Its seats in rooms are detached, and its bound sessions are gone.
+    /// An incarnation has ended, or is about to end. Its seats in rooms are detached, and its bound sessions are gone
+    /// unless they can be resumed.
     Ended(Attachment),
     /// An edge has missed frames that no replica has any more. Its occupants are removed, and told.
     Lost(Attachment),
@@ -58,6 +62,15 @@ pub enum ShardChange {
         from: Attachment,
         /// The incarnation that the node is now.
         to: Attachment,
+    },
+    /// A session goes on at another node, with its seats and its resource. Since feature level 5.
+    Resumed {
+        /// The session.
+        session: Session,
+        /// The way to its connection from now on.
+        attachment: Attachment,
+        /// How often it has gone to another node, this time included.
+        moves: u32,
     },
     /// A stanza between users. It changes nothing. It is logged so that it arrives exactly once.
     User {

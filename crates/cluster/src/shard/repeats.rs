@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 
 use conclave_muc::Origin;
+use conclave_xmpp::Timestamp;
+
+use crate::planted::{self, Bug};
 
 /// Requests of one session that are remembered, at most. A session never has more unanswered requests.
 pub const UNANSWERED_MAX: usize = 64;
@@ -10,6 +13,10 @@ pub const UNANSWERED_MAX: usize = 64;
 /// Entries after which a session that logged nothing more is forgotten. An edge repeats its unanswered requests within seconds,
 /// and no shard logs as many entries in that time.
 const REMEMBERED_ENTRIES: u64 = 100_000;
+
+/// Milliseconds that have to pass as well, if clients resume their sessions. Such a client repeats its stanzas when it is back,
+/// which may be much later than the grace if its session has waited at a node.
+const REMEMBERED_MS: u64 = 600_000;
 
 /// The requests that the shard has logged and that may be repeated.
 #[derive(Clone, Debug, Default)]
@@ -28,23 +35,51 @@ pub struct Logged {
     pub newest: u64,
     /// The numbers of its requests, ascending, each with the index of the entry.
     pub numbers: Vec<(u64, u64)>,
+    /// The time of its newest entry; zero if clients did not resume then.
+    pub time: Timestamp,
+    /// The node that has resumed it last.
+    pub holder: Option<Holder>,
+}
+
+/// A node that has resumed a session.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Holder {
+    /// The node.
+    pub node: u32,
+    /// How often the session has gone to another node.
+    pub moves: u32,
 }
 
 impl Repeats {
-    /// Remembers a request that is in the log.
-    pub fn note(&mut self, origin: &Origin, index: u64) {
-        let mut logged = self.sessions.get(&origin.session.id).cloned().unwrap_or_default();
-        self.by_age.remove(&logged.newest);
-        logged.newest = index;
-        logged.numbers.retain(|(number, _)| *number >= origin.floor && *number != origin.number);
-        logged.numbers.push((origin.number, index));
-        logged.numbers.sort_unstable();
-        if logged.numbers.len() > UNANSWERED_MAX {
-            logged.numbers.remove(0);
+    /// Remembers a request that is in the log. `time` is zero if clients do not resume.
+    pub fn note(&mut self, origin: &Origin, index: u64, time: Timestamp) {
+        let numbers = &mut self.renew(origin.session.id, index, time).numbers;
+        numbers.retain(|(number, _)| *number >= origin.floor && *number != origin.number);
+        numbers.push((origin.number, index));
+        numbers.sort_unstable();
+        if numbers.len() > UNANSWERED_MAX {
+            numbers.remove(0);
         }
-        self.sessions.insert(origin.session.id, logged);
-        self.by_age.insert(index, origin.session.id);
-        self.forget(index);
+        self.forget(index, time);
+    }
+
+    /// Remembers the node that has resumed a session.
+    pub fn note_holder(&mut self, session: u64, holder: Holder, index: u64, time: Timestamp) {
+        self.renew(session, index, time).holder = Some(holder);
+        self.forget(index, time);
+    }
+
+    /// The node that has resumed a session last.
+    pub fn holder(&self, session: u64) -> Option<Holder> {
+        self.sessions.get(&session)?.holder
+    }
+
+    fn renew(&mut self, session: u64, index: u64, time: Timestamp) -> &mut Logged {
+        let logged = self.sessions.entry(session).or_default();
+        self.by_age.remove(&logged.newest);
+        self.by_age.insert(index, session);
+        (logged.newest, logged.time) = (index, time);
+        logged
     }
 
     /// The entry to which a request has led, if it was logged.
@@ -80,9 +115,11 @@ impl Repeats {
         self.sessions.insert(session, logged);
     }
 
-    fn forget(&mut self, index: u64) {
+    fn forget(&mut self, index: u64, now: Timestamp) {
+        let is_recent = |logged: &Logged| logged.time.0 > 0 && logged.time.plus(REMEMBERED_MS) > now;
         while let Some((newest, session)) = self.by_age.first_key_value() {
-            if newest + REMEMBERED_ENTRIES > index {
+            let is_needed = || self.sessions.get(session).is_some_and(is_recent) && !planted::is(Bug::RepeatsForgotten);
+            if newest + REMEMBERED_ENTRIES > index || is_needed() {
                 return;
             }
             let session = *session;
@@ -108,21 +145,31 @@ mod tests {
     #[test]
     fn what_is_answered_is_forgotten_and_what_is_not_is_known() {
         let mut repeats = Repeats::default();
-        repeats.note(&origin(1, 5, 4), 100);
-        repeats.note(&origin(1, 6, 5), 101);
-        repeats.note(&origin(2, 6, 6), 102);
+        repeats.note(&origin(1, 5, 4), 100, Timestamp(0));
+        repeats.note(&origin(1, 6, 5), 101, Timestamp(0));
+        repeats.note(&origin(2, 6, 6), 102, Timestamp(0));
         assert_eq!(repeats.find(1, 5), Some(100));
         assert_eq!(repeats.find(1, 6), Some(101));
         assert_eq!(repeats.find(2, 5), None);
         assert!(repeats.has_later(1, 5) && !repeats.has_later(1, 6) && !repeats.has_later(3, 0));
-        repeats.note(&origin(1, 7, 6), 103);
+        repeats.note(&origin(1, 7, 6), 103, Timestamp(0));
         assert_eq!(repeats.find(1, 5), None);
         for number in 8..200 {
-            repeats.note(&origin(1, number, 6), 100 + number);
+            repeats.note(&origin(1, number, 6), 100 + number, Timestamp(0));
         }
         assert_eq!(repeats.get(1).unwrap().numbers.len(), UNANSWERED_MAX);
-        repeats.note(&origin(3, 1, 1), 102 + REMEMBERED_ENTRIES);
+        repeats.note(&origin(3, 1, 1), 102 + REMEMBERED_ENTRIES, Timestamp(0));
         assert_eq!(repeats.get(2), None, "long silent");
         assert_eq!(repeats.find(1, 199), Some(299));
+    }
+
+    #[test]
+    fn a_busy_shard_remembers_a_request_for_as_long_as_its_client_may_repeat_it() {
+        let mut repeats = Repeats::default();
+        repeats.note(&origin(1, 5, 5), 1, Timestamp(1000));
+        repeats.note(&origin(2, 1, 1), 2 * REMEMBERED_ENTRIES, Timestamp(REMEMBERED_MS));
+        assert_eq!(repeats.find(1, 5), Some(1));
+        repeats.note(&origin(2, 2, 2), 2 * REMEMBERED_ENTRIES + 1, Timestamp(1000 + REMEMBERED_MS));
+        assert_eq!(repeats.find(1, 5), None);
     }
 }

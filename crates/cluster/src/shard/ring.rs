@@ -16,6 +16,10 @@ const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 /// without the home's knowledge.
 const FRAMES_MIN: usize = 256;
 
+/// Milliseconds for which frames before the last acknowledged one are kept, if clients resume. The journal of a node names its
+/// position once a second, so it may be behind the node's acknowledgement.
+pub const JOURNAL_LAG_MS: u64 = 5_000;
+
 /// Frames in the order of their entries, without gaps after `floor`.
 #[derive(Debug, Default)]
 pub struct Ring {
@@ -41,20 +45,27 @@ impl Ring {
         }
     }
 
-    /// All edges have their frames up to this index, so these frames can go.
-    pub fn trim(&mut self, acknowledged: u64) {
-        while self.frames.len() > FRAMES_MIN && self.frames.front().is_some_and(|frame| frame.index <= Some(acknowledged)) {
+    /// All edges have their frames up to this index, so these frames can go, but for those of the last `kept_ms` before it.
+    pub fn trim(&mut self, acknowledged: u64, kept_ms: u64) {
+        let known = self.frames.partition_point(|frame| frame.index <= Some(acknowledged));
+        let Some(last) = known.checked_sub(1).and_then(|last| self.frames.get(last)).map(|frame| frame.time) else { return };
+        let can_go = |frame: &Arc<Frame>| frame.index <= Some(acknowledged) && frame.time.plus(kept_ms) <= last;
+        while self.frames.len() > FRAMES_MIN && self.frames.front().is_some_and(can_go) {
             self.drop_first();
         }
     }
 
-    /// The frames after an index that concern a node; `None` if some of them are gone.
-    pub fn since(&self, index: u64, node: u32) -> Option<impl Iterator<Item = &Arc<Frame>>> {
+    /// All frames after an index; `None` if some of them are gone.
+    pub fn after(&self, index: u64) -> Option<impl Iterator<Item = &Arc<Frame>> + Clone> {
         if index < self.floor && !planted::is(Bug::RingTooShort) {
             return None;
         }
-        let start = self.frames.partition_point(|frame| frame.index <= Some(index));
-        Some(self.frames.range(start..).filter(move |frame| frame.concerns(node)))
+        Some(self.frames.range(self.frames.partition_point(|frame| frame.index <= Some(index))..))
+    }
+
+    /// The frames after an index that concern a node; `None` if some of them are gone.
+    pub fn since(&self, index: u64, node: u32) -> Option<impl Iterator<Item = &Arc<Frame>>> {
+        Some(self.after(index)?.filter(move |frame| frame.concerns(node)))
     }
 
     /// All frames that concern a node, and the index after which none is missing.
@@ -75,7 +86,7 @@ mod tests {
     use super::*;
 
     fn frame(index: u64) -> Arc<Frame> {
-        Arc::new(Frame { nodes: vec![1 + (index % 2) as u32], ..Frame::of_entry(index, Default::default()) })
+        Arc::new(Frame { nodes: vec![1 + (index % 2) as u32], ..Frame::of_entry(index, conclave_xmpp::Timestamp(index)) })
     }
 
     fn indexes(ring: &Ring, after: u64, node: u32) -> Option<Vec<u64>> {
@@ -99,10 +110,12 @@ mod tests {
         (1..=FRAMES_MAX as u64 + 10).for_each(|index| ring.push(frame(index)));
         assert_eq!(indexes(&ring, 9, 1), None);
         assert!(indexes(&ring, 10, 1).is_some());
-        ring.trim(1000);
+        ring.trim(1000, 100);
+        assert!(indexes(&ring, 900, 1).is_some() && indexes(&ring, 899, 1).is_none());
+        ring.trim(1000, 0);
         assert_eq!(indexes(&ring, 999, 1), None);
         assert!(indexes(&ring, 1000, 1).is_some());
-        ring.trim(u64::MAX);
+        ring.trim(u64::MAX, 0);
         assert_eq!(ring.frames.len(), FRAMES_MIN);
 
         let heavy = |index| {

@@ -7,7 +7,6 @@ use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
 use super::Shard;
 use crate::delivery::answer::{BoundAt, FoundRoom, RoomLine};
 use crate::delivery::request::{Search, WhichSessions};
-use crate::incarnation::Incarnation;
 
 impl Shard {
     /// The public rooms, by address (XEP-0045 §6.3).
@@ -49,7 +48,11 @@ impl Shard {
             of.as_ref().is_none_or(|of| of.resource().is_none() || of.as_str() == jid.as_str())
                 && behind.as_ref().is_none_or(|behind| order(jid) > *behind)
         };
-        let at = |bound: &BoundSession| BoundAt { session: bound.session.clone(), node: Incarnation::of(bound.attachment).node };
+        let at = |bound: &BoundSession| BoundAt {
+            session: bound.session.clone(),
+            node: bound.attachment.node(),
+            moves: bound.resumption.map(|resumption| resumption.moves),
+        };
         of_account.chain(all).filter(is_meant).take(*max as usize).map(at).collect()
     }
 }

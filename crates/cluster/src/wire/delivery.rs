@@ -1,5 +1,6 @@
 //! The words between edges and homes as bytes (`proto/delivery.proto`). The generated types never leave this module.
 
+mod answers;
 mod letters;
 mod listings;
 mod parts;
@@ -8,17 +9,17 @@ use std::sync::Arc;
 
 use conclave_accounts::sessions::SessionRequest;
 use conclave_xmpp::{
-    Attachment, BareJid, Encoded, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
+    Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
 };
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
-use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
 use crate::delivery::frame::Direct;
-use crate::delivery::request::{Ask, Request, Search, WhichSessions};
+use crate::delivery::request::{Ask, Request, Resume, Search, WhichSessions};
 use crate::delivery::{EncodedFrame, Part, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::Undecodable;
+use answers::{decode_answer, encode_answer};
 use parts::{decode_part, encode_part};
 
 #[allow(missing_docs, clippy::all)]
@@ -213,113 +214,25 @@ fn name(name: StanzaName) -> proto::StanzaName {
 }
 
 fn encode_direct(direct: &Direct) -> proto::Direct {
+    let to = |to| proto::Direct { session: Some(session(to)), ..proto::Direct::default() };
     match direct {
-        Direct::Stanza { session: to, node, bytes } => {
-            proto::Direct { session: Some(session(to)), stanza: Some(bytes.clone().into()), node: *node, ended: false }
+        Direct::Stanza { session, node, bytes } => {
+            proto::Direct { stanza: Some(bytes.clone().into()), node: *node, ..to(session) }
         }
-        Direct::Replaced(to) => proto::Direct { session: Some(session(to)), stanza: None, node: 0, ended: false },
-        Direct::Ended(to) => proto::Direct { session: Some(session(to)), stanza: None, node: 0, ended: true },
+        Direct::Replaced(session) => to(session),
+        Direct::Ended(session) => proto::Direct { ended: true, ..to(session) },
+        Direct::Moved { session, moves } => proto::Direct { moves: Some(*moves), ..to(session) },
     }
 }
 
 fn decode_direct(direct: proto::Direct) -> Decoded<Direct> {
     let session = read_session(direct.session)?;
-    Ok(match direct.stanza {
-        Some(bytes) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },
-        None if direct.ended => Direct::Ended(session),
-        None => Direct::Replaced(session),
+    Ok(match (direct.stanza, direct.moves) {
+        (Some(bytes), _) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },
+        (None, Some(moves)) => Direct::Moved { session, moves },
+        (None, None) if direct.ended => Direct::Ended(session),
+        (None, None) => Direct::Replaced(session),
     })
-}
-
-fn encode_answer(answer: &Answer) -> proto::Answer {
-    use proto::answer::Verdict as To;
-    let verdict = match &answer.verdict {
-        Verdict::Done => None,
-        Verdict::Relayed => Some(To::Relayed(proto::Nothing {})),
-        Verdict::TooManySessions => Some(To::TooManySessions(proto::Nothing {})),
-        Verdict::Behind(id) => Some(To::Behind(*id)),
-        Verdict::Replaced => Some(To::Replaced(proto::Nothing {})),
-        Verdict::Unreadable => Some(To::Unreadable(proto::Nothing {})),
-        Verdict::Reply(reply) => Some(To::Reply(reply.rest.clone())),
-        Verdict::Listings(rooms) => {
-            Some(To::Listings(proto::Listings { listings: rooms.iter().map(listings::encode).collect() }))
-        }
-        Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
-        Verdict::AskAccount(account) => Some(To::AskAccount(account.to_string())),
-        Verdict::Letters(all) => Some(To::Letters(proto::Letters { letters: all.iter().map(letters::encode).collect() })),
-        Verdict::Declined => Some(To::Declined(proto::Nothing {})),
-        Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
-        Verdict::Rooms(rooms) => {
-            let room = |room: &RoomLine| proto::Room {
-                jid: room.jid.clone(),
-                occupants: room.occupants,
-                detached: room.detached,
-                persistent: room.persistent,
-                traits: room.traits.clone(),
-            };
-            Some(To::Rooms(proto::Rooms { rooms: rooms.iter().map(room).collect() }))
-        }
-        Verdict::Found(rooms) => {
-            let room = |room: &FoundRoom| proto::FoundRoom {
-                jid: room.jid.clone(),
-                affiliation: room.affiliation.clone(),
-                nicks: room.nicks.clone(),
-                used_ms: room.used.map(|used| used.0),
-            };
-            Some(To::Found(proto::FoundRooms { rooms: rooms.iter().map(room).collect() }))
-        }
-        Verdict::Sessions(sessions) => {
-            let bound = |bound: &BoundAt| proto::BoundSession { session: Some(session(&bound.session)), node: bound.node };
-            Some(To::Sessions(proto::BoundSessions { sessions: sessions.iter().map(bound).collect() }))
-        }
-    };
-    proto::Answer { session: answer.session, number: answer.number, verdict }
-}
-
-fn decode_answer(answer: proto::Answer) -> Answer {
-    use proto::answer::Verdict as From;
-    let verdict = match answer.verdict {
-        None => Verdict::Done,
-        Some(From::Relayed(_)) => Verdict::Relayed,
-        Some(From::TooManySessions(_)) => Verdict::TooManySessions,
-        Some(From::Behind(id)) => Verdict::Behind(id),
-        Some(From::Replaced(_)) => Verdict::Replaced,
-        Some(From::Unreadable(_)) => Verdict::Unreadable,
-        Some(From::Reply(rest)) => Verdict::Reply(Encoded { name: StanzaName::Iq, rest }),
-        Some(From::Listings(rooms)) => Verdict::Listings(rooms.listings.into_iter().map(listings::decode).collect()),
-        Some(From::Vcard(card)) => Verdict::VCard(card.xml.as_deref().map(Fragment::from_stored)),
-        Some(From::AskAccount(account)) => Verdict::AskAccount(BareJid::from_stored(&account)),
-        Some(From::Letters(all)) => {
-            all.letters.into_iter().map(letters::decode).collect::<Option<_>>().map_or(Verdict::Unreadable, Verdict::Letters)
-        }
-        Some(From::Declined(_)) => Verdict::Declined,
-        Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
-        Some(From::Rooms(rooms)) => {
-            let room = |room: proto::Room| RoomLine {
-                jid: room.jid,
-                occupants: room.occupants,
-                detached: room.detached,
-                persistent: room.persistent,
-                traits: room.traits,
-            };
-            Verdict::Rooms(rooms.rooms.into_iter().map(room).collect())
-        }
-        Some(From::Found(found)) => {
-            let room = |room: proto::FoundRoom| FoundRoom {
-                jid: room.jid,
-                affiliation: room.affiliation,
-                nicks: room.nicks,
-                used: room.used_ms.map(Timestamp),
-            };
-            Verdict::Found(found.rooms.into_iter().map(room).collect())
-        }
-        Some(From::Sessions(sessions)) => {
-            let bound =
-                |bound: proto::BoundSession| Some(BoundAt { session: read_session(bound.session).ok()?, node: bound.node });
-            Verdict::Sessions(sessions.sessions.into_iter().filter_map(bound).collect())
-        }
-    };
-    Answer { session: answer.session, number: answer.number, verdict }
 }
 
 fn encode_request(request: &Request) -> proto::Request {
@@ -343,6 +256,8 @@ fn encode_request(request: &Request) -> proto::Request {
         Ask::Session(SessionRequest::Presence { priority, .. }) => {
             To::Priority(proto::Priority { priority: priority.map(i32::from) })
         }
+        Ask::Session(SessionRequest::Resumable { .. }) => To::Resumable(proto::Nothing {}),
+        &Ask::Resume(Resume { moves, after, of_account }) => To::Resume(proto::Resume { moves, after, of_account }),
         Ask::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         Ask::Listings => To::Listings(proto::Nothing {}),
         Ask::VCardOf(account) => To::VcardOf(account.to_string()),
@@ -389,6 +304,8 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<Ask> {
         }
         From::Unbind(_) => Ask::Session(SessionRequest::Unbind { session: session.clone() }),
         From::Priority(said) => Ask::Session(SessionRequest::Presence { session: session.clone(), priority: priority(said)? }),
+        From::Resumable(_) => Ask::Session(SessionRequest::Resumable { session: session.clone() }),
+        From::Resume(proto::Resume { moves, after, of_account }) => Ask::Resume(Resume { moves, after, of_account }),
         From::EdgeEnds(_) => Ask::EdgeEnds,
         From::Listings(_) => Ask::Listings,
         From::VcardOf(account) => Ask::VCardOf(BareJid::from_stored(&account)),

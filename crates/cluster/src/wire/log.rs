@@ -11,6 +11,7 @@ use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 use prost::Message;
 
 use crate::incarnation::Incarnation;
+use crate::journal;
 use crate::meta::FEATURE_LEVEL;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::wire::{Decoded, Undecodable, sessions};
@@ -43,6 +44,9 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
         ShardChange::Moved { from, to } => To::Moved(proto::Moved { from: from.0, to: to.0 }),
+        ShardChange::Resumed { session: resumed, attachment, moves } => {
+            To::Resumed(proto::Resumed { session: Some(session(resumed)), attachment: attachment.0, moves: *moves })
+        }
         ShardChange::User { origin, to, stanza } => {
             from = Some(origin);
             To::User(proto::UserStanza { stanza: stanza.clone(), to: to.iter().map(session).collect() })
@@ -60,6 +64,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         acknowledged: entry.acknowledged,
         notes_use: entry.notes_use && level >= 3,
         archives: entry.archives && level >= 4,
+        resumes: entry.resumes && level >= journal::SINCE_LEVEL,
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
         change: Some(change),
@@ -88,6 +93,9 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),
         From::Moved(moved) => ShardChange::Moved { from: Attachment(moved.from), to: Attachment(moved.to) },
+        From::Resumed(proto::Resumed { session, attachment, moves }) => {
+            ShardChange::Resumed { session: read_session(session)?, attachment: Attachment(attachment), moves }
+        }
         From::User(user) => ShardChange::User {
             origin: origin.ok_or_else(|| lacks("who sent a stanza"))?,
             to: user.to.into_iter().map(|to| read_session(Some(to))).collect::<Decoded<_>>()?,
@@ -96,9 +104,9 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::Session(change) => ShardChange::Session { origin, change: sessions::decode_change(&change)? },
         change => ShardChange::Room { room: BareJid::from_stored(&entry.room), origin, change: decode_change(change)? },
     };
-    let proto::Entry { time_ms, clock_ms, epoch, number, acknowledged, notes_use, archives, .. } = entry;
+    let proto::Entry { time_ms, clock_ms, epoch, number, acknowledged, notes_use, archives, resumes, .. } = entry;
     let (time, clock) = (Timestamp(time_ms), ClockTime(clock_ms));
-    Ok(ShardEntry { time, clock, epoch, number, acknowledged, notes_use, archives, change })
+    Ok(ShardEntry { time, clock, epoch, number, acknowledged, notes_use, archives, resumes, change })
 }
 
 fn encode_origin(origin: &Origin, level: u32) -> proto::Origin {

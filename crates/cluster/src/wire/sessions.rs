@@ -1,6 +1,6 @@
 //! Bound sessions and their changes as bytes (`proto/sessions.proto`). The generated types never leave this file.
 
-use conclave_accounts::sessions::{BoundSession, Replaced, SessionChange};
+use conclave_accounts::sessions::{BoundSession, Replaced, Resumption, SessionChange};
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use prost::Message;
 
@@ -35,6 +35,9 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
             To::Moved(proto::Moved { session: Some(from_session(session)), attachment: attachment.0 })
         }
         SessionChange::VCard { account, vcard } => To::Vcard(from_vcard(account, vcard.as_ref())),
+        SessionChange::Resumable { session, moves } => {
+            To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves })
+        }
     };
     proto::Change { change: Some(change) }.encode_to_vec()
 }
@@ -55,6 +58,7 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
             SessionChange::Priority { session: to_session(said.session)?, priority: to_priority(said.priority)? }
         }
         From::Vcard(card) => to_vcard(&card),
+        From::Resumable(said) => SessionChange::Resumable { session: to_session(said.session)?, moves: said.moves },
         From::Ended(attachment) => SessionChange::Ended { attachment: Attachment(attachment) },
         From::Moved(moved) => {
             SessionChange::Moved { session: to_session(moved.session)?, attachment: Attachment(moved.attachment) }
@@ -68,6 +72,8 @@ pub(crate) fn encode_bound(bound: &BoundSession) -> Vec<u8> {
         session: Some(from_session(&bound.session)),
         attachment: bound.attachment.0,
         priority: bound.priority.map(i32::from),
+        moves: bound.resumption.map(|resumption| resumption.moves),
+        detached: bound.is_detached(),
     }
     .encode_to_vec()
 }
@@ -79,6 +85,7 @@ pub(crate) fn decode_bound(bytes: &[u8]) -> Decoded<BoundSession> {
         session: to_session(stored.session)?,
         attachment: Attachment(stored.attachment),
         priority: to_priority(stored.priority)?,
+        resumption: stored.moves.map(|moves| Resumption { moves, is_detached: stored.detached }),
     })
 }
 
@@ -114,7 +121,7 @@ fn to_replaced(holder: proto::Holder) -> Decoded<Replaced> {
     Ok(Replaced { session: to_session(holder.session)?, attachment: Attachment(holder.attachment) })
 }
 
-fn to_priority(priority: Option<i32>) -> Decoded<Option<i8>> {
+pub(super) fn to_priority(priority: Option<i32>) -> Decoded<Option<i8>> {
     priority.map(i8::try_from).transpose().map_err(|_| Undecodable::lacks("a priority from -128 to 127"))
 }
 
@@ -156,7 +163,12 @@ mod tests {
     fn what_is_on_disk_keeps_its_form() {
         let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let mut lines: Vec<String> = changes().iter().map(|change| hex(encode_change(change))).collect();
-        lines.push(hex(encode_bound(&BoundSession { session: session(), attachment: Attachment(9), priority: Some(-1) })));
+        lines.push(hex(encode_bound(&BoundSession {
+            session: session(),
+            attachment: Attachment(9),
+            priority: Some(-1),
+            resumption: None,
+        })));
         expect![[r#"
             0a1f0a170a12616461406c6f63616c686f73742f6465736b10ac02108280808010
             0a210a170a12616461406c6f63616c686f73742f6465736b10ac02108280808010200a

@@ -5,7 +5,7 @@ use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
 use prost::Message;
 
-use crate::shard::repeats::Logged;
+use crate::shard::repeats::{Holder, Logged};
 use crate::wire::Undecodable;
 
 #[allow(missing_docs)]
@@ -45,7 +45,8 @@ pub fn decode_head(bytes: &[u8]) -> Result<Head, Undecodable> {
 /// Encodes the remembered requests of a session.
 pub fn encode_repeats(logged: &Logged) -> Vec<u8> {
     let (numbers, indexes) = logged.numbers.iter().copied().unzip();
-    proto::Repeats { newest: logged.newest, numbers, indexes }.encode_to_vec()
+    let Holder { node, moves } = logged.holder.unwrap_or_default();
+    proto::Repeats { newest: logged.newest, numbers, indexes, time_ms: logged.time.0, node, moves }.encode_to_vec()
 }
 
 /// Reads the remembered requests of a session.
@@ -54,5 +55,7 @@ pub fn decode_repeats(bytes: &[u8]) -> Result<Logged, Undecodable> {
     if repeats.numbers.len() != repeats.indexes.len() {
         return Err(Undecodable::lacks("an index for each number"));
     }
-    Ok(Logged { newest: repeats.newest, numbers: repeats.numbers.into_iter().zip(repeats.indexes).collect() })
+    let holder = (repeats.node != 0).then_some(Holder { node: repeats.node, moves: repeats.moves });
+    let numbers = repeats.numbers.into_iter().zip(repeats.indexes).collect();
+    Ok(Logged { newest: repeats.newest, time: Timestamp(repeats.time_ms), numbers, holder })
 }

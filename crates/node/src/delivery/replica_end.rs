@@ -8,7 +8,6 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use conclave_cluster::Incarnation;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
-use conclave_raft::Caller;
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -18,8 +17,8 @@ use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 use tracing::debug;
 
-use super::SUBSCRIBED_MAX;
 use super::bytes_codec::BytesCodec;
+use super::{SUBSCRIBED_MAX, caller};
 use crate::metrics::Metrics;
 use crate::shard_task::{EdgeStream, Replicas, ToShard};
 
@@ -42,9 +41,7 @@ impl DeliveryService {
     }
 
     async fn attend(self, request: Request<Streaming<Bytes>>) -> Result<Response<ToEdges>, Status> {
-        let caller = request.extensions().get::<Caller>().cloned();
-        let node = caller.and_then(|caller| u32::try_from(caller.node.0).ok());
-        let node = node.ok_or_else(|| Status::unauthenticated("only nodes attend shards"))?;
+        let node = caller(&request)?;
         let mut words = request.into_inner();
         let Some(ToHome::Attend(attend)) = next_word(&mut words).await? else {
             return Err(Status::invalid_argument("the first word of an edge is Attend"));

@@ -81,6 +81,8 @@ reasons! {
         Ended = "ended",
         /// This node stops or is drained.
         Stopped = "stopped",
+        /// It goes on at another node.
+        Moved = "moved",
     }
 }
 

@@ -31,9 +31,8 @@ pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, ask: Ask) -> R
     let answered = session.requests.ask(shard, ask).await.await;
     answered.map_err(|_| Unanswered::NodeEnds)?;
     // The home has answered after everything that the request led to.
-    session.outflow.take_ready();
     let mut sent = Vec::new();
     let handle = session.handle().clone();
-    handle.outbound().batch(&mut session.outflow, &handle.to, Framing::Stream).write(&mut sent).await?;
+    session.outflow.batch(handle.outbound(), &handle.to, Framing::Stream).write(&mut sent).await?;
     Ok(sent)
 }

@@ -31,7 +31,7 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     let ask = Ask::Session(SessionRequest::Bind { session, attachment: Default::default() });
     // The semaphore is never closed.
     let permit = handle.unanswered.clone().acquire_owned().await.ok();
-    match hub.ask(handle, shard, ask, Turn { permit, stanza: None }).await {
+    match hub.ask(handle, shard, ask, Turn { permit, ..Turn::default() }).await {
         Ok(Some(Verdict::Done)) => {}
         Ok(Some(Verdict::Behind(id))) => return Err(NotBound::Behind(id)),
         Ok(Some(Verdict::TooManySessions)) => return Err(NotBound::TooMany),
@@ -73,8 +73,10 @@ fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     drop(standing);
     let handle = handle.clone();
     tokio::spawn(async move {
-        if answer.await == Ok(Some(Verdict::Replaced)) {
-            handle.end(End::Replaced);
+        match answer.await {
+            Ok(Some(Verdict::Replaced)) => handle.end(End::Replaced),
+            Ok(Some(Verdict::Moved)) => handle.end(End::Moved),
+            _ => {}
         }
     });
 }

@@ -7,10 +7,12 @@ use bytes::Bytes;
 use conclave_accounts::rooms::RoomsOfSession;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::Session;
+use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::element::escape_attribute;
 use tokio::sync::{Notify, Semaphore};
 
-use crate::outbound::{Outbound, OutboundLimits, Outflow, Outgoing};
+use super::kept::Kept;
+use crate::outbound::Outbound;
 
 /// A bound session, for everybody who sends to it.
 #[derive(Debug)]
@@ -19,13 +21,15 @@ pub struct SessionHandle {
     pub session: Session,
     /// Its JID as it stands in `to`.
     pub to: Bytes,
-    /// The number of its next request.
+    /// The number of its next request, unless that has the number of a stanza.
     pub next_number: AtomicU64,
     /// Requests that it may still leave unanswered.
     pub unanswered: Arc<Semaphore>,
     standing: Mutex<Standing>,
     rooms: Mutex<RoomsOfSession>,
     outbound: Outbound,
+    /// Only if the session is in the journal of this node.
+    pub(super) kept: OnceLock<Box<Kept>>,
     end: OnceLock<End>,
     ended: Notify,
 }
@@ -54,15 +58,17 @@ pub enum End {
     ByAdministrator,
     /// The node stops.
     Stopped,
+    /// It goes on at another node.
+    Moved,
 }
 
 impl SessionHandle {
     /// Nobody has asked its account's home about it yet.
-    pub fn new(session: Session, limits: OutboundLimits) -> (SessionHandle, Outflow) {
+    pub fn new(session: Session, limits: Amount) -> SessionHandle {
         let mut to = String::new();
         escape_attribute(&mut to, session.jid.as_str());
-        let (outbound, outflow) = Outbound::new(limits, to.len());
-        let handle = SessionHandle {
+        let outbound = Outbound::new(limits, to.len());
+        SessionHandle {
             session,
             to: Bytes::from(to),
             next_number: AtomicU64::new(1),
@@ -70,17 +76,18 @@ impl SessionHandle {
             standing: Mutex::default(),
             rooms: Mutex::default(),
             outbound,
+            kept: OnceLock::new(),
             end: OnceLock::new(),
             ended: Notify::new(),
-        };
-        (handle, outflow)
+        }
     }
 
-    /// Queues something. A session that lets its queue fill up is ended.
-    pub fn push(&self, outgoing: Outgoing) {
-        if self.outbound.push(outgoing).is_err() {
+    /// Queues a stanza of a shard, or of this node. A session that lets its queue fill up is ended.
+    pub fn push(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing) {
+        if self.outbound.push(shard, outgoing).is_err() {
             self.end(End::SlowReader);
         }
+        self.touch();
     }
 
     /// Its standing. Requests about the binding are made while this is held, so that they reach the home in order.
@@ -101,8 +108,13 @@ impl SessionHandle {
     /// Asks the connection to end the session; the first reason counts.
     pub fn end(&self, end: End) {
         if self.end.set(end).is_ok() {
-            self.ended.notify_one();
+            self.ended.notify_waiters();
         }
+    }
+
+    /// Why the session is to be ended, or was.
+    pub fn why_ended(&self) -> Option<End> {
+        self.end.get().copied()
     }
 
     /// Whether the session is to be ended, or was.
@@ -113,10 +125,11 @@ impl SessionHandle {
     /// Waits until the session is to be ended. Cancel-safe.
     pub async fn ended(&self) -> End {
         loop {
+            let ended = self.ended.notified();
             if let Some(end) = self.end.get() {
                 return *end;
             }
-            self.ended.notified().await;
+            ended.await;
         }
     }
 }

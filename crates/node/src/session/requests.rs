@@ -3,21 +3,27 @@
 mod vcards;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::edge::PATIENCE_MS;
+use conclave_cluster::journal::numbers;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use conclave_xmpp::backlog::{Backlog, Outgoing};
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza, StanzaError};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
 use super::LEAVE_MAX;
 use super::handle::SessionHandle;
-use super::tally::{Turn, Unhandled};
+use super::tally::{Numbered, Turn, Unhandled};
+use crate::bouncing;
 use crate::hub::{Answer, Hub};
+use crate::journal::Mode;
 use crate::metrics::Refused;
-use crate::outbound::Outgoing;
 
 /// The way of a session's stanzas into the node.
 pub struct Requests {
@@ -32,13 +38,18 @@ pub struct Requests {
 }
 
 impl Requests {
-    pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>) -> Requests {
-        Requests { hub, handle, shards: BTreeSet::new(), entering: Vec::new(), routed: Weak::new() }
+    pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>, shards: BTreeSet<u16>) -> Requests {
+        Requests { hub, handle, shards, entering: Vec::new(), routed: Weak::new() }
     }
 
     /// All of it, for the task that ends the session; this one knows of no rooms any more.
     pub(super) fn take(&mut self) -> Requests {
-        Requests { shards: std::mem::take(&mut self.shards), ..Requests::new(self.hub.clone(), self.handle.clone()) }
+        Requests::new(self.hub.clone(), self.handle.clone(), std::mem::take(&mut self.shards))
+    }
+
+    /// The shards in whose rooms the session may be.
+    pub(super) fn shards(&self) -> impl Iterator<Item = u16> {
+        self.shards.iter().copied()
     }
 
     /// The node.
@@ -53,17 +64,13 @@ impl Requests {
 
     /// Asks a shard. Waits while the session leaves too much unanswered.
     pub async fn ask(&self, shard: u16, ask: Ask) -> Answer {
-        // A request that has to be carried out in any case does not wait for others that have not.
-        let turn = match ask.is_repeated_until_answered() {
-            true => Turn { permit: None, stanza: self.routed.upgrade() },
-            false => self.turn().await,
-        };
-        self.hub.ask(&self.handle, shard, ask, turn)
+        self.hub.ask(&self.handle, shard, ask, self.turn().await)
     }
 
     async fn turn(&self) -> Turn {
         // The semaphore is never closed.
-        Turn { permit: self.handle.unanswered.clone().acquire_owned().await.ok(), stanza: self.routed.upgrade() }
+        let (permit, stanza) = (self.handle.unanswered.clone().acquire_owned().await.ok(), self.routed.upgrade());
+        Turn { permit, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
     }
 
     /// Sends a stanza to a room or its occupants. The home's answer comes as a stanza, if at all.
@@ -78,9 +85,26 @@ impl Requests {
             return self.reply(stanza.error_reply(&error));
         }
         let shard = self.hub.shard_of(&room);
-        self.shards.insert(shard);
+        if !self.list(shard).await {
+            return self
+                .reply(stanza.error_reply(&StanzaError::wait("the other servers cannot be reached at the moment; try again")));
+        }
         let answer = self.ask(shard, Ask::Room(room, stanza)).await;
         self.entering.extend(enters.then_some(answer));
+    }
+
+    /// Notes that the session asks the rooms of a shard. The keeper has to know that first, because the next node asks only these
+    /// shards for the session. Returns whether it does.
+    async fn list(&mut self, shard: u16) -> bool {
+        if !self.shards.contains(&shard) && self.handle.is_kept() {
+            self.handle.change_cover(|cover| cover.shards.extend([(shard, None)]));
+            // In a box, so that the task of each connection does not grow by it.
+            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), self.hub.journal.flush())).await.is_err() {
+                return false;
+            }
+        }
+        self.shards.insert(shard);
+        true
     }
 
     /// Judges whether the session may enter one more room. Only a session near its limit waits here.
@@ -106,16 +130,40 @@ impl Requests {
         let session = self.handle.session.clone();
         let shard = self.hub.shard_of(&session.jid.to_bare());
         self.handle.standing().priority = priority;
+        self.handle.change_cover(|cover| cover.priority = priority);
         // If it fails, the session is reached as before.
         let _ = self.ask(shard, Ask::Session(SessionRequest::Presence { session, priority })).await.await;
     }
 
+    /// The session ends: no other node may resume it, and it leaves all rooms. Private messages that its client has not read go
+    /// back. A client that `has_closed` its stream in order reads all stanzas, though it may not say so.
+    pub async fn end_in_rooms(&mut self, has_closed: bool) {
+        self.routed = Weak::new();
+        if self.handle.moves().is_some() {
+            self.handle.unkeep();
+            self.handle.set_mode(Mode::Alone);
+            self.handle.next_number.fetch_max(numbers::ENDING, Ordering::Relaxed);
+        }
+        if has_closed {
+            self.handle.outbound().with(Backlog::end_counting);
+        } else if !self.shards.is_empty() {
+            let unread = self.handle.outbound().with(|backlog| backlog.whole()).stanzas;
+            for (room, error) in bouncing::whispers(&self.handle.session, &self.hub.service_domain, unread.into()) {
+                drop(self.hub.ask(&self.handle, self.hub.shard_of(&room), Ask::Room(room, error), Turn::default()));
+            }
+        }
+        self.leave_rooms(&[]).await;
+    }
+
     /// Leaves all rooms. Returns when that is committed, or after `LEAVE_MAX`.
     pub async fn leave_rooms(&mut self, presence: &[Element]) {
-        let mut answers = Vec::new();
-        for shard in std::mem::take(&mut self.shards) {
-            answers.push(self.ask(shard, Ask::LeaveRooms(presence.to_vec())).await);
-        }
+        // The stanza's own number may be taken by its priority.
+        let numbered = self.routed.upgrade().and_then(|stanza| stanza.numbered());
+        let numbered = numbered.map(|numbered| Numbered { number: numbered.number + 1, ..numbered });
+        // This has to be carried out in any case, so it does not wait for requests that have not.
+        let leave =
+            |shard| self.hub.ask(&self.handle, shard, Ask::LeaveRooms(presence.to_vec()), Turn { numbered, ..Turn::default() });
+        let answers: Vec<Answer> = std::mem::take(&mut self.shards).into_iter().map(leave).collect();
         let all = async {
             for answer in answers {
                 // An answer that never comes means that the process ends.
@@ -128,7 +176,7 @@ impl Requests {
     /// Answers the client from this node.
     pub fn reply(&self, stanza: Option<Encoded>) {
         if let Some(stanza) = stanza {
-            self.handle.push(Outgoing::Stanza(stanza));
+            self.handle.push(None, Outgoing::Stanza(stanza));
         }
     }
 }

@@ -6,10 +6,10 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, JidError, Session};
 
 use crate::metrics::Metrics;
-use crate::outbound::{OutboundLimits, Outflow, Outgoing};
 use crate::session::handle::{End, SessionHandle};
 
 /// The ids of sessions are unique if the numbers of all nodes are below this.
@@ -21,13 +21,13 @@ pub struct SessionTable {
     accounts: RwLock<HashMap<BareJid, Vec<Arc<SessionHandle>>>>,
     node: u32,
     next_id: AtomicU64,
-    limits: OutboundLimits,
+    limits: Amount,
     metrics: Arc<Metrics>,
 }
 
 impl SessionTable {
     /// An empty table of a node. Its ids are above those of every earlier process of the node, and no other node gives the same.
-    pub fn new(limits: OutboundLimits, node: u32, metrics: Arc<Metrics>) -> SessionTable {
+    pub fn new(limits: Amount, node: u32, metrics: Arc<Metrics>) -> SessionTable {
         let next_id = AtomicU64::new(id_at_this_moment(node));
         SessionTable { accounts: RwLock::default(), node, next_id, limits, metrics }
     }
@@ -48,14 +48,27 @@ impl SessionTable {
     }
 
     /// Makes a session. The home of its account has yet to decide whether it holds its full JID.
-    pub fn begin(&self, account: &BareJid, resource: &str) -> Result<(Arc<SessionHandle>, Outflow), JidError> {
-        let session = Session { jid: account.with_resource(resource)?, id: self.next_id() };
-        let (handle, outflow) = SessionHandle::new(session, self.limits);
-        let handle = Arc::new(handle);
+    pub fn begin(&self, account: &BareJid, resource: &str) -> Result<Arc<SessionHandle>, JidError> {
+        let handle = self.make(Session { jid: account.with_resource(resource)?, id: self.next_id() });
+        self.put(&handle);
+        Ok(handle)
+    }
+
+    /// A session that no edge finds yet.
+    pub(super) fn make(&self, session: Session) -> Arc<SessionHandle> {
+        Arc::new(SessionHandle::new(session, self.limits))
+    }
+
+    pub(super) fn put(&self, handle: &Arc<SessionHandle>) {
         let mut accounts = self.accounts.write().unwrap_or_else(PoisonError::into_inner);
-        accounts.entry(account.clone()).or_default().push(handle.clone());
+        accounts.entry(handle.session.jid.to_bare()).or_default().push(handle.clone());
         self.metrics.sessions.inc();
-        Ok((handle, outflow))
+    }
+
+    /// The handle of a session that is here.
+    pub fn find(&self, session: &Session) -> Option<Arc<SessionHandle>> {
+        let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
+        accounts.get(&session.jid.to_bare())?.iter().find(|handle| handle.session.id == session.id).cloned()
     }
 
     /// Forgets a session.
@@ -64,7 +77,7 @@ impl SessionTable {
         let mut accounts = self.accounts.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(sessions) = accounts.get_mut(&account) {
             let before = sessions.len();
-            sessions.retain(|other| other.session.id != handle.session.id);
+            sessions.retain(|other| !std::ptr::eq(&**other, handle));
             self.metrics.sessions.dec_by((before - sessions.len()) as i64);
             if sessions.is_empty() {
                 accounts.remove(&account);
@@ -106,26 +119,55 @@ impl SessionTable {
     }
 }
 
-impl conclave_cluster::Sessions for SessionTable {
+/// The sessions of this node, as the edge of one shard sends to them.
+#[derive(Debug)]
+pub struct ShardSessions {
+    pub table: Arc<SessionTable>,
+    pub shard: u16,
+}
+
+impl ShardSessions {
+    fn push(&self, to: &Arc<SessionHandle>, outgoing: Outgoing) {
+        self.table.metrics.deliveries.inc();
+        to.push(Some(self.shard), outgoing);
+    }
+
+    fn offer(&self, to: &Arc<SessionHandle>, bytes: &[u8], kind: fn(Bytes) -> Outgoing) -> bool {
+        let takes = !to.outbound().is_crowded();
+        if takes {
+            self.push(to, kind(Bytes::copy_from_slice(bytes)));
+        }
+        takes
+    }
+}
+
+impl conclave_cluster::Sessions for ShardSessions {
     type Handle = Arc<SessionHandle>;
 
     fn find(&self, session: &Session) -> Option<Arc<SessionHandle>> {
-        let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
-        accounts.get(&session.jid.to_bare())?.iter().find(|handle| handle.session.id == session.id).cloned()
+        self.table.find(session)
     }
 
     fn send(&self, to: &Arc<SessionHandle>, stanza: &Encoded) {
-        self.metrics.deliveries.inc();
-        to.push(Outgoing::Stanza(stanza.clone()));
+        self.push(to, Outgoing::Stanza(stanza.clone()));
     }
 
     fn send_whole(&self, to: &Arc<SessionHandle>, bytes: &[u8]) -> bool {
-        let takes = !to.outbound().is_crowded();
-        if takes {
-            self.metrics.deliveries.inc();
-            to.push(Outgoing::Whole(Bytes::copy_from_slice(bytes)));
+        self.offer(to, bytes, Outgoing::Whole)
+    }
+
+    fn send_copy(&self, to: &Arc<SessionHandle>, bytes: &[u8]) -> bool {
+        self.offer(to, bytes, Outgoing::Copy)
+    }
+
+    fn moved(&self, session: &Arc<SessionHandle>, moves: u32) {
+        if session.moves().is_some_and(|own| own < moves) {
+            session.end(End::Moved);
         }
-        takes
+    }
+
+    fn caught_up(&self, session: &Arc<SessionHandle>, stanzas: Vec<Outgoing>) {
+        session.outbound().caught_up(self.shard, stanzas);
     }
 
     fn seated(&self, session: &Arc<SessionHandle>, room: &BareJid, sits: bool) {
@@ -154,14 +196,14 @@ mod tests {
     #[test]
     fn sessions_and_what_they_are_sent_are_counted() {
         let metrics = Arc::new(Metrics::new());
-        let limits = OutboundLimits { bytes_max: 1000, stanzas_max: 10 };
-        let table = SessionTable::new(limits, 3, metrics.clone());
+        let limits = Amount { bytes: 1000, stanzas: 10 };
+        let table = Arc::new(SessionTable::new(limits, 3, metrics.clone()));
         let account = BareJid::parse("ann@h").unwrap();
-        let (one, _outflow) = table.begin(&account, "phone").unwrap();
-        let (other, _outflow_too) = table.begin(&account, "phone").unwrap();
+        let one = table.begin(&account, "phone").unwrap();
+        let other = table.begin(&account, "phone").unwrap();
         assert!(one.session.id < other.session.id);
         assert_eq!((metrics.sessions.get(), table.len()), (2, 2));
-        assert!(conclave_cluster::Sessions::send_whole(&table, &one, b"<message/>"));
+        assert!(conclave_cluster::Sessions::send_whole(&ShardSessions { table: table.clone(), shard: 0 }, &one, b"<message/>"));
         assert_eq!(metrics.deliveries.get(), 1);
         table.forget(&one);
         table.forget(&one);

@@ -95,8 +95,8 @@ limits! {
     /// instead.
     log_entries_kept: u64 = 1_000, 0..=10_000_000, "entries";
     /// Seconds for which a session whose connection broke waits for its client to resume it (XEP-0198). Meanwhile it stays in its
-    /// rooms, and its stanzas wait within the limits of its queue. Only this node has them.
-    resume_seconds_max: u32 = 0, 0..=86_400, "seconds; 0 for no resumption";
+    /// rooms, and its stanzas wait within the limits of its queue. If its node dies, it waits for `detach_grace_ms`.
+    resume_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no resumption";
     /// Seconds after which a new room that its creator does not configure opens as it is.
     room_lock_seconds_max: u32 = 300, 1..=86_400, "seconds", for_all;
 }

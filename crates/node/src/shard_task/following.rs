@@ -6,6 +6,7 @@ use conclave_raft::{Applied, Step};
 use tracing::error;
 
 use super::ShardTask;
+use crate::planted::{self, Bug};
 
 /// How many steps the task takes at once before it looks at other events.
 const STEPS_AT_ONCE: usize = 256;
@@ -44,6 +45,9 @@ impl ShardTask {
             Step::Changes(answer) => {
                 let changes = self.driver.changes().into_iter();
                 let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into))).collect();
+                if planted::is(Bug::CheckpointAhead) {
+                    return answer.give(changes);
+                }
                 // The log forgets what a checkpoint has. Until then it can bring the messages to the archive once more.
                 self.shared.archives.synced(self.shard, || answer.give(changes));
             }

@@ -24,12 +24,12 @@ const TURNS: u8 = 8;
 /// A message's number is this times the number of its sender, plus a count.
 const OF_SENDER: u32 = 100_000;
 
-pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
+pub async fn measure(clusters: &Clusters, resumable: bool, rounds: usize) -> Result<()> {
     println!("chat: {OCCUPANTS} occupants, {SENDERS} senders, window {WINDOW}: processor time of all nodes per delivery");
     let mut spent: [Vec<f64>; 2] = Default::default();
     for round in 1..=rounds {
         for (nodes, spent) in [1, 3].into_iter().zip(&mut spent) {
-            spent.push(one(clusters, nodes, round).await?);
+            spent.push(one(clusters, nodes, resumable, round).await?);
         }
     }
     let [one, three] = spent.map(|spent| Figures::new(spent, "us"));
@@ -46,13 +46,13 @@ pub fn compare(one: &Figures, three: &Figures) {
 }
 
 /// Compares the first program with the second.
-pub async fn against(programs: [&Clusters; 2], rounds: usize) -> Result<()> {
+pub async fn against(programs: [&Clusters; 2], resumable: bool, rounds: usize) -> Result<()> {
     for round in 1..=rounds {
         for nodes in [1, 3] {
             let mut sides = Vec::new();
             for clusters in programs {
                 let cluster = clusters.start(nodes).await?;
-                sides.push((Room::fill(&cluster, &format!("chat{round}"), OCCUPANTS).await?, cluster));
+                sides.push((fill(&cluster, resumable && sides.is_empty(), round).await?, cluster));
             }
             let mut spent = [0.0; 2];
             for side in (0..2 * usize::from(TURNS)).map(|turn| turn % 2) {
@@ -70,9 +70,9 @@ pub async fn against(programs: [&Clusters; 2], rounds: usize) -> Result<()> {
     Ok(())
 }
 
-async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<f64> {
+async fn one(clusters: &Clusters, nodes: usize, resumable: bool, round: usize) -> Result<f64> {
     let cluster = clusters.start(nodes).await?;
-    let mut room = Room::fill(&cluster, &format!("chat{round}"), OCCUPANTS).await?;
+    let mut room = fill(&cluster, resumable, round).await?;
     let start = Instant::now();
     let spent = talk(&cluster, &mut room).await?;
     let rate = DELIVERIES / start.elapsed().as_secs_f64();
@@ -80,6 +80,16 @@ async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<f64> {
     drop(room);
     cluster.end().await?;
     Ok(spent)
+}
+
+async fn fill(cluster: &Cluster, resumable: bool, round: usize) -> Result<Room> {
+    let mut room = Room::fill(cluster, &format!("chat{round}"), OCCUPANTS).await?;
+    for occupant in room.occupants.iter_mut().filter(|_| resumable) {
+        // The room answers after the presences of all who came later.
+        occupant.client.ping(&room.address).await?;
+        occupant.client.enable().await?;
+    }
+    Ok(room)
 }
 
 /// Has all messages said and heard. Returns the microseconds per delivery.
@@ -113,6 +123,7 @@ async fn converse(mut occupant: Occupant, room: String, number: usize) -> Result
         if !occupant.client.ear.read().await? {
             return Err("a node ended a stream".into());
         }
+        let before = heard;
         may_say = 0;
         occupant.client.ear.marks(|mark| {
             if let Mark::Message(number) = mark {
@@ -120,6 +131,7 @@ async fn converse(mut occupant: Occupant, room: String, number: usize) -> Result
                 may_say += u32::from(sender && number / OF_SENDER == own);
             }
         });
+        lines.extend(occupant.client.count(heard - before));
     }
     Ok(occupant)
 }

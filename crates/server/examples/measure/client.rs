@@ -28,9 +28,14 @@ const TOLD_BYTES: usize = 300;
 /// The body of a message begins with its number, in this many digits.
 const DIGITS: usize = 7;
 
+/// The server asks for an acknowledgement after so many stanzas.
+const ACKNOWLEDGE_AT: usize = 32;
+
 pub struct Client {
     pub ear: Ear,
     pub mouth: OwnedWriteHalf,
+    /// With stream management: the messages that the client has, and those that it has acknowledged.
+    counted: Option<(usize, usize)>,
 }
 
 pub struct Ear {
@@ -54,7 +59,7 @@ impl Client {
         let tcp = TcpStream::connect(address).await?;
         tcp.set_nodelay(true)?;
         let (tcp, mouth) = tcp.into_split();
-        let mut client = Client { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth };
+        let mut client = Client { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None };
         let jid = FullJid::parse(&format!("{}@localhost/r{number}", ACCOUNTS[number % ACCOUNTS.len()]))?;
         for step in login::steps(&jid, "password") {
             client.exchange(&step.say, step.mark).await?;
@@ -71,6 +76,25 @@ impl Client {
             self.exchange(&format!("<iq type='set' id='o' to='{room}'>{form}</iq>"), "type='result'").await?;
         }
         Ok(())
+    }
+
+    /// Reads up to the answer to a ping.
+    pub async fn ping(&mut self, to: &str) -> Result<()> {
+        self.exchange(&format!("<iq type='get' id='all-read' to='{to}'><ping xmlns='urn:xmpp:ping'/></iq>"), "all-read").await
+    }
+
+    /// Enables resumption. From here on only messages may come, because the client counts nothing else.
+    pub async fn enable(&mut self) -> Result<()> {
+        self.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", " resume='true'").await?;
+        self.counted = Some((0, 0));
+        Ok(())
+    }
+
+    /// Counts so many messages. Returns the acknowledgement that the server has asked for by now.
+    pub fn count(&mut self, messages: usize) -> Option<String> {
+        let (has, told) = self.counted.as_mut()?;
+        *has += messages;
+        (*has >= *told + ACKNOWLEDGE_AT).then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{has}'/>")).inspect(|_| *told = *has)
     }
 
     async fn exchange(&mut self, said: &str, answer: &str) -> Result<()> {

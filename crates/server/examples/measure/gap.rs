@@ -26,7 +26,7 @@ const BEFORE: Duration = Duration::from_secs(2);
 const BEHIND: Duration = Duration::from_secs(3);
 
 /// How the home ends.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, clap::ValueEnum)]
 pub enum Ending {
     /// `kill -9`.
     Killed,
@@ -119,7 +119,7 @@ async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round
 }
 
 impl Ending {
-    async fn bring_about(self, cluster: &Cluster, node: usize) -> Result<()> {
+    pub async fn bring_about(self, cluster: &Cluster, node: usize) -> Result<()> {
         match self {
             Ending::Killed => cluster.signal(node, Signal::KILL),
             Ending::Stopped => cluster.signal(node, Signal::TERM),

@@ -6,16 +6,28 @@ use crate::cluster::Clusters;
 
 const SESSIONS: usize = 1000;
 
-pub async fn measure(clusters: &Clusters) -> Result<()> {
-    let cluster = clusters.start(1).await?;
-    // The first session also causes costs that all sessions share.
-    let mut clients = vec![Client::bind(cluster.nodes[0].c2s, SESSIONS).await?];
-    let before = cluster.resident()?;
-    for number in 0..SESSIONS {
-        clients.push(Client::bind(cluster.nodes[0].c2s, number).await?);
+/// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their keeper.
+pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
+    for nodes in [1, 3] {
+        let cluster = clusters.start(nodes).await?;
+        let (mut clients, mut before) = (Vec::new(), 0);
+        for number in 0..=SESSIONS {
+            let mut client = Client::bind(cluster.nodes[0].c2s, number).await?;
+            if resumable {
+                client.enable().await?;
+            }
+            clients.push(client);
+            // The first session also causes costs that all sessions share.
+            if number == 0 {
+                before = cluster.resident()?;
+            }
+        }
+        let after = cluster.resident()?;
+        let per_session = (after as f64 - before as f64) / SESSIONS as f64;
+        println!(
+            "idle, nodes: {nodes}: {SESSIONS} sessions: {after} KiB resident, {before} before: {per_session:.1} KiB a session"
+        );
+        cluster.end().await?;
     }
-    let after = cluster.resident()?;
-    let per_session = (after as f64 - before as f64) / SESSIONS as f64;
-    println!("idle: {SESSIONS} sessions: {after} KiB resident, {before} before: {per_session:.1} KiB a session");
-    cluster.end().await
+    Ok(())
 }

@@ -17,6 +17,7 @@ mod gap;
 mod heard;
 mod idle;
 mod latency;
+mod resumed;
 mod room;
 
 use std::error::Error;
@@ -43,6 +44,9 @@ struct Arguments {
     /// How often; each time with a new cluster [default: 5; kills 30, drains 10]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
+    /// The clients of `idle` and `chat`, and those of the first program of `against`, enable resumption (XEP-0198)
+    #[arg(long, global = true)]
+    resumable: bool,
 }
 
 #[derive(Subcommand)]
@@ -64,6 +68,11 @@ enum What {
     Drains,
     /// The same when it gets SIGTERM
     Stops,
+    /// The silence of 12 clients that resume when their node, which is also the room's home, ends: 50 messages a second
+    Resumes {
+        /// How the node ends
+        ending: Ending,
+    },
 }
 
 // One thread: the clients take one core at most, and need no locks.
@@ -74,12 +83,15 @@ async fn main() -> Result<()> {
     let rounds = |default: usize| arguments.rounds.map_or(default, usize::from);
     let measured = async {
         match arguments.what {
-            What::Idle => idle::measure(&clusters).await,
-            What::Chat => chat::measure(&clusters, rounds(5)).await,
-            What::Against { other } => chat::against([&clusters, &Clusters::new(Some(other), None)?], rounds(5)).await,
+            What::Idle => idle::measure(&clusters, arguments.resumable).await,
+            What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
+            What::Against { other } => {
+                chat::against([&clusters, &Clusters::new(Some(other), None)?], arguments.resumable, rounds(5)).await
+            }
             What::Latency => latency::measure(&clusters, rounds(5)).await,
             What::Kills => gap::measure(&clusters, Ending::Killed, rounds(30)).await,
             What::Drains => gap::measure(&clusters, Ending::Drained, rounds(10)).await,
+            What::Resumes { ending } => resumed::measure(&clusters, ending, rounds(10)).await,
             What::Stops => gap::measure(&clusters, Ending::Stopped, rounds(10)).await,
         }
     };

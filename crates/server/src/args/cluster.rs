@@ -81,8 +81,8 @@ other nodes reach it, and {host} the host of that address. It has to restart the
 there is one. Examples:
 
   conclave cluster roll --run 'ssh {host} systemctl restart conclave'
-  conclave cluster roll --to 0.3.0 --run 'scp conclave_0.3.0.deb {host}: && \
-ssh {host} \"apt-get install -y ./conclave_0.3.0.deb && systemctl restart conclave\"'
+  conclave cluster roll --to 0.4.0 --run 'scp conclave_0.4.0.deb {host}: && \
+ssh {host} \"apt-get install -y ./conclave_0.4.0.deb && systemctl restart conclave\"'
 
 The command stops at the first failure. Started again, it begins with the node that it left. With --to, it passes over the nodes that run that version already.";
 

@@ -14,6 +14,8 @@ use conclave_node::delivery::replica_end::DeliveryService;
 use conclave_node::home_terms::HomeTerms;
 use conclave_node::homes::Homes;
 use conclave_node::hub::Hub;
+use conclave_node::journal::Journal;
+use conclave_node::journal::keeper::Keeper;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
 use conclave_node::metrics::Metrics;
 use conclave_node::session::binding;
@@ -57,7 +59,9 @@ pub(super) async fn start(
     let standing = health.standing.clone();
     let archives = Archives::start(settings.dir.join(archives::DIR))
         .map_err(|cause| ClusterError::Failed(format!("the system gives no thread for the archives: {cause}")))?;
+    let keeper = Keeper::default();
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
+        .add_service(keeper.service())
         .add_service(StandingServer::new(standing.clone()))
         .add_service(ArchivesServer::new(archives.clone()));
     let mut cluster_settings = ClusterSettings::of(settings, addresses);
@@ -95,7 +99,15 @@ pub(super) async fn start(
             shard_task::start(shard_shared.clone(), shard, group, applied);
         }
     });
-    let hub = edges(settings, terms, &cluster, sessions.clone(), replicas.clone(), metrics.clone(), (letters, bounces, bounced));
+    let hub = edges(
+        settings,
+        terms,
+        &cluster,
+        (sessions.clone(), keeper),
+        replicas.clone(),
+        metrics.clone(),
+        (letters, bounces, bounced),
+    );
     vital::spawn("the letters of rooms", letters::deliver(Arc::downgrade(&hub), letters_sent));
     health::count(&metrics, &cluster, &replicas);
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, metrics })
@@ -131,7 +143,7 @@ fn edges(
     settings: &Settings,
     terms: watch::Receiver<HomeTerms>,
     cluster: &Cluster,
-    sessions: Arc<SessionTable>,
+    (sessions, keeper): (Arc<SessionTable>, Keeper),
     replicas: Arc<Replicas>,
     metrics: Arc<Metrics>,
     (letters, bounces, bounced): (mpsc::Sender<conclave_muc::Letter>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
@@ -140,6 +152,7 @@ fn edges(
     let missed = watch::Sender::new(BTreeSet::new());
     let shared = edge_task::Shared {
         sessions,
+        journal: Journal::new(shards),
         replicas,
         raft: cluster.raft().clone(),
         me: cluster.me(),
@@ -150,7 +163,7 @@ fn edges(
         letters,
         metrics,
     };
-    let hub = Hub::start(settings.domain.clone(), settings.service_domain.clone(), terms, shards, shared, bounced);
+    let hub = Hub::start(settings.domain.clone(), settings.service_domain.clone(), terms, (shards, keeper), shared, bounced);
     vital::spawn("the watch over this node's life", live_on(cluster.me(), hub.clone()));
     vital::spawn("the watch over what this node missed", bind_what_was_missed(missed, hub.clone()));
     hub

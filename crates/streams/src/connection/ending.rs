@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use conclave_node::metrics::SessionEnd;
+use conclave_node::session::handle::End;
 use conclave_xmpp::stream_error::StreamError;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
@@ -53,9 +54,7 @@ impl Connection {
     /// The client has closed its stream. Its leaves are committed, and the presences that follow from them are written, before we close ours.
     pub(super) async fn leave(&mut self) -> io::Result<()> {
         if let Some(session) = &mut self.session {
-            session.requests.leave_rooms(&[]).await;
-            // A client that closes in order has read its stanzas, though it may not have said so. Their senders get no errors.
-            session.outflow.set_counted(false);
+            session.requests.end_in_rooms(true).await;
         }
         self.acknowledge();
         self.managed = None;
@@ -65,8 +64,14 @@ impl Connection {
     /// Ends the stream from our side. The session's leaves are committed first, unless the node stops: then its seats are kept for the grace.
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
         self.actions.clear();
-        if let Some(session) = self.session.as_mut().filter(|_| !self.terms.shutdown.is_cancelled()) {
-            session.requests.leave_rooms(&[]).await;
+        let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(End::Moved));
+        match (has_moved, self.terms.shutdown.is_cancelled(), &mut self.session) {
+            // A client that reads a closing tag does not resume.
+            (true, true, _) => return Ok(Done::Closed),
+            // The node that has the session now says how many of its stanzas are handled.
+            (true, false, _) => self.managed = None,
+            (false, false, Some(session)) => session.requests.end_in_rooms(false).await,
+            (false, ..) => {}
         }
         self.answer(|stream, out| stream.fail(error, out));
         self.acknowledge_last();
@@ -77,7 +82,7 @@ impl Connection {
 
     /// Writes the stanzas that are ready. If the session is to end, stops after the first batch that the client does not take at once.
     pub(super) async fn write_what_waits(&mut self) -> io::Result<()> {
-        while self.session.as_mut().is_some_and(|session| session.outflow.take_ready()) {
+        while self.session.as_ref().is_some_and(|session| session.outflow.is_ready(session.handle().outbound())) {
             if self.write_outgoing().await?.is_some() {
                 break;
             }

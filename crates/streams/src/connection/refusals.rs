@@ -7,7 +7,6 @@ use conclave_node::session::NotBound;
 use conclave_node::session::handle::{End, SessionHandle};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use conclave_xmpp::{Condition, StanzaError};
-use futures_util::FutureExt;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -19,17 +18,19 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
         End::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account is deleted"),
         End::ByAdministrator => stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session"),
         End::Stopped => stream_error(StreamCondition::SystemShutdown, "the server stops"),
+        End::Moved => resumed_elsewhere(),
     }
 }
 
 /// Why the server or the node ended a session; `None` if it was the client or the network.
 pub(crate) fn why_ended(handle: &SessionHandle, is_stopping: bool) -> Option<SessionEnd> {
-    match handle.ended().now_or_never() {
+    match handle.why_ended() {
         Some(End::Replaced) => Some(SessionEnd::Replaced),
         Some(End::SlowReader) => Some(SessionEnd::SlowReader),
         Some(End::AccountDeleted) => Some(SessionEnd::AccountDeleted),
         Some(End::ByAdministrator) => Some(SessionEnd::Ended),
         Some(End::Stopped) => Some(SessionEnd::Stopped),
+        Some(End::Moved) => Some(SessionEnd::Moved),
         None => is_stopping.then_some(SessionEnd::Stopped),
     }
 }

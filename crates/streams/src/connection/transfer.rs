@@ -39,18 +39,17 @@ pub(super) async fn write_outgoing(
     managed: Option<&mut Managed>,
     shutdown: &CancellationToken,
 ) -> io::Result<Option<StreamError>> {
-    let mut batch = handle.outbound().batch(outflow, &handle.to, framing);
-    outflow.shrink();
+    let mut batch = outflow.batch(handle.outbound(), &handle.to, framing);
     let error = tokio::select! {
         biased;
         written = timeout(WRITE_STALL_MAX, batch.write(io)) => {
-            handle.outbound().written(&batch);
+            handle.outbound().written();
             written.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
             return Ok(None);
         }
         // The client has given up this connection, and waits at another one.
         () = is_claimed(managed.and_then(|managed| managed.ticket.as_mut())) => {
-            handle.outbound().written(&batch);
+            handle.outbound().written();
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         error = session_ended(handle.clone()) => error,

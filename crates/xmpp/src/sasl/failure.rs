@@ -29,6 +29,8 @@ pub enum FailureCondition {
     MalformedRequest,
     /// Wrong name, wrong password, or a connection that is not what it seems.
     NotAuthorized,
+    /// The server cannot take the client now.
+    TemporaryAuthFailure,
 }
 
 impl FailureCondition {
@@ -42,6 +44,7 @@ impl FailureCondition {
             FailureCondition::InvalidMechanism => "invalid-mechanism",
             FailureCondition::MalformedRequest => "malformed-request",
             FailureCondition::NotAuthorized => "not-authorized",
+            FailureCondition::TemporaryAuthFailure => "temporary-auth-failure",
         }
     }
 }

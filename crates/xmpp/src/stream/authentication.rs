@@ -1,10 +1,12 @@
-//! SASL on the stream (RFC 6120 §6.4).
+//! SASL on the stream, by the profile of RFC 6120 §6.4 or by that of XEP-0388.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use super::inline::{self, Inline};
 use super::{Action, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, features, send};
 use crate::element::Element;
+use crate::jid::BareJid;
 use crate::ns;
 use crate::sasl::{ChannelBinding, Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, Step};
 use crate::stream_error::{StreamCondition, StreamError};
@@ -17,6 +19,9 @@ impl Stream {
     pub(super) fn of_stranger(&mut self, element: Element, out: &mut Vec<Action>) -> Done {
         match element.namespace() {
             ns::SASL => self.sasl(&element, out),
+            ns::SASL2 if self.negotiation.as_ref().is_some_and(|negotiation| negotiation.tls.is_some()) => {
+                self.sasl(&element, out)
+            }
             // RFC 6120 §4.9.3.12.
             ns::CLIENT => Err(error(StreamCondition::NotAuthorized, "log in first")),
             _ => Err(unknown(&element)),
@@ -31,9 +36,15 @@ impl Stream {
 
     fn sasl(&mut self, element: &Element, out: &mut Vec<Action>) -> Done {
         let running = self.negotiation.as_ref().is_some_and(|negotiation| negotiation.exchange.is_some());
+        let is_inline = element.namespace() == ns::SASL2;
+        let begins = if is_inline { "authenticate" } else { "auth" };
+        if let Some(negotiation) = self.negotiation.as_mut().filter(|_| is_inline && !running) {
+            negotiation.inline = Some(Inline::of(element));
+        }
         match element.name() {
-            "auth" if running => self.failed(out_of_turn("an attempt is under way already"), out),
-            "auth" => self.auth(element, out),
+            _ if is_inline != self.is_inline() => Err(unknown(element)),
+            name if name == begins && running => self.failed(out_of_turn("an attempt is under way already"), out),
+            name if name == begins => self.auth(element, out),
             "response" if running => match decode(element) {
                 Ok(data) => self.with_exchange(|exchange| exchange.respond(&data), out),
                 Err(failure) => self.failed(failure, out),
@@ -49,7 +60,12 @@ impl Stream {
             Ok(mechanism) => mechanism,
             Err(failure) => return self.failed(failure, out),
         };
-        let initial = match decode(element) {
+        // In RFC 6120, an empty element has no initial response.
+        let initial = match self.is_inline() {
+            true => element.child("initial-response", ns::SASL2),
+            false => Some(element).filter(|element| !element.nodes().is_empty()),
+        };
+        let initial = match initial.map(decode).transpose() {
             Ok(data) => data,
             Err(failure) => return self.failed(failure, out),
         };
@@ -57,11 +73,11 @@ impl Stream {
         let binding = negotiation.tls.clone().unwrap_or(ChannelBinding::Missing);
         let nonce = negotiation.nonces.make("scram");
         negotiation.exchange = Some(Exchange::new(mechanism, &self.settings.domain, binding, nonce));
-        if element.text().is_empty() {
+        let Some(initial) = initial else {
             // RFC 6120 §6.4.2: the client speaks first in all our mechanisms, and here it waits to be asked.
-            out.push(send(&Element::new("challenge", ns::SASL)));
+            out.push(send(&Element::new("challenge", self.profile())));
             return Ok(());
-        }
+        };
         self.with_exchange(|exchange| exchange.respond(&initial), out)
     }
 
@@ -83,7 +99,7 @@ impl Stream {
         };
         match run(exchange) {
             Ok(Step::Challenge(data)) => {
-                out.push(send(&Element::new("challenge", ns::SASL).with_text(&STANDARD.encode(data))));
+                out.push(send(&Element::new("challenge", self.profile()).with_text(&STANDARD.encode(data))));
                 Ok(())
             }
             Ok(Step::LookUp { account }) => {
@@ -92,29 +108,44 @@ impl Stream {
                 Ok(())
             }
             Ok(Step::Success { account, additional }) => {
-                let success = Element::new("success", ns::SASL);
-                out.push(send(&success.with_text(&additional.map(|data| STANDARD.encode(data)).unwrap_or_default())));
-                if let Some(negotiation) = &mut self.negotiation {
-                    negotiation.exchange = None;
-                    negotiation.account = Some(account.clone());
-                }
-                self.parser.set_limits(self.settings.authenticated);
-                if self.frames.is_none() {
-                    self.parser.restart();
-                }
-                self.expect_header();
-                out.push(Action::Authenticated { account });
-                Ok(())
+                self.logged_in(account, additional.map(|data| STANDARD.encode(data)), out)
             }
             Err(failure) => self.failed(failure, out),
         }
     }
 
-    /// RFC 6120 §6.4.5: the client may try again on the same stream, but not for ever.
-    fn failed(&mut self, failure: Failure, out: &mut Vec<Action>) -> Done {
-        out.push(send(&failure.to_element()));
+    fn logged_in(&mut self, account: BareJid, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
-        negotiation.exchange = None;
+        let is_inline = negotiation.inline.is_some();
+        // XEP-0388 §2.3. In RFC 6120 the next header is checked instead.
+        if is_inline && negotiation.from.as_ref().is_some_and(|from| *from != account) {
+            return self.failed(Failure::new(FailureCondition::InvalidAuthzid, "the stream is from another account"), out);
+        }
+        (negotiation.exchange, negotiation.account) = (None, Some(account.clone()));
+        self.parser.set_limits(self.settings.authenticated);
+        if is_inline {
+            out.push(Action::Authenticated { account });
+            return self.begin_inline(additional, out);
+        }
+        out.push(send(&Element::new("success", ns::SASL).with_text(&additional.unwrap_or_default())));
+        if self.frames.is_none() {
+            self.parser.restart();
+        }
+        self.expect_header();
+        out.push(Action::Authenticated { account });
+        Ok(())
+    }
+
+    /// The namespace of the attempt that is under way.
+    fn profile(&self) -> &'static str {
+        if self.is_inline() { ns::SASL2 } else { ns::SASL }
+    }
+
+    /// RFC 6120 §6.4.5: the client may try again on the same stream, but not for ever.
+    pub(super) fn failed(&mut self, failure: Failure, out: &mut Vec<Action>) -> Done {
+        out.push(send(&if self.is_inline() { inline::failure(failure) } else { failure.to_element() }));
+        let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
+        (negotiation.exchange, negotiation.inline) = (None, None);
         negotiation.failed_logins += 1;
         if negotiation.failed_logins < SASL_TRIES_MAX {
             return Ok(());
@@ -128,7 +159,7 @@ const NOT_OFFERED: Failure = Failure {
     text: Some("the mechanism is none of those in the stream features"),
 };
 
-/// RFC 6120 §4.9.3.24; so SASL2 (XEP-0388), which is not advertised, ends the stream as anything else does.
+/// RFC 6120 §4.9.3.24.
 pub(super) fn unknown(element: &Element) -> StreamError {
     let text = format!("<{} xmlns='{}'/> is not understood here", element.name(), element.namespace());
     error(StreamCondition::UnsupportedStanzaType, text)

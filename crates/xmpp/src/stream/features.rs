@@ -1,23 +1,21 @@
 //! `<stream:features/>`: what may come next (RFC 6120 §4.3.2), and nothing that may not.
 
-use super::{StreamSettings, TlsPolicy};
+use super::{StreamSettings, TlsPolicy, inline};
 use crate::element::Element;
 use crate::ns;
 use crate::sasl::{ChannelBinding, Mechanism, TLS_EXPORTER};
 
-/// Writes the features of a stream with or without TLS, before or after the login.
-pub(super) fn write(out: &mut String, settings: &StreamSettings, tls: Option<&ChannelBinding>, authenticated: bool) {
-    out.push_str("<stream:features>");
-    let features = if authenticated {
-        let management = settings.offers_management.then(|| Element::new("sm", ns::SM));
-        [Element::new("bind", ns::BIND), Element::new("csi", ns::CSI)].into_iter().chain(management).collect()
-    } else {
-        before_login(settings, tls)
-    };
-    for feature in features {
-        feature.write(out, ns::CLIENT);
-    }
-    out.push_str("</stream:features>");
+/// The features of a client that has logged in. One that did so by XEP-0388 may have taken further steps already.
+pub(super) fn after_login(settings: &StreamSettings, is_bound: bool, is_managed: bool) -> String {
+    let bind = (!is_bound).then(|| Element::new("bind", ns::BIND));
+    let management = (settings.offers_management && !is_managed).then(|| Element::new("sm", ns::SM));
+    written(bind.into_iter().chain([Element::new("csi", ns::CSI)]).chain(management))
+}
+
+fn written(features: impl IntoIterator<Item = Element>) -> String {
+    let mut out = String::from("<stream:features>");
+    features.into_iter().for_each(|feature| feature.write(&mut out, ns::CLIENT));
+    out + "</stream:features>"
 }
 
 /// The mechanisms that may be used now, the strongest first.
@@ -31,7 +29,8 @@ pub(super) fn mechanisms(settings: &StreamSettings, tls: Option<&ChannelBinding>
     Mechanism::ALL.into_iter().filter(usable).collect()
 }
 
-fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>) -> Vec<Element> {
+/// The features of a stream with or without TLS, before the login.
+pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>) -> String {
     let mut features = Vec::new();
     if tls.is_none() && settings.tls != TlsPolicy::Unavailable {
         let starttls = Element::new("starttls", ns::TLS);
@@ -43,11 +42,15 @@ fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>) -> Vec<
     let mechanisms = mechanisms(settings, tls);
     if !mechanisms.is_empty() {
         let named = |mechanism: Mechanism| Element::new("mechanism", ns::SASL).with_text(mechanism.as_str());
-        features.push(Element::new("mechanisms", ns::SASL).with_children(mechanisms.into_iter().map(named)));
+        features.push(Element::new("mechanisms", ns::SASL).with_children(mechanisms.iter().copied().map(named)));
+    }
+    // XEP-0388 §5: only under TLS.
+    if tls.is_some() {
+        features.push(inline::feature(mechanisms.iter().map(|mechanism| mechanism.as_str()), settings.offers_management));
     }
     if tls.is_some_and(|tls| tls.exported().is_some()) {
         let binding = Element::new("channel-binding", ns::SASL_CHANNEL_BINDING).with("type", TLS_EXPORTER);
         features.push(Element::new("sasl-channel-binding", ns::SASL_CHANNEL_BINDING).with_child(binding));
     }
-    features
+    written(features)
 }

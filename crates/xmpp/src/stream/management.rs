@@ -12,7 +12,7 @@ use crate::stream_error::{StreamCondition, StreamError};
 /// A step of stream management that the client has taken.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Managing {
-    /// Write [`crate::management::enabled`], and count from here on.
+    /// Count from here on; then [`Stream::enabled`].
     Enable {
         /// For how long the client wants to be waited for, at most; 0 if it does not resume.
         seconds: u32,
@@ -30,20 +30,30 @@ pub enum Managing {
     },
 }
 
+impl Managing {
+    pub(super) fn enable(element: &Element) -> Managing {
+        let wish = element.attribute("max").and_then(|max| max.parse().ok()).filter(|max| *max > 0);
+        let resumes = matches!(element.attribute("resume"), Some("true" | "1"));
+        Managing::Enable { seconds: if resumes { wish.unwrap_or(u32::MAX) } else { 0 } }
+    }
+
+    pub(super) fn resume(element: &Element) -> Result<Managing, StreamError> {
+        Ok(Managing::Resume { token: element.attribute("previd").unwrap_or_default().to_owned(), has: count(element)? })
+    }
+}
+
 impl Stream {
     /// Takes an element of this namespace from a client that has logged in.
     pub(super) fn manage(&mut self, element: &Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let step = match (element.name(), self.session.is_some(), self.is_managed) {
             ("enable", true, false) => {
                 self.is_managed = true;
-                let wish = element.attribute("max").and_then(|max| max.parse().ok()).filter(|max| *max > 0);
-                let resumes = matches!(element.attribute("resume"), Some("true" | "1"));
-                Managing::Enable { seconds: if resumes { wish.unwrap_or(u32::MAX) } else { 0 } }
+                Managing::enable(element)
             }
             ("resume", false, _) => {
-                let has = count(element)?;
+                let step = Managing::resume(element)?;
                 self.stage = Stage::Waiting(Question::Resume);
-                Managing::Resume { token: element.attribute("previd").unwrap_or_default().to_owned(), has }
+                step
             }
             ("r", _, true) => Managing::Request,
             ("a", _, true) => Managing::Acknowledged(count(element)?),
@@ -59,6 +69,16 @@ impl Stream {
         Ok(())
     }
 
+    /// Answers [`Managing::Enable`] with [`crate::management::enabled`].
+    pub fn enabled(&mut self, enabled: Element, out: &mut Vec<Action>) {
+        if self.stage != Stage::Waiting(Question::Enable) {
+            return out.push(send(&enabled));
+        }
+        self.stage = Stage::Elements;
+        let answered = self.enabled_inline(Some(enabled), out);
+        self.go_on(answered, out);
+    }
+
     /// Answers [`Managing::Resume`] with the session, and with the number of its stanzas that are handled. An error has that number
     /// if it is still known; the client may then bind a resource.
     pub fn resumed(&mut self, token: &str, result: Result<(FullJid, u64), Option<u64>>, out: &mut Vec<Action>) {
@@ -66,14 +86,19 @@ impl Stream {
             return;
         }
         self.stage = Stage::Elements;
-        let answered = match result {
-            Ok((session, handled)) => {
-                out.push(send(&Element::new("resumed", ns::SM).with("previd", token).with("h", &h(handled))));
+        let outcome = match &result {
+            Ok((_, handled)) => Element::new("resumed", ns::SM).with("previd", token).with("h", &h(*handled)),
+            Err(handled) => failed(Condition::ItemNotFound).with_some("h", handled.map(h).as_deref()),
+        };
+        let answered = match result.ok().map(|(session, _)| session) {
+            session if self.is_inline() => self.resumed_inline(outcome, session, out),
+            Some(session) => {
+                out.push(send(&outcome));
                 (self.session, self.negotiation, self.is_managed) = (Some(session), None, true);
                 Ok(())
             }
-            Err(handled) => {
-                out.push(send(&failed(Condition::ItemNotFound).with_some("h", handled.map(h).as_deref())));
+            None => {
+                out.push(send(&outcome));
                 self.bind_failed()
             }
         };

@@ -6,6 +6,8 @@
 //! T: binding | none    TLS is up, with or without tls-exporter
 //! L: known | unknown   what is stored of the account
 //! B: NAME | taken      the session that was bound
+//! R: NAME | gone       the session that was resumed
+//! E: TOKEN             stream management is enabled
 //! X: fail | close      we end the stream
 //! ```
 //!
@@ -21,6 +23,7 @@ use crate::web_socket::tests::masked;
 
 mod ending;
 mod headers;
+mod inline;
 mod login;
 mod order;
 mod stanzas;
@@ -119,6 +122,9 @@ fn step(stream: &mut Stream, line: &str, piece: usize, out: &mut Vec<Action>) {
         ("L: ", who) => stream.credentials((who == "known").then(stored).as_ref(), out),
         ("B: ", "taken") => stream.bound(Err(StanzaError::new(Condition::Conflict)), out),
         ("B: ", resource) => stream.bound(Ok(FullJid::parse(&format!("user@localhost/{resource}")).unwrap()), out),
+        ("R: ", "gone") => stream.resumed("t", Err(Some(3)), out),
+        ("R: ", resource) => stream.resumed("t", Ok((FullJid::parse(&format!("user@localhost/{resource}")).unwrap(), 3)), out),
+        ("E: ", token) => stream.enabled(crate::management::enabled(Some((token, 300))), out),
         ("X: ", "close") => stream.close(out),
         ("X: ", "fail") => stream.fail(error(StreamCondition::SystemShutdown, "bye"), out),
         _ => panic!("the script says {line:?}"),

@@ -173,7 +173,13 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         }
         From::Expire(gone) => Change::Expire { session: read_session(gone.session)?, since: gone.since },
         From::LostSeats(attachment) => Change::Lost { attachment: Attachment(attachment) },
-        From::Activate(_) | From::Ended(_) | From::Lost(_) | From::Moved(_) | From::Session(_) | From::User(_) => {
+        From::Activate(_)
+        | From::Ended(_)
+        | From::Lost(_)
+        | From::Moved(_)
+        | From::Resumed(_)
+        | From::Session(_)
+        | From::User(_) => {
             return Err(lacks("a change of a room"));
         }
     })

@@ -3,14 +3,16 @@
 //! A client that enters a room asks for the vCards of all occupants. Each get has a task of its own, so that a shard without a
 //! home does not hold up the client's talk. The task counts as one unanswered request of the session.
 
+use std::sync::Arc;
+
 use conclave_accounts::vcard::{self, Reader};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Ask;
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Iq, IqKind, Stanza, StanzaError};
 
 use super::Requests;
 use crate::hub::{Answer, Hub};
-use crate::outbound::Outgoing;
 use crate::session::handle::SessionHandle;
 
 impl Requests {
@@ -56,7 +58,7 @@ fn fetch(hub: &Hub, account: BareJid) -> Answer {
     hub.ask_own(hub.shard_of(&account), Ask::VCardOf(account))
 }
 
-async fn show(handle: &SessionHandle, iq: Iq, fetched: Answer, reader: Reader) {
+async fn show(handle: &Arc<SessionHandle>, iq: Iq, fetched: Answer, reader: Reader) {
     let result = match fetched.await {
         // Many pictures at once could overflow the queue of a slow client, and so end its session.
         _ if handle.outbound().is_crowded() => Err(StanzaError::wait("read what is on its way to you, and then ask again")),
@@ -66,8 +68,8 @@ async fn show(handle: &SessionHandle, iq: Iq, fetched: Answer, reader: Reader) {
     answer(handle, iq, result);
 }
 
-fn answer(handle: &SessionHandle, iq: Iq, result: Result<Encoded, StanzaError>) {
+fn answer(handle: &Arc<SessionHandle>, iq: Iq, result: Result<Encoded, StanzaError>) {
     if let Some(stanza) = result.map_or_else(|error| Stanza::Iq(iq).error_reply(&error), Some) {
-        handle.push(Outgoing::Stanza(stanza));
+        handle.push(None, Outgoing::Stanza(stanza));
     }
 }

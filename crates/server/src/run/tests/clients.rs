@@ -39,7 +39,7 @@ async fn a_client_that_is_gone_is_noticed() {
     let same = accepted.try_clone().unwrap();
     let terms = Terms {
         blank_after: Duration::from_millis(50),
-        ..terms(&running.node, None, Entrance::StartTls, true, Parking::new([0; 32], 0))
+        ..terms(&running.node, None, Entrance::StartTls, true, Parking::new(&running.node))
     };
     let served = tokio::spawn(connection::serve(TcpStream::from_std(accepted).unwrap(), peer, Arc::new(terms)));
 

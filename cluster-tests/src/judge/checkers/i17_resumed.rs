@@ -1,0 +1,92 @@
+//! I17, a resumed stream equals an unbroken one. A session keeps its name in the history when it is resumed, so all other checkers
+//! hold it to that: a hole, a repeat or a departure after a break is a breach of their promises. This one adds:
+//!
+//! * No count of the server goes back, or is above what the client has sent.
+//! * A request that is under way at a break gets its answer, although the client only repeats what is not acknowledged.
+//! * A client that comes in time is not refused, unless a fault has taken more than one node or hindered the wires between nodes.
+//! * Without faults, a client that comes too late is refused.
+
+use std::time::Duration;
+
+use crate::judge::evidence::{Evidence, Trouble};
+use crate::judge::history::{Event, Line, Resumption};
+use crate::judge::verdict::{Breach, Findings, Verdict};
+
+/// For how long people ask to be waited for. It is the grace of a run, so seats end as they do after the death of a node (I14).
+pub(crate) const RESUMABLE_FOR: Duration = Duration::from_secs(4);
+
+/// A client is in time if it has its answer within this many microseconds after the break, besides the stalls of the machine.
+const IN_TIME: u64 = 3_000_000;
+
+/// A request without an answer for this many microseconds is lost. A node answers after 4.5 s if no home does.
+const ANSWERED_WITHIN: u64 = 20_000_000;
+
+/// A fault counts for so many microseconds after its end: the nodes find each other, and a new keeper is told.
+const AFTERMATH: u64 = 3_000_000;
+
+/// These take one node, or hinder only clients. Every session survives one of them at a time.
+const SURVIVED: [&str; 7] =
+    ["kill_home", "kill_follower", "drain", "sigterm", "client_resets", "client_half_open", "client_slow"];
+
+pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+    let mut findings = Findings::default();
+    for line in &evidence.run.history.lines {
+        let Event::Resumed { since, outcome, .. } = line.event else { continue };
+        let session = &line.session;
+        let troubles: Vec<&Trouble<'_>> =
+            evidence.troubles.iter().filter(|trouble| trouble.touches(since.saturating_sub(AFTERMATH), line.at)).collect();
+        let is_calm = evidence.stalls.within(since.saturating_sub(AFTERMATH), line.at) == 0;
+        let is_survived = troubles.len() <= 1 && troubles.iter().all(|trouble| SURVIVED.contains(&trouble.class));
+        let what = match outcome {
+            Resumption::Done => {
+                findings.checked += 1;
+                findings.breaches.extend(unanswered(evidence, line));
+                continue;
+            }
+            Resumption::Miscounted => format!("{session} is told a count that goes back, or is too high"),
+            Resumption::Refused if is_calm && is_survived && line.at - since < IN_TIME => {
+                format!("{session} comes in time, and is refused")
+            }
+            Resumption::Unanswered if is_calm && troubles.is_empty() => format!("{session} is not answered"),
+            Resumption::Overdue if is_calm && troubles.is_empty() => format!("{session} comes too late, and is resumed"),
+            Resumption::Refused | Resumption::Unanswered | Resumption::Overdue | Resumption::TooLate => continue,
+        };
+        findings.breaches.push(Breach::new(what, &[line]));
+    }
+    findings.verdict("nobody resumed a session")
+}
+
+/// The requests that were under way at a resumption, and that the client gave up long afterwards.
+fn unanswered(evidence: &Evidence<'_>, resumed: &Line) -> Vec<Breach> {
+    let earlier = evidence.asked.iter().filter(|(_, asked)| asked.line.session == resumed.session && asked.line.at < resumed.at);
+    let lost = earlier.filter_map(|(send, asked)| {
+        let end = asked.end.filter(|end| matches!(end.event, Event::Unknown { .. }) && end.at > resumed.at + ANSWERED_WITHIN)?;
+        Some(Breach::new(format!("{} gets no answer to {send} after its break", resumed.session), &[asked.line, resumed, end]))
+    });
+    lost.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::judge::sketch::run;
+
+    fn judged(text: &str) -> Verdict {
+        check(&Evidence::of(&run(&format!("= create A ada\nA joined\n{text}"))))
+    }
+
+    #[test]
+    fn a_request_gets_its_answer_after_a_break() {
+        let broken = "A invoke s1\n@ 2\nA resumed 1 done\n";
+        assert_eq!(judged(&format!("{broken}A ok s1 1")), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&format!("{broken}@ 30\nA unknown s1")).breaches(), ["A gets no answer to s1 after its break"]);
+    }
+
+    #[test]
+    fn a_refusal_needs_a_reason_and_a_wrong_count_has_none() {
+        assert_eq!(judged("@ 2\nA resumed 1 refused").breaches(), ["A comes in time, and is refused"]);
+        assert!(matches!(judged("@ 9\nA resumed 1 refused"), Verdict::Untested(_)));
+        assert_eq!(judged("@ 9\nA resumed 1 overdue").breaches(), ["A comes too late, and is resumed"]);
+        assert_eq!(judged("@ 9\nA resumed 1 miscounted").breaches(), ["A is told a count that goes back, or is too high"]);
+    }
+}

@@ -1,0 +1,224 @@
+//! I17: a session goes on at another node, whether its former node lives, is drained, is cut off or is killed.
+
+use std::time::Duration;
+
+use cluster_tests::arena::passage::Passage;
+use cluster_tests::traffic::client::{SERVICE, error_of, groupchat, is_error, is_groupchat, is_presence_of, is_unavailable};
+use cluster_tests::{Client, Cluster};
+use conclave_client::ConnectionError;
+use conclave_server::admin::cluster::{NodeLine, NodeStands};
+use conclave_xmpp::{Element, ns};
+use tokio::runtime::{Handle, Runtime};
+use tokio::task::block_in_place;
+
+use crate::three;
+
+const ROOM: &str = "train";
+
+/// How long a test with a planted bug waits for a stanza that the bug has lost.
+const LOST_AFTER: Duration = Duration::from_secs(8);
+
+/// A room whose home has the phone's connection. The desk is on the node after the next, which is neither keeper nor heir.
+struct Train {
+    cluster: Cluster,
+    /// The home, the next node, and the node of the desk.
+    nodes: [u32; 3],
+    desk: Client,
+    phone: Client,
+}
+
+impl Train {
+    async fn start(settings: &[(&str, &str)]) -> Train {
+        let cluster = three(
+            &[settings, &[("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0"), ("CONCLAVE_ROOM_MESSAGES_PER_SECOND", "0")]].concat(),
+        );
+        let home = cluster.home(&format!("{ROOM}@{SERVICE}"));
+        let nodes = [home, home % 3 + 1, (home + 1) % 3 + 1];
+        let mut desk = Client::must_open(&cluster.door(nodes[2]), "user2", "desk").await;
+        desk.enter(ROOM, "Desk").await;
+        desk.configure(ROOM, &[("whois", "anyone")]).await;
+        let mut phone = Client::must_open(&cluster.door(home), "user", "phone").await;
+        phone.enter(ROOM, "Phone").await;
+        desk.until("the phone", |stanza| is_presence_of(stanza, ROOM, "Phone")).await;
+        phone.enable().await;
+        drop((desk.passed(), phone.passed()));
+        Train { cluster, nodes, desk, phone }
+    }
+
+    /// Returns the client of the former connection.
+    async fn resume_at(&mut self, node: u32) -> Client {
+        let resumed = self.phone.resume(&self.cluster.door(node)).await.unwrap();
+        std::mem::replace(&mut self.phone, resumed)
+    }
+
+    /// The phone is in the room, and the desk has never seen it leave. Returns all that the phone has got meanwhile.
+    async fn goes_on(&mut self) -> Vec<Element> {
+        self.phone.say(ROOM, "last").await;
+        for client in [&mut self.phone, &mut self.desk] {
+            client
+                .until_within(LOST_AFTER, "the last message", |stanza| {
+                    stanza.attribute("id") == Some("last") && !is_error(stanza)
+                })
+                .await;
+        }
+        assert!(!self.desk.passed().iter().any(|stanza| is_presence_of(stanza, ROOM, "Phone")));
+        self.phone.passed()
+    }
+
+    fn await_death(&self, node: u32) {
+        let is_dead = |line: &NodeLine| line.node == node && matches!(line.stands, NodeStands::Drained | NodeStands::Down);
+        self.cluster.await_status(self.nodes[2], "the end of the node", |status| status.nodes.iter().any(is_dead));
+    }
+}
+
+fn ids(stanzas: &[Element]) -> Vec<&str> {
+    stanzas.iter().filter_map(|stanza| stanza.attribute("id")).collect()
+}
+
+async fn moves_while_everybody_talks(settings: &[(&str, &str)]) {
+    let mut train = Train::start(settings).await;
+    let (mut said, mut heard) = (0, Vec::new());
+    for round in 0..15 {
+        for client in [&mut train.desk, &mut train.phone] {
+            for _ in 0..5 {
+                client.say(ROOM, &said.to_string()).await;
+                said += 1;
+            }
+        }
+        heard.push(train.phone.until_within(LOST_AFTER, "a message", is_groupchat).await);
+        let mut former = train.resume_at(train.nodes[(round + 1 + round / 5) % 3]).await;
+        former.until_ended_by("conflict").await;
+    }
+    let mut order = Vec::new();
+    for _ in 0..said {
+        order.push(train.desk.until_within(LOST_AFTER, "a message", is_groupchat).await);
+    }
+    train.desk.send(&format!("<presence id='away' to='{ROOM}@{SERVICE}/Desk'><show>away</show></presence>")).await;
+    train.desk.until("its presence", |stanza| is_presence_of(stanza, ROOM, "Desk")).await;
+    heard.extend(train.goes_on().await);
+    let presence = heard.pop().unwrap().to_string();
+    assert!(presence.contains("jid='user2@localhost/desk'"), "the new node knows who sees real JIDs: {presence}");
+    assert_eq!(ids(&heard), ids(&order));
+    let mut numbers: Vec<usize> = ids(&order).iter().map(|id| id.parse().unwrap()).collect();
+    numbers.sort_unstable();
+    assert_eq!(numbers, (0..said).collect::<Vec<_>>());
+}
+
+async fn survives_a_kill(settings: &[(&str, &str)]) {
+    let mut train = Train::start(settings).await;
+    train.desk.say(ROOM, "unread").await;
+    train.phone.hear("unread").await;
+    train.phone.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
+    train.phone.say(ROOM, "asleep").await;
+    train.desk.hear("asleep").await;
+    train.desk.send(&format!("<presence to='{ROOM}@{SERVICE}/Desk'><status>held</status></presence>")).await;
+    train.desk.until("its presence", |stanza| is_presence_of(stanza, ROOM, "Desk")).await;
+    // The node answers this when the keeper has the presence: it writes nothing before.
+    let mut other = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
+    other.enable().await;
+    other.ask(&format!("{ROOM}@{SERVICE}"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+    train.cluster.kill(train.nodes[0]);
+    drop(train.phone.try_send(&groupchat(ROOM, "unsent")).await);
+    train.await_death(train.nodes[0]);
+    train.desk.say(ROOM, "meanwhile").await;
+    train.desk.hear("meanwhile").await;
+    train.desk.send("<message type='chat' id='private' to='user@localhost/phone'><body>there?</body></message>").await;
+    train.resume_at(train.nodes[2]).await;
+    train.phone.until_within(LOST_AFTER, "the private message", |stanza| stanza.attribute("id") == Some("private")).await;
+    let heard = train.goes_on().await;
+    assert_eq!(ids(&heard), ["asleep", "meanwhile", "unsent"]);
+    assert_eq!(heard.iter().filter(|stanza| stanza.to_string().contains("<status>held")).count(), 1, "{heard:?}");
+}
+
+async fn survives_a_drain_and_the_death_of_the_heir(settings: &[(&str, &str)]) {
+    let mut train = Train::start(settings).await;
+    // The phone reads up to the last moment, and the room is never quiet for as long as a move takes.
+    let (mut plain, mut said) = (Vec::new(), Vec::new());
+    let cluster = &train.cluster;
+    let cut = std::thread::scope(|scope| {
+        scope.spawn(|| cluster.drain(train.nodes[2], train.nodes[0]));
+        block_in_place(|| {
+            Handle::current().block_on(async {
+                loop {
+                    said.push(said.len().to_string());
+                    train.desk.say(ROOM, &said[said.len() - 1]).await;
+                    match train.phone.next(LOST_AFTER).await {
+                        Ok(Some(stanza)) => plain.push(stanza),
+                        other => break other,
+                    }
+                }
+            })
+        })
+    });
+    said.push("after".to_owned());
+    assert!(cut.is_err() && !plain.iter().any(|stanza| stanza.is("error", ns::STREAM)), "{cut:?} after {plain:?}");
+    train.await_death(train.nodes[0]);
+    train.cluster.kill(train.nodes[1]);
+    train.desk.say(ROOM, "after").await;
+    train.desk.hear("after").await;
+    train.resume_at(train.nodes[2]).await;
+    plain.extend(train.goes_on().await);
+    assert_eq!(ids(&plain), said);
+}
+
+async fn is_not_ended_by_its_former_node(settings: &[(&str, &str)]) {
+    let mut train = Train::start(&[settings, &[("CONCLAVE_NODE_SILENT_MS", "60000")]].concat()).await;
+    let [former, next, last] = train.nodes;
+    [next, last].into_iter().for_each(|other| train.cluster.cut(former, other, Passage::closed()));
+    let old = train.resume_at(last).await;
+    // The former node takes this for the end of the session, and tells the homes when it reaches them.
+    old.close().await;
+    train.cluster.mend();
+    train.cluster.await_whole();
+    // The edge of that node repeats its requests in order, so this one is answered after the session's end.
+    let mut other = Client::must_open(&train.cluster.door(former), "user3", "r").await;
+    other.ask(&format!("{ROOM}@{SERVICE}"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+    train.goes_on().await;
+}
+
+/// Each story passes, and fails with the bug that it is there to find.
+macro_rules! stories {
+    ($($story:ident finds $bug:literal;)*) => {$(
+        mod $story {
+            use super::*;
+
+            #[test]
+            fn passes() {
+                Runtime::new().unwrap().block_on($story(&[]));
+            }
+
+            #[test]
+            fn finds_its_bug() {
+                let played = std::thread::spawn(|| Runtime::new().unwrap().block_on($story(&[("CONCLAVE_PLANTED", $bug)])));
+                assert!(played.join().is_err(), "{} is not found", $bug);
+            }
+        }
+    )*};
+}
+
+stories! {
+    moves_while_everybody_talks finds "deaf-after-move";
+    survives_a_kill finds "held-unkept";
+    survives_a_drain_and_the_death_of_the_heir finds "heir-unkept";
+    is_not_ended_by_its_former_node finds "former-node-heard";
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_heir_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
+    let mut train = Train::start(&[("CONCLAVE_DETACH_GRACE_MS", "500")]).await;
+    let mut plain = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
+    plain.enter(ROOM, "Plain").await;
+    train.cluster.tell_to_end(train.nodes[0]);
+    train.desk.until("the end of the grace", |stanza| is_presence_of(stanza, ROOM, "Plain") && is_unavailable(stanza)).await;
+    train.resume_at(train.nodes[1]).await;
+    train.goes_on().await;
+
+    train.cluster.await_end(train.nodes[0]);
+    train.cluster.restart(train.nodes[0]);
+    train.cluster.await_whole();
+    train.cluster.kill(train.nodes[1]);
+    train.desk.send("<message type='chat' id='unread' to='user@localhost/phone'><body>there?</body></message>").await;
+    let returned = train.desk.until("the error", |stanza| stanza.attribute("id") == Some("unread")).await;
+    assert_eq!(error_of(&returned), "cancel service-unavailable");
+    assert!(matches!(train.phone.resume(&train.cluster.door(train.nodes[2])).await, Err(ConnectionError::NotResumed)));
+}

@@ -1,0 +1,96 @@
+//! The client's side of stream management (XEP-0198). It believes no count that goes back.
+
+use std::collections::VecDeque;
+
+use conclave_xmpp::{Element, ns};
+use tokio::io::AsyncWriteExt;
+use tokio::time::Instant;
+
+use super::{Connection, ConnectionError};
+
+/// All that goes from one connection of a session to the next.
+#[derive(Clone, Debug)]
+pub(super) struct Counts {
+    token: String,
+    received: usize,
+    acknowledged: usize,
+    unacknowledged: VecDeque<String>,
+}
+
+impl Counts {
+    /// Counts a stanza. Returns it with a request for an acknowledgement. Other elements are not counted.
+    pub fn sent(&mut self, element: &Element) -> String {
+        if element.namespace() != ns::CLIENT {
+            return element.to_string();
+        }
+        self.unacknowledged.push_back(element.to_string());
+        format!("{element}{}", Element::new("r", ns::SM))
+    }
+
+    fn acknowledge(&mut self, said: &Element) -> Result<(), ConnectionError> {
+        let (acknowledged, sent) = (self.acknowledged, self.acknowledged + self.unacknowledged.len());
+        let said = said.attribute("h").unwrap_or_default();
+        let handled = said.parse().ok().filter(|handled| (acknowledged..=sent).contains(handled));
+        self.acknowledged = handled.ok_or_else(|| ConnectionError::Miscount { said: said.to_owned(), acknowledged, sent })?;
+        self.unacknowledged.drain(..self.acknowledged - acknowledged);
+        Ok(())
+    }
+}
+
+impl Connection {
+    /// Asks the server to wait so many seconds for the client if its connection breaks. No stanza may be under way.
+    pub async fn enable(&mut self, seconds: u64, deadline: Instant) -> Result<(), ConnectionError> {
+        self.send(&Element::new("enable", ns::SM).with("resume", "true").with("max", &seconds.to_string()), deadline).await?;
+        let answer = self.awaited("enable resumption", deadline).await?;
+        let Some(token) = answer.attribute("id").filter(|_| answer.is("enabled", ns::SM)) else {
+            return Err(ConnectionError::Refused { what: "resumption", answer: answer.to_string() });
+        };
+        self.counts = Some(Counts { token: token.to_owned(), received: 0, acknowledged: 0, unacknowledged: VecDeque::new() });
+        Ok(())
+    }
+
+    /// Goes on with the session of this connection at an address, and sends its unacknowledged stanzas again. The caller must not
+    /// read this connection any more.
+    pub async fn resume(&self, address: &str, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
+        let mut counts = self.counts.clone().ok_or(ConnectionError::NotResumed)?;
+        let mut next = Connection::logged_in(address, self.jid.clone(), password, deadline).await?;
+        let resume = Element::new("resume", ns::SM).with("previd", &counts.token).with("h", &counts.received.to_string());
+        next.send(&resume, deadline).await?;
+        match next.awaited("resume the session", deadline).await? {
+            answer if answer.is("resumed", ns::SM) => counts.acknowledge(&answer)?,
+            answer if answer.is("failed", ns::SM) => return Err(ConnectionError::NotResumed),
+            answer => return Err(ConnectionError::Refused { what: "the resumption", answer: answer.to_string() }),
+        }
+        counts.unacknowledged.iter().for_each(|stanza| next.queue(stanza));
+        next.counts = Some(counts);
+        next.write("", deadline).await.map(|()| next)
+    }
+
+    /// Ends the connection without ending the stream.
+    pub async fn break_off(&mut self) {
+        // It may be broken already.
+        let _ = self.socket.shutdown().await;
+    }
+
+    /// How many of the client's stanzas the server has not acknowledged.
+    pub fn unacknowledged(&self) -> usize {
+        self.counts.as_ref().map_or(0, |counts| counts.unacknowledged.len())
+    }
+
+    /// Takes the elements of stream management. Returns all others.
+    pub(super) fn count(&mut self, element: Element) -> Result<Option<Element>, ConnectionError> {
+        let Some(counts) = &mut self.counts else { return Ok(Some(element)) };
+        match (element.name(), element.namespace()) {
+            ("a", ns::SM) => counts.acknowledge(&element)?,
+            ("r", ns::SM) => {
+                let answer = Element::new("a", ns::SM).with("h", &counts.received.to_string());
+                self.queue(&answer.to_string());
+            }
+            (_, namespace) => {
+                counts.received += usize::from(namespace == ns::CLIENT);
+                return Ok(Some(element));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,58 @@
+//! Bound sessions whose node has ended, and whose clients may resume them (XEP-0198). Their stanzas wait in the ring for the grace,
+//! and then go back to their senders.
+
+use conclave_accounts::{BoundSession, SessionChange};
+
+use super::undelivered::UNCERTAIN_MS;
+use super::{Home, Output};
+use crate::delivery::frame::{Direct, Frame};
+use crate::edge::{Bounce, Undelivered};
+use crate::shard::Shard;
+use crate::shard::entry::ShardChange;
+
+/// A session in its grace.
+#[derive(Debug)]
+pub(super) struct DetachedSession {
+    bound: BoundSession,
+    /// When its grace is over, in milliseconds of the home's own clock.
+    until: u64,
+    /// The last entry that its node had, if this home knows.
+    had: Option<u64>,
+}
+
+impl Home {
+    /// Begins the grace of those sessions that are detached.
+    pub(super) fn await_clients<'a>(&mut self, sessions: impl Iterator<Item = &'a BoundSession>, had: Option<u64>, now: u64) {
+        for bound in sessions.filter(|bound| bound.is_detached()) {
+            self.absent.gone(bound.attachment.node());
+            self.detached_sessions.push_back(DetachedSession { bound: bound.clone(), until: now + self.settings.grace_ms, had });
+        }
+    }
+
+    /// Ends the sessions whose grace is over.
+    pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<Output>) {
+        while self.has_room() && self.detached_sessions.front().is_some_and(|first| first.until <= now) {
+            let Some(DetachedSession { bound, had, .. }) = self.detached_sessions.pop_front() else { return };
+            let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
+            match self.ahead.sessions(shard).get(session) {
+                Some(present) if *present == bound => {
+                    let change = SessionChange::Unbound { session: session.clone() };
+                    self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
+                    self.ahead.change_sessions(shard, &change);
+                }
+                // A newer session has taken the resource.
+                None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
+                Some(_) | None => continue,
+            }
+            let since = self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS);
+            let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
+            for frame in shard.ring.all_of(bound.attachment.node()).1.iter().filter(|frame| has_waited(frame)) {
+                if let [Direct::Stanza { session: to, bytes, .. }] = &frame.direct[..]
+                    && to == session
+                {
+                    out.push(Output::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The numbers of the requests of a session that can go on at another node. A stanza that the client sends again there has the same
+//! number as before, so homes recognise the repeat.
+//!
+//! | from | requests |
+//! |---|---|
+//! | 1 | Those that a node makes by itself, and all of other sessions. They overtake no stanza |
+//! | 2^62 | Stanzas, by their count (XEP-0198) |
+//! | 2^63 | The end of the session, which no stanza overtakes |
+
+use conclave_xmpp::Stanza;
+use sha2::{Digest, Sha256};
+
+const STANZAS: u64 = 1 << 62;
+
+/// The first number at the end of a session.
+pub const ENDING: u64 = 1 << 63;
+
+/// The first number of a node's own requests, after the session has moved so often. No two nodes use the same one.
+pub fn of_node(moves: u32) -> u64 {
+    (u64::from(moves) << 32) % STANZAS + 1
+}
+
+/// The lowest number of a stanza that has so many before it.
+pub fn floor(before: u64) -> u64 {
+    STANZAS + (before << 16)
+}
+
+/// The number of a stanza that has so many before it. The next number is free for a second request to the same shard.
+///
+/// Some clients do not send their unacknowledged stanzas again. The address and the id go into the number, so that their next
+/// stanza is not taken for a repeat.
+pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
+    let head = stanza.head();
+    let named = [head.to.as_ref().map(|to| to.as_str()), head.id.as_deref()];
+    let hash = named.into_iter().flatten().fold(Sha256::new(), Sha256::chain_update).finalize();
+    floor(before) + u64::from(u16::from_be_bytes([hash[0], hash[1] & !1]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeat_has_the_same_number_and_another_stanza_has_not() {
+        let number = |before, rest: &str| {
+            of_stanza(before, &Stanza::from_text(format!("<message xmlns='jabber:client' {rest}").as_bytes()).unwrap())
+        };
+        let first = number(7, "to='r@c' id='a'/>");
+        assert_eq!(number(7, "id='a' to='r@c'><delay xmlns='urn:xmpp:delay'/></message>"), first);
+        assert_ne!(number(7, "to='r@c' id='b'/>"), first);
+        assert!([of_node(u32::MAX), floor(7), first + 1, floor(8), ENDING].is_sorted());
+    }
+}

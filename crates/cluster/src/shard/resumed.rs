@@ -1,0 +1,101 @@
+//! A session goes on at another node (XEP-0198): its seats and its resource move, and the ring says what it was sent meanwhile.
+
+use std::collections::BTreeMap;
+
+use conclave_accounts::SessionChange;
+use conclave_muc::{Audience, Change, Effect, Entry, Seated, Seats, View};
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{Attachment, BareJid, Session};
+
+use super::repeats::Holder;
+use super::{Folded, Shard};
+use crate::delivery::frame::{Direct, Frame, Routed};
+
+impl Shard {
+    pub(super) fn fold_resumed(
+        &mut self,
+        session: &Session,
+        (attachment, moves): (Attachment, u32),
+        index: u64,
+        frame: &mut Frame,
+        folded: &mut Folded,
+    ) {
+        self.repeats.note_holder(session.id, Holder { node: attachment.node(), moves }, index, self.time);
+        self.dirty.repeats.insert(session.id);
+        for room in self.rooms_by_session.get(&session.jid).cloned().unwrap_or_default() {
+            let change = Change::Reattach { session: session.clone(), attachment };
+            let entry = Entry { index, time: self.time, origin: None, notes_use: true, archives: false, change };
+            self.fold_room(&room, &entry, frame, folded);
+        }
+        if let Some(former) = self.sessions.get(session) {
+            frame.concern(former.attachment);
+            frame.direct.push(Direct::Moved { session: session.clone(), moves });
+        }
+        for change in resumed(session, attachment, moves) {
+            self.fold_session(&change, frame);
+        }
+    }
+
+    /// The node by way of which a session is bound here, or sits in a room.
+    pub(crate) fn node_of(&self, session: &Session) -> Option<u32> {
+        let mut rooms = self.rooms_by_session.get(&session.jid).into_iter().flatten();
+        let seat = rooms.find_map(|room| self.seating.get(room)?.get(session).copied());
+        seat.or_else(|| Some(self.sessions.get(session)?.attachment)).map(Attachment::node)
+    }
+
+    /// The stanzas that all entries after an index have sent to a session, at whichever node; `None` if the ring does not reach
+    /// back so far.
+    pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
+        let frames = self.ring.after(after)?;
+        // A room had its first seating until the first frame that changes it.
+        let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
+        for section in frames.clone().flat_map(|frame| &frame.sections) {
+            if let Some(before) = &section.before {
+                first.entry(&section.room).or_insert(before);
+            }
+        }
+        let (mut rooms, mut said) = (BTreeMap::<&BareJid, Seats<()>>::new(), Vec::new());
+        for frame in frames {
+            for section in &frame.sections {
+                let seats = rooms.entry(&section.room).or_insert_with(|| match first.get(&section.room) {
+                    Some(before) => seat_of(session, before),
+                    None => seat_of(session, &self.at(&section.room).seated()),
+                });
+                section.effects.iter().for_each(|routed| follow(session, seats, routed, &mut said));
+            }
+            let whole = if Direct::are_copies(&frame.direct) { Outgoing::Copy } else { Outgoing::Whole };
+            said.extend(frame.direct.iter().filter_map(|direct| match direct {
+                Direct::Stanza { session: to, bytes, .. } if to == session => Some(whole(bytes.clone().into())),
+                _ => None,
+            }));
+        }
+        Some(said)
+    }
+}
+
+/// What a move changes in the bound sessions of an account.
+pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> [SessionChange; 2] {
+    [SessionChange::Moved { session: session.clone(), attachment }, SessionChange::Resumable { session: session.clone(), moves }]
+}
+
+/// A seating that has one session alone.
+fn seat_of(session: &Session, seated: &Seated) -> Seats<()> {
+    let mut seats = Seats::default();
+    for effect in seated.seat_of(session) {
+        if let Effect::Seat(change) = effect {
+            seats.fold(&change, |_| Some(()));
+        }
+    }
+    seats
+}
+
+/// Does for one session what an edge does for all of its own.
+fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut Vec<Outgoing>) {
+    match &routed.effect {
+        Effect::Seat(change) => seats.fold(change, |taken| (taken == session).then_some(())),
+        Effect::Send { to: Audience::Session(to), what } if to == session && seats.get(session).is_none() => {
+            said.extend(routed.only.map(|_| Outgoing::Stanza(what.encode(View::Plain))));
+        }
+        Effect::Send { to, what } => seats.each(to, what.shown_nick(), |(), view| said.push(Outgoing::Stanza(what.encode(view)))),
+    }
+}

@@ -1,0 +1,114 @@
+//! The answers to requests, as a frame has them.
+
+use conclave_xmpp::{BareJid, Encoded, Fragment, StanzaName, Timestamp};
+
+use super::{Decoded, card, letters, listings, proto, read_session, session};
+use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
+use crate::wire::journal::{decode_stanza, encode_stanza};
+
+pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
+    use proto::answer::Verdict as To;
+    let verdict = match &answer.verdict {
+        Verdict::Done => None,
+        Verdict::Relayed => Some(To::Relayed(proto::Nothing {})),
+        Verdict::TooManySessions => Some(To::TooManySessions(proto::Nothing {})),
+        Verdict::Behind(id) => Some(To::Behind(*id)),
+        Verdict::Replaced => Some(To::Replaced(proto::Nothing {})),
+        Verdict::Unreadable => Some(To::Unreadable(proto::Nothing {})),
+        Verdict::Reply(reply) => Some(To::Reply(reply.rest.clone())),
+        Verdict::Listings(rooms) => {
+            Some(To::Listings(proto::Listings { listings: rooms.iter().map(listings::encode).collect() }))
+        }
+        Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
+        Verdict::AskAccount(account) => Some(To::AskAccount(account.to_string())),
+        Verdict::Letters(all) => Some(To::Letters(proto::Letters { letters: all.iter().map(letters::encode).collect() })),
+        Verdict::Declined => Some(To::Declined(proto::Nothing {})),
+        Verdict::CaughtUp { upto, stanzas } => {
+            Some(To::CaughtUp(proto::CaughtUp { upto: *upto, stanzas: stanzas.iter().map(encode_stanza).collect() }))
+        }
+        Verdict::Missed => Some(To::Missed(proto::Nothing {})),
+        Verdict::Moved => Some(To::Moved(proto::Nothing {})),
+        Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
+        Verdict::Rooms(rooms) => {
+            let room = |room: &RoomLine| proto::Room {
+                jid: room.jid.clone(),
+                occupants: room.occupants,
+                detached: room.detached,
+                persistent: room.persistent,
+                traits: room.traits.clone(),
+            };
+            Some(To::Rooms(proto::Rooms { rooms: rooms.iter().map(room).collect() }))
+        }
+        Verdict::Found(rooms) => {
+            let room = |room: &FoundRoom| proto::FoundRoom {
+                jid: room.jid.clone(),
+                affiliation: room.affiliation.clone(),
+                nicks: room.nicks.clone(),
+                used_ms: room.used.map(|used| used.0),
+            };
+            Some(To::Found(proto::FoundRooms { rooms: rooms.iter().map(room).collect() }))
+        }
+        Verdict::Sessions(sessions) => {
+            let bound = |bound: &BoundAt| proto::BoundSession {
+                session: Some(session(&bound.session)),
+                node: bound.node,
+                moves: bound.moves,
+            };
+            Some(To::Sessions(proto::BoundSessions { sessions: sessions.iter().map(bound).collect() }))
+        }
+    };
+    proto::Answer { session: answer.session, number: answer.number, verdict }
+}
+
+pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
+    use proto::answer::Verdict as From;
+    let verdict = match answer.verdict {
+        None => Verdict::Done,
+        Some(From::Relayed(_)) => Verdict::Relayed,
+        Some(From::TooManySessions(_)) => Verdict::TooManySessions,
+        Some(From::Behind(id)) => Verdict::Behind(id),
+        Some(From::Replaced(_)) => Verdict::Replaced,
+        Some(From::Unreadable(_)) => Verdict::Unreadable,
+        Some(From::Reply(rest)) => Verdict::Reply(Encoded { name: StanzaName::Iq, rest }),
+        Some(From::Listings(rooms)) => Verdict::Listings(rooms.listings.into_iter().map(listings::decode).collect()),
+        Some(From::Vcard(card)) => Verdict::VCard(card.xml.as_deref().map(Fragment::from_stored)),
+        Some(From::AskAccount(account)) => Verdict::AskAccount(BareJid::from_stored(&account)),
+        Some(From::Letters(all)) => {
+            all.letters.into_iter().map(letters::decode).collect::<Option<_>>().map_or(Verdict::Unreadable, Verdict::Letters)
+        }
+        Some(From::Declined(_)) => Verdict::Declined,
+        Some(From::CaughtUp(proto::CaughtUp { upto, stanzas })) => {
+            let stanzas = stanzas.into_iter().map(decode_stanza).collect::<Decoded<_>>();
+            stanzas.map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto, stanzas })
+        }
+        Some(From::Missed(_)) => Verdict::Missed,
+        Some(From::Moved(_)) => Verdict::Moved,
+        Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
+        Some(From::Rooms(rooms)) => {
+            let room = |room: proto::Room| RoomLine {
+                jid: room.jid,
+                occupants: room.occupants,
+                detached: room.detached,
+                persistent: room.persistent,
+                traits: room.traits,
+            };
+            Verdict::Rooms(rooms.rooms.into_iter().map(room).collect())
+        }
+        Some(From::Found(found)) => {
+            let room = |room: proto::FoundRoom| FoundRoom {
+                jid: room.jid,
+                affiliation: room.affiliation,
+                nicks: room.nicks,
+                used: room.used_ms.map(Timestamp),
+            };
+            Verdict::Found(found.rooms.into_iter().map(room).collect())
+        }
+        Some(From::Sessions(sessions)) => {
+            let bound = |bound: proto::BoundSession| {
+                Some(BoundAt { session: read_session(bound.session).ok()?, node: bound.node, moves: bound.moves })
+            };
+            Verdict::Sessions(sessions.sessions.into_iter().filter_map(bound).collect())
+        }
+    };
+    Answer { session: answer.session, number: answer.number, verdict }
+}

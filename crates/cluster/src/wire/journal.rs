@@ -1,0 +1,148 @@
+//! The journal of a node as bytes (`proto/journal.proto`). The generated types never leave `wire`.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use conclave_xmpp::backlog::{Excerpt, Outgoing};
+use conclave_xmpp::{Encoded, FullJid, StanzaName, Timestamp};
+use prost::Message;
+
+use crate::journal::{Batch, Cover, Handled, Page};
+use crate::wire::{Decoded, Undecodable, sessions};
+use v1 as proto;
+
+/// The generated code of `delivery.proto` looks for this name.
+#[allow(missing_docs)]
+pub(super) mod v1 {
+    include!(concat!(env!("OUT_DIR"), "/conclave.journal.v1.rs"));
+}
+
+/// Encodes a batch.
+pub fn encode(batch: &Batch) -> Vec<u8> {
+    let mut stanzas = Stanzas::default();
+    let pages = batch.pages.iter().map(|(session, page)| match page {
+        Some(page) => encode_page(*session, page, &mut stanzas),
+        None => proto::Page { session: *session, is_over: true, ..proto::Page::default() },
+    });
+    let (pages, positions) = (pages.collect(), batch.positions.iter().map(|(shard, index)| ((*shard).into(), *index)).collect());
+    proto::Batch { number: batch.number, positions, stanzas: stanzas.all, pages }.encode_to_vec()
+}
+
+/// Reads a batch. Each stanza gets memory of its own, so that one old stanza does not hold a whole batch.
+pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
+    let batch = proto::Batch::decode(bytes).map_err(Undecodable::garbled)?;
+    let stanzas = batch.stanzas.into_iter().map(decode_stanza).collect::<Decoded<Vec<_>>>()?;
+    let pages = batch.pages.into_iter().map(|page| Ok((page.session, decode_page(page, &stanzas)?)));
+    Ok(Batch {
+        number: batch.number,
+        positions: by_shard(batch.positions, |index| index)?,
+        pages: pages.collect::<Decoded<_>>()?,
+    })
+}
+
+/// The stanzas of a batch. The sessions of a room share the memory of a stanza, so its address tells it from others.
+#[derive(Default)]
+struct Stanzas {
+    all: Vec<proto::Stanza>,
+    places: BTreeMap<(*const u8, usize), u32>,
+}
+
+impl Stanzas {
+    fn place(&mut self, bytes: &Bytes, encode: impl FnOnce() -> proto::Stanza) -> u32 {
+        *self.places.entry((bytes.as_ptr(), bytes.len())).or_insert_with(|| {
+            self.all.push(encode());
+            self.all.len() as u32 - 1
+        })
+    }
+}
+
+fn encode_page(session: u64, Page { cover, handled, backlog }: &Page, stanzas: &mut Stanzas) -> proto::Page {
+    let place = |stanza: &Outgoing| {
+        let (Outgoing::Stanza(Encoded { rest: bytes, .. }) | Outgoing::Whole(bytes) | Outgoing::Copy(bytes)) = stanza;
+        stanzas.place(bytes, || encode_stanza(stanza))
+    };
+    let numbered = backlog.stanzas.iter().map(place).collect();
+    let held = backlog.held.iter().map(|held| stanzas.place(&held.rest, || encode_stanza(&Outgoing::Stanza(held.clone()))));
+    proto::Page {
+        session,
+        cover: cover.as_ref().map(encode_cover),
+        is_over: false,
+        handled: handled.count,
+        handled_early: handled.early.clone(),
+        before: backlog.before,
+        end: backlog.end,
+        stanzas: numbered,
+        is_held_over: backlog.is_held_over,
+        held: held.collect(),
+    }
+}
+
+fn decode_page(page: proto::Page, stanzas: &[Outgoing]) -> Decoded<Option<Page>> {
+    if page.is_over {
+        return Ok(None);
+    }
+    let at = |place: &u32| stanzas.get(*place as usize).cloned().ok_or_else(|| Undecodable::lacks("a stanza of a page"));
+    let held = |place: &u32| match at(place)? {
+        Outgoing::Stanza(presence) => Ok(presence),
+        Outgoing::Whole(_) | Outgoing::Copy(_) => Err(Undecodable::lacks("a presence that is held back")),
+    };
+    let backlog = Excerpt {
+        before: page.before,
+        end: page.end,
+        stanzas: page.stanzas.iter().map(at).collect::<Decoded<_>>()?,
+        is_held_over: page.is_held_over,
+        held: page.held.iter().map(held).collect::<Decoded<_>>()?,
+    };
+    let handled = Handled { count: page.handled, early: page.handled_early };
+    Ok(Some(Page { cover: page.cover.map(|cover| decode_cover(*cover)).transpose()?, handled, backlog }))
+}
+
+fn encode_cover(cover: &Cover) -> Box<proto::Cover> {
+    Box::new(proto::Cover {
+        jid: cover.jid.to_string(),
+        moves: cover.moves,
+        seconds: cover.seconds,
+        priority: cover.priority.map(i32::from),
+        shards: cover.shards.iter().map(|(shard, after)| ((*shard).into(), after.unwrap_or(0))).collect(),
+        moves_level_ms: cover.moves_level.0,
+    })
+}
+
+fn decode_cover(cover: proto::Cover) -> Decoded<Cover> {
+    Ok(Cover {
+        jid: FullJid::from_stored(&cover.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?,
+        moves: cover.moves,
+        seconds: cover.seconds,
+        priority: sessions::to_priority(cover.priority)?,
+        shards: by_shard(cover.shards, |after| Some(after).filter(|after| *after > 0))?,
+        moves_level: Timestamp(cover.moves_level_ms),
+    })
+}
+
+fn by_shard<T>(all: BTreeMap<u32, u64>, read: impl Fn(u64) -> T) -> Decoded<BTreeMap<u16, T>> {
+    let shard = |shard| u16::try_from(shard).map_err(|_| Undecodable::lacks("a shard that there can be"));
+    all.into_iter().map(|(number, index)| Ok((shard(number)?, read(index)))).collect()
+}
+
+pub(super) fn encode_stanza(stanza: &Outgoing) -> proto::Stanza {
+    use proto::stanza::Xml;
+    let xml = match stanza.clone() {
+        Outgoing::Stanza(Encoded { name: StanzaName::Message, rest }) => Xml::Message(rest),
+        Outgoing::Stanza(Encoded { name: StanzaName::Presence, rest }) => Xml::Presence(rest),
+        Outgoing::Stanza(Encoded { name: StanzaName::Iq, rest }) => Xml::Iq(rest),
+        Outgoing::Whole(bytes) => Xml::Whole(bytes),
+        Outgoing::Copy(bytes) => Xml::Copy(bytes),
+    };
+    proto::Stanza { xml: Some(xml) }
+}
+
+pub(super) fn decode_stanza(stanza: proto::Stanza) -> Decoded<Outgoing> {
+    use proto::stanza::Xml;
+    Ok(match stanza.xml.ok_or_else(|| Undecodable::lacks("the XML of a stanza"))? {
+        Xml::Message(rest) => Outgoing::Stanza(Encoded { name: StanzaName::Message, rest }),
+        Xml::Presence(rest) => Outgoing::Stanza(Encoded { name: StanzaName::Presence, rest }),
+        Xml::Iq(rest) => Outgoing::Stanza(Encoded { name: StanzaName::Iq, rest }),
+        Xml::Whole(bytes) => Outgoing::Whole(bytes),
+        Xml::Copy(bytes) => Outgoing::Copy(bytes),
+    })
+}

@@ -1,0 +1,37 @@
+//! Who sat in a room at one moment. A replica needs that to say later what one session was sent.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{FullJid, Nick, Session};
+use rpds::RedBlackTreeMapSync;
+
+use crate::effect::{Effect, SeatChange};
+use crate::occupant::Occupant;
+use crate::room::Room;
+
+/// The occupants of a room. They share their memory with the room.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Seated {
+    occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
+    sessions: RedBlackTreeMapSync<FullJid, Nick>,
+    real_jids_for_all: bool,
+}
+
+impl Room {
+    /// The occupants as they are now.
+    pub fn seated(&self) -> Seated {
+        let Some(existing) = self.existing.as_deref() else { return Seated::default() };
+        let (occupants, sessions) = (existing.occupants.clone(), existing.sessions.clone());
+        Seated { occupants, sessions, real_jids_for_all: existing.config.non_anonymous }
+    }
+}
+
+impl Seated {
+    /// The effects that give one session its seat in an empty seating; none if it does not sit here.
+    pub fn seat_of(&self, session: &Session) -> Vec<Effect> {
+        let occupant = self.sessions.get(&session.jid).and_then(|nick| self.occupants.get(nick));
+        let seat = occupant.and_then(|occupant| occupant.seat(&session.jid)).filter(|seat| seat.session == *session);
+        let Some((occupant, seat)) = occupant.zip(seat) else { return Vec::new() };
+        vec![Effect::Seat(SeatChange::RealJidsForAll(self.real_jids_for_all)), Effect::taken(occupant, seat)]
+    }
+}

@@ -1,0 +1,200 @@
+//! The task that tells the journal to a keeper, one batch at a time, and takes another keeper if that one is late.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::Incarnation;
+use conclave_cluster::meta::Meta;
+use conclave_cluster::wire::journal::encode;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
+use tracing::debug;
+
+use super::fetching::Peers;
+use super::{Journal, Mode, wire};
+use crate::session::table::SessionTable;
+use crate::ticks;
+
+/// The time from one batch to the next, at least. Under load, a batch then has the stanzas of many frames.
+const BATCH_EVERY: Duration = Duration::from_millis(2);
+
+/// How often the keeper hears of changes for which nobody waits: positions, and the acknowledgements of clients.
+const LIGHT_EVERY: Duration = Duration::from_secs(1);
+
+/// The least time in which a keeper has to confirm a batch.
+const PATIENCE_MIN: Duration = Duration::from_millis(250);
+
+/// How long stanzas wait for any keeper. That is enough to take a second one.
+const WITHHELD_MAX: Duration = Duration::from_millis(500);
+
+/// The longest time that a keeper gets. Each keeper that is late doubles the time of the next, so that slow wires get an answer.
+const PATIENCE_MAX: Duration = Duration::from_secs(5);
+
+/// The pause after all nodes have failed as keepers.
+const AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// How often a former keeper is told that its journal is out of date, with [`PATIENCE_MAX`] for each time. After a minute it drops
+/// the journal by itself.
+const FORGET_TRIES: usize = 20;
+
+/// Tells the journal until it is closed. `process` tells this process from all others.
+pub(crate) async fn run(journal: Arc<Journal>, sessions: Arc<SessionTable>, peers: Peers, process: u64) {
+    let (meta, closed) = (peers.meta.clone(), journal.closed.clone());
+    let (link, former, patience) = (None, BTreeSet::new(), PATIENCE_MIN);
+    let telling =
+        Telling { journal, sessions, peers, meta, process, link, keeper: 0, former, failed: 0, patience, waits_since: None };
+    closed.run_until_cancelled(telling.run()).await;
+}
+
+struct Telling {
+    journal: Arc<Journal>,
+    sessions: Arc<SessionTable>,
+    peers: Peers,
+    meta: watch::Receiver<Arc<Meta>>,
+    process: u64,
+    link: Option<Link>,
+    /// The node that was told the last batch.
+    keeper: u32,
+    /// Nodes that may have a journal that is out of date.
+    former: BTreeSet<u32>,
+    /// How many keepers have failed in a row.
+    failed: usize,
+    patience: Duration,
+    /// Since when a batch has waited for a keeper.
+    waits_since: Option<Instant>,
+}
+
+/// The stream to the keeper.
+struct Link {
+    keeper: Incarnation,
+    batches: mpsc::Sender<wire::Told>,
+    confirmations: Streaming<wire::Nothing>,
+    /// The positions that the keeper has.
+    positions: BTreeMap<u16, u64>,
+}
+
+impl Telling {
+    async fn run(mut self) {
+        let (mut ticks, mut next) = (ticks::every(LIGHT_EVERY), Instant::now());
+        loop {
+            self.meta.mark_unchanged();
+            let candidates = self.peers.successors();
+            self.link.take_if(|link| !candidates.contains(&link.keeper));
+            match (candidates.is_empty(), self.journal.mode()) {
+                (true, _) => self.journal.set_mode(Mode::Alone, &self.sessions),
+                (false, Mode::Alone) => self.journal.set_mode(Mode::Withholding, &self.sessions),
+                (false, _) => {}
+            }
+            let lacks_keeper = self.link.is_none() && (!self.journal.is_empty() || !self.former.is_empty());
+            if !lacks_keeper || candidates.is_empty() {
+                tokio::select! {
+                    changed = self.meta.changed() => if changed.is_ok() { continue } else { return },
+                    () = broken(self.link.as_mut()) => self.link = None,
+                    () = self.journal.urgent.notified(), if !candidates.is_empty() => {}
+                    _ = ticks.tick(), if self.link.is_some() && !self.journal.is_empty() => if !self.has_news() { continue },
+                }
+            }
+            if Instant::now() < next {
+                sleep_until(next).await;
+            }
+            next = Instant::now() + BATCH_EVERY;
+            if let Err(status) = self.tell(&candidates).await {
+                debug!(%status, "the keeper does not confirm the journal; trying the next node");
+                self.failed += 1;
+                if self.failed >= candidates.len() {
+                    self.journal.set_mode(Mode::Late, &self.sessions);
+                    next += AGAIN_AFTER;
+                }
+            }
+        }
+    }
+
+    fn has_news(&self) -> bool {
+        let has_moved = |link: &Link| self.journal.moved_positions(&link.positions).next().is_some();
+        self.journal.is_touched() || self.link.as_ref().is_some_and(has_moved)
+    }
+
+    /// Tells one batch. If there is no keeper, the candidate after the last keeper becomes one.
+    async fn tell(&mut self, candidates: &[Incarnation]) -> Result<(), Status> {
+        let link = self.link.take();
+        let mut positions = link.as_ref().map(|link| link.positions.clone()).unwrap_or_default();
+        let (batch, marks) = self.journal.batch(&positions, link.is_none().then_some(&*self.sessions));
+        positions.extend(&batch.positions);
+        let (began, incarnation) = (Instant::now(), self.peers.me.borrow().number);
+        let told = wire::Told { process: self.process, incarnation, batch: encode(&batch) };
+        let next = candidates.iter().position(|candidate| candidate.node == self.keeper).map_or(0, |last| last + 1);
+        let keeper = link.as_ref().map_or(candidates[next % candidates.len()], |link| link.keeper);
+        self.keeper = keeper.node;
+        self.former.insert(keeper.node);
+        let late = *self.waits_since.get_or_insert(began) + WITHHELD_MAX;
+        let confirmed = {
+            let mut confirmed = pin!(timeout(self.patience, send(&self.peers, link, keeper, told)));
+            tokio::select! {
+                biased;
+                confirmed = &mut confirmed => confirmed,
+                () = sleep_until(late) => {
+                    self.journal.set_mode(Mode::Late, &self.sessions);
+                    confirmed.await
+                }
+            }
+        };
+        let Ok(link) = confirmed else {
+            self.patience = (2 * self.patience).min(PATIENCE_MAX);
+            return Err(Status::deadline_exceeded(format!("node {} is late", keeper.node)));
+        };
+        self.link = Some(Link { positions, ..link? });
+        marks.into_iter().for_each(|mark| mark.confirm());
+        self.journal.confirmed.send_replace(batch.number);
+        (self.failed, self.waits_since) = (0, None);
+        self.patience = (4 * began.elapsed()).clamp(PATIENCE_MIN, PATIENCE_MAX);
+        if began.elapsed() < PATIENCE_MIN {
+            self.journal.set_mode(Mode::Withholding, &self.sessions);
+        }
+        let former = wire::Former { process: self.process, number: batch.number };
+        for node in self.former.iter().filter(|node| **node != keeper.node) {
+            tokio::spawn(forget(self.peers.clone(), *node, former));
+        }
+        self.former.retain(|node| *node == keeper.node);
+        Ok(())
+    }
+}
+
+/// Sends a batch, by a new stream if there is none, and waits until it is confirmed.
+async fn send(peers: &Peers, link: Option<Link>, keeper: Incarnation, told: wire::Told) -> Result<Link, Status> {
+    let ended = || Status::unavailable("the stream has ended");
+    let mut link = match link {
+        Some(link) => link.batches.try_send(told).map(|()| link).map_err(|_| ended())?,
+        None => {
+            let (batches, receiver) = mpsc::channel(1);
+            batches.try_send(told).map_err(|_| ended())?;
+            let confirmations = peers.client(keeper.node)?.keep(ReceiverStream::new(receiver)).await?.into_inner();
+            Link { keeper, batches, confirmations, positions: BTreeMap::new() }
+        }
+    };
+    link.confirmations.message().await?.ok_or_else(ended)?;
+    Ok(link)
+}
+
+/// Waits until the stream to the keeper ends. A keeper says nothing unasked.
+async fn broken(link: Option<&mut Link>) {
+    match link {
+        Some(link) => drop(link.confirmations.message().await),
+        None => pending().await,
+    }
+}
+
+async fn forget(peers: Peers, node: u32, former: wire::Former) {
+    for _ in 0..FORGET_TRIES {
+        let Ok(mut client) = peers.client(node) else { return };
+        let again = sleep(PATIENCE_MAX);
+        if timeout(PATIENCE_MAX, client.forget(former)).await.is_ok_and(|told| told.is_ok()) {
+            return;
+        }
+        again.await;
+    }
+}

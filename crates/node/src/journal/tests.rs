@@ -1,0 +1,102 @@
+use conclave_cluster::journal::{self, Cover, Parcel, numbers};
+use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::{BareJid, Encoded, StanzaName, StanzaWriter, Timestamp};
+
+use super::*;
+use crate::metrics::Metrics;
+use crate::session::tally::Tally;
+
+const LIMITS: Amount = Amount { stanzas: 100, bytes: 100_000 };
+
+/// A node with one session in its journal, and the node's keeper.
+struct Bench {
+    journal: Arc<Journal>,
+    table: SessionTable,
+    handle: Arc<SessionHandle>,
+    tally: Arc<Tally>,
+    kept: journal::Journal,
+}
+
+impl Bench {
+    fn new() -> Bench {
+        let (journal, table) = (Journal::new(1), SessionTable::new(LIMITS, 1, Arc::new(Metrics::new())));
+        let (handle, tally) = (table.begin(&BareJid::parse("a@h").unwrap(), "r").unwrap(), Arc::<Tally>::default());
+        let (jid, shards) = (handle.session.jid.clone(), [(0, None)].into());
+        journal.set_mode(Mode::Withholding, &table);
+        handle.outbound().with(|backlog| backlog.begin_counting());
+        handle.keep(
+            &journal,
+            Cover { jid, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
+            tally.clone(),
+        );
+        Bench { journal, table, handle, tally, kept: journal::Journal::default() }
+    }
+
+    /// The keeper gets a batch, and confirms it. Returns the session as the keeper has it.
+    fn tell(&mut self) -> Option<Parcel> {
+        let (batch, marks) = self.journal.batch(&BTreeMap::new(), None);
+        self.kept.fold(batch);
+        marks.into_iter().for_each(Mark::confirm);
+        self.kept.parcel(self.handle.session.id)
+    }
+
+    /// How many stanzas the client gets now, and how many of its own are acknowledged.
+    fn told(&self) -> (usize, u64) {
+        let written = std::iter::from_fn(|| self.handle.outbound().with(|backlog| backlog.write_next(LIMITS)));
+        (written.count(), self.tally.acknowledged())
+    }
+
+    /// The client asks something, and is answered.
+    fn exchange(&self) {
+        let _unhandled = self.tally.begin(None);
+        self.handle.push(Some(0), Outgoing::Whole("<iq/>".into()));
+    }
+}
+
+#[test]
+fn a_client_is_told_only_what_the_keeper_has() {
+    let mut bench = Bench::new();
+    bench.exchange();
+    assert_eq!(bench.told(), (0, 0));
+    let parcel = bench.tell().unwrap();
+    assert_eq!((parcel.backlog.end, parcel.handled.count), (1, 1));
+    bench.exchange();
+    assert_eq!(bench.told(), (1, 1));
+    bench.handle.unkeep();
+    assert_eq!(bench.tell(), None);
+}
+
+#[test]
+fn a_late_keeper_holds_up_acknowledgements_only_and_a_node_alone_nothing() {
+    let bench = Bench::new();
+    bench.exchange();
+    bench.journal.set_mode(Mode::Late, &bench.table);
+    assert_eq!(bench.told(), (1, 0));
+    bench.journal.set_mode(Mode::Alone, &bench.table);
+    bench.exchange();
+    assert_eq!(bench.told(), (1, 2));
+    bench.journal.set_mode(Mode::Withholding, &bench.table);
+    bench.exchange();
+    assert_eq!(bench.told(), (0, 2));
+}
+
+#[test]
+fn a_shard_forgets_only_what_the_keeper_knows_to_be_handled() {
+    let mut bench = Bench::new();
+    let floor = |bench: &Bench| bench.tally.begin(None).unwrap().numbered().unwrap().floor;
+    bench.exchange();
+    assert_eq!(floor(&bench), numbers::floor(0));
+    bench.tell();
+    assert_eq!(floor(&bench), numbers::floor(2));
+}
+
+#[test]
+fn the_keeper_has_the_presences_that_are_held_back() {
+    let mut bench = Bench::new();
+    let presence: Encoded = StanzaWriter::new(StanzaName::Presence).attribute("from", "r@c/A").finish();
+    bench.handle.outbound().with(|backlog| backlog.set_active(false));
+    bench.handle.push(Some(0), Outgoing::Stanza(presence.clone()));
+    bench.journal.set_position(0, 7);
+    let parcel = bench.tell().unwrap();
+    assert_eq!((parcel.backlog.held, parcel.cover.shards), (vec![presence], [(0, Some(7))].into()));
+}

@@ -1,0 +1,100 @@
+//! How long clients that resume hear nothing when their node ends, which is also the home of their room.
+
+use std::time::Duration;
+
+use conclave_client::Connection;
+use conclave_xmpp::{Element, FullJid, ns};
+use futures_util::future::try_join_all;
+use tokio::io::AsyncWriteExt;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, interval, sleep};
+
+use crate::Result;
+use crate::client::{Client, message};
+use crate::cluster::Clusters;
+use crate::figures::Figures;
+use crate::gap::Ending;
+use crate::heard::listen;
+use crate::room::address;
+
+const CLIENTS: usize = 12;
+/// The time between two messages: 50 a second.
+const EVERY: Duration = Duration::from_millis(20);
+/// So many messages come before the node ends, and so many in all.
+const BEFORE: u32 = 50;
+const MESSAGES: u32 = 200;
+/// A round that takes longer has failed.
+const ROUND_MAX: Duration = Duration::from_secs(30);
+/// The pause of a client that no node has let in.
+const AGAIN_AFTER: Duration = Duration::from_millis(10);
+
+pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Result<()> {
+    println!(
+        "{ending}: {CLIENTS} clients resume at the other nodes; a message that is lost, doubled or out of order is an error"
+    );
+    let mut all = Vec::new();
+    for round in 1..=rounds {
+        let longest = one(clusters, ending, round).await?.as_secs_f64() * 1e3;
+        println!("  round {round}: {longest:.0} ms");
+        all.push(longest);
+    }
+    println!("  longest silence of any client: {}", Figures::new(all, "ms"));
+    Ok(())
+}
+
+async fn one(clusters: &Clusters, ending: Ending, round: usize) -> Result<Duration> {
+    let (cluster, name) = (clusters.start(3).await?, format!("resumed{round}"));
+    let (home, room, deadline) = (cluster.home(&name).await?, address(&name), Instant::now() + ROUND_MAX);
+    let (own, others): (Vec<_>, Vec<_>) = cluster.nodes.iter().partition(|node| node.node == home);
+    let mut speaker = Client::bind(others[0].c2s, 0).await?;
+    speaker.enter(&room, 0).await?;
+    let mut listeners = Vec::new();
+    for number in 1..=CLIENTS {
+        let jid = FullJid::parse(&format!("user2@localhost/r{number}"))?;
+        let mut client = Connection::open(&own[0].c2s.to_string(), jid, "password", deadline).await?;
+        client.enable(300, deadline).await?;
+        let presence = Element::new("presence", ns::CLIENT).with("to", &format!("{room}/n{number}"));
+        client.send(&presence.with_child(Element::new("x", ns::MUC)), deadline).await?;
+        while client.next(deadline).await?.ok_or("no subject comes")?.child("subject", ns::CLIENT).is_none() {}
+        listeners.push(spawn_local(hear(client, others[number % others.len()].c2s.to_string(), deadline)));
+    }
+    let (_, reading) = listen(speaker.ear);
+    let speaks = async {
+        let mut ticks = interval(EVERY);
+        for number in 0..MESSAGES {
+            ticks.tick().await;
+            speaker.mouth.write_all(message(&room, number).as_bytes()).await?;
+        }
+        Result::Ok(())
+    };
+    let ends = async {
+        sleep(EVERY * BEFORE).await;
+        ending.bring_about(&cluster, home).await
+    };
+    tokio::try_join!(speaks, ends)?;
+    let silences = try_join_all(listeners).await?.into_iter().collect::<Result<Vec<_>>>()?;
+    reading.abort();
+    cluster.end().await?;
+    Ok(silences.into_iter().max().unwrap_or_default())
+}
+
+/// Hears all messages, and goes on at `elsewhere` when the connection ends. Returns the longest time between two of them.
+async fn hear(mut client: Connection, elsewhere: String, deadline: Instant) -> Result<Duration> {
+    let (mut next, mut last, mut longest, mut has_resumed) = (0, None, Duration::ZERO, false);
+    while next < MESSAGES {
+        match client.next(deadline).await {
+            Ok(Some(stanza)) if stanza.child("body", ns::CLIENT).is_none() => {}
+            Ok(Some(stanza)) if stanza.attribute("id").and_then(|id| id.parse().ok()) == Some(next) => {
+                longest = longest.max(last.replace(Instant::now()).map_or(Duration::ZERO, |last: Instant| last.elapsed()));
+                next += 1;
+            }
+            Ok(other) => return Err(format!("instead of message {next} came {other:?}").into()),
+            Err(_) => match client.resume(&elsewhere, "password", deadline).await {
+                Ok(resumed) => (client, has_resumed) = (resumed, true),
+                Err(error) if Instant::now() > deadline => return Err(error.into()),
+                Err(_) => sleep(AGAIN_AFTER).await,
+            },
+        }
+    }
+    if has_resumed { Ok(longest) } else { Err("a client has kept its connection".into()) }
+}

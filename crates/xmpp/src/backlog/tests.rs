@@ -1,0 +1,83 @@
+use proptest::prelude::*;
+
+use super::*;
+use crate::{Fragment, StanzaName, StanzaWriter};
+
+const ROOMY: Amount = Amount { stanzas: 1000, bytes: 1_000_000 };
+
+fn message(number: usize) -> Outgoing {
+    Outgoing::Whole(format!("<message id='{number}'/>").into())
+}
+
+fn presence(nick: u8, number: usize) -> Outgoing {
+    let (from, status) = (format!("r@c/{nick}"), Fragment::from_stored(&format!("<status>{number}</status>")));
+    Outgoing::Stanza(StanzaWriter::new(StanzaName::Presence).attribute("from", &from).fragment(&status).finish())
+}
+
+fn written(backlog: &mut Backlog, kept_max: Amount) -> Vec<Outgoing> {
+    std::iter::from_fn(|| backlog.write_next(kept_max)).collect()
+}
+
+#[test]
+fn counts_fit_between_the_oldest_stanza_that_is_kept_and_the_newest_also_beyond_32_bits() {
+    for before in [0, u64::from(u32::MAX) - 2] {
+        let mut backlog = Backlog::of(Excerpt { before, ..Excerpt::default() }, 0);
+        backlog.prove();
+        (0..5).for_each(|number| backlog.push(message(number)));
+        written(&mut backlog, Amount { stanzas: 4, ..ROOMY });
+        let answers = [0, 6, 3, 3, 2].map(|has| backlog.acknowledge((before + has) as u32));
+        assert_eq!(answers, [Err(Miscount::Low), Err(Miscount::High(before + 5)), Ok(()), Ok(()), Err(Miscount::Low)]);
+        assert_eq!(backlog.resume((before + 3) as u32), Ok(()));
+        assert_eq!(written(&mut backlog, ROOMY), [3, 4].map(message));
+    }
+    assert_eq!(Backlog::new(0).acknowledge(u32::MAX), Err(Miscount::High(0)));
+}
+
+#[test]
+fn a_withheld_stanza_is_written_when_it_is_released() {
+    let mut backlog = Backlog::new(0);
+    backlog.push(message(0));
+    backlog.withhold();
+    (1..3).for_each(|number| backlog.push(message(number)));
+    assert_eq!(written(&mut backlog, ROOMY), [message(0)]);
+    backlog.release(2);
+    assert_eq!(written(&mut backlog, ROOMY), [message(1)]);
+    assert_eq!(backlog.waiting(), Amount { stanzas: 1, bytes: message(2).len_with(0) });
+}
+
+#[test]
+fn an_attempt_to_resume_that_the_client_has_given_up_gives_no_number_a_second_meaning() {
+    let mut backlog = Backlog::of(Excerpt { before: 4, end: 5, stanzas: [message(4)].into(), ..Excerpt::default() }, 0);
+    backlog.push(message(5));
+    assert_eq!((backlog.resume(4), written(&mut backlog, ROOMY)), (Ok(()), vec![message(4)]));
+    assert_eq!(backlog.resume(6), Err(Miscount::High(5)), "the sixth stanza came from the other node");
+    backlog.prove();
+    assert_eq!(written(&mut backlog, ROOMY), [message(5)]);
+}
+
+proptest! {
+    #[test]
+    fn excerpts_fold_to_the_whole_backlog(steps in prop::collection::vec((0..7_u8, 0..4_u8), 1..80)) {
+        let mut backlog = Backlog::new(3);
+        backlog.begin_counting();
+        let mut kept = backlog.excerpt(true);
+        for (number, (step, choice)) in steps.into_iter().enumerate() {
+            match step {
+                0 => backlog.push(message(number)),
+                1 | 2 => backlog.push(presence(choice, number)),
+                3 => backlog.set_active(choice == 0),
+                4 => drop(written(&mut backlog, Amount { stanzas: 6, ..ROOMY })),
+                5 => drop(backlog.acknowledge(backlog.written.saturating_sub(choice.into()) as u32)),
+                _ => {
+                    kept.fold(backlog.excerpt(choice == 0));
+                    prop_assert_eq!(&kept, &backlog.whole());
+                }
+            }
+        }
+        let (h, mut moved) = (backlog.before as u32, Backlog::of(backlog.whole(), 3));
+        prop_assert_eq!((backlog.resume(h), moved.resume(h)), (Ok(()), Ok(())));
+        moved.prove();
+        prop_assert_eq!(moved.waiting(), backlog.waiting());
+        prop_assert_eq!(written(&mut moved, ROOMY), written(&mut backlog, ROOMY));
+    }
+}

@@ -1,0 +1,137 @@
+//! A login that also resumes a session, or binds a resource and enables stream management (XEP-0388, XEP-0386, XEP-0198 §9). The
+//! steps are the actions of the classic way. One `<success/>` has all their outcomes, and the stream does not begin again.
+
+use super::management::Managing;
+use super::{Action, Question, Stage, Stream, features, send};
+use crate::element::Element;
+use crate::jid::{BareJid, FullJid};
+use crate::sasl::{Failure, FailureCondition};
+use crate::stream_error::StreamError;
+use crate::{keyed_hash, ns};
+
+/// An `<authenticate/>` that is not answered yet.
+pub(super) struct Inline {
+    request: Element,
+    /// The children of `<success/>` so far.
+    outcomes: Vec<Element>,
+}
+
+type Done = Result<(), StreamError>;
+
+impl Inline {
+    pub fn of(request: &Element) -> Box<Inline> {
+        Box::new(Inline { request: request.clone(), outcomes: Vec::new() })
+    }
+
+    fn bind(&self) -> Option<&Element> {
+        self.request.child("bind", ns::BIND2)
+    }
+}
+
+/// The feature that offers these mechanisms.
+pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_management: bool) -> Element {
+    let with_binding = [ns::CSI].into_iter().chain(offers_management.then_some(ns::SM));
+    let with_binding = with_binding.map(|var| Element::new("feature", ns::BIND2).with("var", var));
+    let bind = Element::new("bind", ns::BIND2).with_child(Element::new("inline", ns::BIND2).with_children(with_binding));
+    let inline = Element::new("inline", ns::SASL2).with_children(offers_management.then(|| Element::new("sm", ns::SM)));
+    let mechanisms = mechanisms.map(|name| Element::new("mechanism", ns::SASL2).with_text(name));
+    Element::new("authentication", ns::SASL2).with_children(mechanisms).with_child(inline.with_child(bind))
+}
+
+/// A failure as XEP-0388 §2.6.2 writes it.
+pub(super) fn failure(failure: Failure) -> Element {
+    let text = failure.text.map(|text| Element::new("text", ns::SASL2).with_text(text));
+    Element::new("failure", ns::SASL2).with_child(Element::new(failure.condition.as_str(), ns::SASL)).with_children(text)
+}
+
+impl Stream {
+    /// Whether an `<authenticate/>` is not answered yet.
+    pub(super) fn is_inline(&self) -> bool {
+        self.negotiation.as_ref().is_some_and(|negotiation| negotiation.inline.is_some())
+    }
+
+    /// The client has proved who it is. `additional` is the last word of the mechanism, in base64.
+    pub(super) fn begin_inline(&mut self, additional: Option<String>, out: &mut Vec<Action>) -> Done {
+        let Some(inline) = self.inline() else { return Ok(()) };
+        inline.outcomes.extend(additional.map(|data| Element::new("additional-data", ns::SASL2).with_text(&data)));
+        let Some(resume) = inline.request.child("resume", ns::SM) else { return self.bind_inline(out) };
+        out.push(Action::Manage(Managing::resume(resume)?));
+        self.stage = Stage::Waiting(Question::Resume);
+        Ok(())
+    }
+
+    /// The session is resumed, or the client gets a new one.
+    pub(super) fn resumed_inline(&mut self, outcome: Element, session: Option<FullJid>, out: &mut Vec<Action>) -> Done {
+        self.inline().into_iter().for_each(|inline| inline.outcomes.push(outcome.clone()));
+        if session.is_none() {
+            return self.bind_inline(out);
+        }
+        (self.session, self.is_managed) = (session, true);
+        // XEP-0198 §9.2: no features follow.
+        self.succeed(None, out);
+        Ok(())
+    }
+
+    fn bind_inline(&mut self, out: &mut Vec<Action>) -> Done {
+        let secret = self.settings.decoy_secret;
+        let Some(negotiation) = self.negotiation.as_deref_mut() else { return Ok(()) };
+        let (Some(inline), Some(account)) = (&negotiation.inline, &negotiation.account) else { return Ok(()) };
+        let Some(bind) = inline.bind() else { return self.succeed_with_features(None, out) };
+        let tag = bind.child("tag", ns::BIND2).map(Element::text).unwrap_or_default();
+        let agent = inline.request.child("user-agent", ns::SASL2).and_then(|agent| agent.attribute("id"));
+        let own = agent.map_or_else(|| negotiation.nonces.make("resource"), |agent| stable(&secret, account, agent));
+        let tagged = account.with_resource(&format!("{tag}/{own}")).ok().filter(|_| !tag.is_empty());
+        out.push(Action::Bind { resource: tagged.as_ref().and_then(|jid| jid.resource()).map_or(own, str::to_owned) });
+        self.stage = Stage::Waiting(Question::Bind);
+        Ok(())
+    }
+
+    /// The resource is bound. If it is not, the whole login has failed (XEP-0386 §3.3).
+    pub(super) fn bound_inline(&mut self, session: Option<FullJid>, out: &mut Vec<Action>) -> Done {
+        if session.is_none() {
+            self.negotiation.iter_mut().for_each(|negotiation| negotiation.account = None);
+            self.parser.set_limits(self.settings.before_authentication);
+            let text = Some("no resource can be bound at the moment; end another session, or try again");
+            return self.failed(Failure { condition: FailureCondition::TemporaryAuthFailure, text }, out);
+        }
+        self.session = session;
+        let Some(bind) = self.inline().and_then(|inline| inline.bind().cloned()) else { return Ok(()) };
+        out.extend(bind.child("inactive", ns::CSI).map(|_| Action::Active(false)));
+        let Some(enable) = bind.child("enable", ns::SM) else { return self.enabled_inline(None, out) };
+        (self.is_managed, self.stage) = (true, Stage::Waiting(Question::Enable));
+        out.push(Action::Manage(Managing::enable(enable)));
+        Ok(())
+    }
+
+    pub(super) fn enabled_inline(&mut self, enabled: Option<Element>, out: &mut Vec<Action>) -> Done {
+        self.succeed_with_features(Some(Element::new("bound", ns::BIND2).with_children(enabled)), out)
+    }
+
+    fn succeed_with_features(&mut self, bound: Option<Element>, out: &mut Vec<Action>) -> Done {
+        self.succeed(bound, out);
+        self.say(&[&features::after_login(&self.settings, self.session.is_some(), self.is_managed)], out);
+        Ok(())
+    }
+
+    fn succeed(&mut self, bound: Option<Element>, out: &mut Vec<Action>) {
+        let who = self.session.as_ref().map(|session| session.as_str()).or_else(|| Some(self.account()?.as_str()));
+        let who = Element::new("authorization-identifier", ns::SASL2).with_text(who.unwrap_or_default());
+        let inline = self.negotiation.as_mut().and_then(|negotiation| negotiation.inline.take());
+        let (additional, outcomes): (Vec<_>, Vec<_>) =
+            inline.into_iter().flat_map(|inline| inline.outcomes).partition(|outcome| outcome.namespace() == ns::SASL2);
+        out.push(send(
+            &Element::new("success", ns::SASL2).with_children(additional.into_iter().chain([who]).chain(outcomes).chain(bound)),
+        ));
+        self.negotiation.take_if(|_| self.session.is_some());
+    }
+
+    fn inline(&mut self) -> Option<&mut Inline> {
+        self.negotiation.as_mut()?.inline.as_deref_mut()
+    }
+}
+
+/// The same installation gets the same resource, so its new session replaces its old one. Nobody can tell the id from it (XEP-0386
+/// §3.2.1).
+fn stable(secret: &[u8; 32], account: &BareJid, agent: &str) -> String {
+    keyed_hash(secret, &format!("resource {account} {agent}"))[..9].iter().map(|byte| format!("{byte:02x}")).collect()
+}
