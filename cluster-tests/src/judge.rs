@@ -245,8 +245,8 @@ mod tests {
         let waits = format!("A role r1 bob visitor\nA refused r1 wait resource-constraint\n{WHOLE}");
         assert_eq!(missing(&waits, |_| {}), "nobody who asked for role was ever answered");
         assert_eq!(
-            missing(WHOLE, |run| run.plan.promises.push("I17".to_owned())),
-            "I17 is to be put to the test, and nobody judges it"
+            missing(WHOLE, |run| run.plan.promises.push("I99".to_owned())),
+            "I99 is to be put to the test, and nobody judges it"
         );
     }
 

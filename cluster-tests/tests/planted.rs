@@ -79,11 +79,6 @@ fn detach_endless_in_processes() {
     found_by_runs("detach-endless");
 }
 
-#[test]
-fn checkpoint_ahead() {
-    found_by_runs("checkpoint-ahead");
-}
-
 /// No run logs a hundred thousand entries while a client is away.
 #[test]
 fn repeats_forgotten() {

@@ -78,6 +78,11 @@ impl Cluster {
         must(self.arena.kill(node));
     }
 
+    /// Kills a node, and takes back all writes that it has not synced.
+    pub fn lose_power(&self, node: u32) {
+        must(self.arena.lose_power(node, None));
+    }
+
     /// Sends SIGTERM: the process hands over and ends by itself. Does not wait for the end; see [`Cluster::await_end`].
     pub fn tell_to_end(&self, node: u32) {
         must(self.arena.tell_to_end(node));

@@ -52,6 +52,7 @@ pub enum Proof {
     },
     /// A test that plants the bug by itself.
     Test {
+        promise: &'static str,
         /// The arguments of `cargo test`.
         command: &'static str,
     },
@@ -70,8 +71,10 @@ pub fn markdown() -> String {
     for Planted { name, what, proofs } in PLANTED {
         for proof in *proofs {
             let (by, seed, promise) = match proof {
-                Proof::Test { command } => {
-                    text += &format!("| `{name}` | {what} | a test of its own | | I17 | `cargo test --workspace {command}` |\n");
+                Proof::Test { promise, command } => {
+                    text += &format!(
+                        "| `{name}` | {what} | a test of its own | | {promise} | `cargo test --workspace {command}` |\n"
+                    );
                     continue;
                 }
                 Proof::Simulated { trial, seed, promise } => (format!("simulation: `{trial}`"), seed, (*promise).to_owned()),

@@ -14,7 +14,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "acknowledged-unkept",
         what: "A client is told that its stanza is handled before the keeper knows.",
-        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
         name: "ban-unseen",
@@ -32,12 +32,12 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "checkpoint-ahead",
         what: "A checkpoint does not wait until the archive is on disk.",
-        proofs: &[run("chat", &["power_loss_all"], 1, &["I8"])],
+        proofs: &[Proof::Test { promise: "I8", command: "--test processes the_archive_is_on_disk" }],
     },
     Planted {
         name: "deaf-after-move",
         what: "The edges learn of a session that arrives only after its seats have moved.",
-        proofs: &[Proof::Test { command: "--test processes moves_while" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test processes moves_while" }],
     },
     Planted {
         name: "detach-endless",
@@ -66,12 +66,12 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "floor-ahead",
         what: "A shard is told to forget requests that a client may send again at another node.",
-        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
         name: "former-node-heard",
         what: "A home takes requests from a node that has their session no more.",
-        proofs: &[Proof::Test { command: "--test processes is_not_ended" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test processes is_not_ended" }],
     },
     Planted {
         name: "frame-dropped",
@@ -91,12 +91,12 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "heir-unkept",
         what: "The journal of an heir lacks the sessions that wait there.",
-        proofs: &[Proof::Test { command: "--test processes survives_a_drain" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test processes survives_a_drain" }],
     },
     Planted {
         name: "held-unkept",
         what: "The journal lacks the presences that are held back for a client that sleeps.",
-        proofs: &[Proof::Test { command: "--test processes survives_a_kill" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test processes survives_a_kill" }],
     },
     Planted {
         name: "home-clung-to",
@@ -124,7 +124,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "new-before-old",
         what: "A session that arrives gets new stanzas out of their order.",
-        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
         name: "refusal-overtakes",
@@ -134,7 +134,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "repeats-forgotten",
         what: "A busy shard forgets a request before its client may repeat it at another node.",
-        proofs: &[Proof::Test { command: "--test planted repeats_forgotten" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test planted repeats_forgotten" }],
     },
     Planted {
         name: "retraction-unwiped",
@@ -175,7 +175,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "written-unkept",
         what: "A stanza is written to a client before the keeper has it.",
-        proofs: &[Proof::Test { command: "--lib bugs_of_the_journal" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
 ];
 

@@ -5,7 +5,7 @@ use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_error, is_pres
 use cluster_tests::{Client, Cluster};
 use conclave_xmpp::{Element, ns};
 
-use crate::three;
+use crate::{PROGRAM, three};
 
 const ROOM: &str = "lasting";
 const TEMPORARY: &str = "passing";
@@ -78,6 +78,36 @@ async fn a_temporary_room_ends_when_all_nodes_were_killed_and_nobody_came_back()
     assert!(!form.contains("A passing room"), "{form}");
     let old = stranger.passed().into_iter().find(|stanza| stanza.attribute("id") == Some("said before"));
     assert!(old.is_none(), "a new room has {}", old.unwrap());
+}
+
+/// I8: after a checkpoint the log does not bring the messages again, so the archive must have them on disk by then.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_archive_is_on_disk_before_a_checkpoint() {
+    assert!(archive_after_a_power_loss(&[]).await.contains("<body>0</body>"));
+    assert!(!archive_after_a_power_loss(&[("CONCLAVE_PLANTED", "checkpoint-ahead")]).await.contains("<body>0</body>"));
+}
+
+/// The first page, after more messages than a node ever applies again.
+async fn archive_after_a_power_loss(settings: &[(&str, &str)]) -> String {
+    let unpaced = [("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0"), ("CONCLAVE_ROOM_MESSAGES_PER_SECOND", "0")];
+    let cluster = Cluster::start(PROGRAM, 1, &[settings, &unpaced].concat());
+    let mut owner = Client::must_open(&cluster.door(1), "user", "restart").await;
+    owner.enter(ROOM, "Owner").await;
+    owner.configure(ROOM, &[("persistentroom", "1")]).await;
+    for number in 0..2500 {
+        owner
+            .send(&format!("<message type='groupchat' id='{number}' to='{ROOM}@{SERVICE}'><body>{number}</body></message>"))
+            .await;
+        if number % 50 == 49 {
+            owner.until("its message", |stanza| stanza.attribute("id") == Some(&number.to_string())).await;
+        }
+    }
+    cluster.lose_power(1);
+    cluster.restart(1);
+    let mut owner = Client::must_open(&cluster.door(1), "user", "again").await;
+    owner.send(&format!("<iq type='set' id='page' to='{ROOM}@{SERVICE}'><query xmlns='{}'/></iq>", ns::MAM)).await;
+    owner.until("the end of the page", |stanza| stanza.attribute("id") == Some("page")).await;
+    owner.passed().iter().map(Element::to_string).collect()
 }
 
 fn kill_and_restart_all(cluster: &Cluster) {

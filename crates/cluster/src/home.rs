@@ -41,6 +41,7 @@ use crate::home::answered::Answered;
 use crate::home::barrier::{Barrier, Soft};
 use crate::home::questions::{Questions, Settled};
 use crate::incarnation::Incarnation;
+use crate::journal;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, ShardEntry};
@@ -223,7 +224,14 @@ impl Home {
         if self.has_moved_away(shard, asking) {
             return self.tell(asking, Verdict::Moved, out);
         }
-        if self.ahead.has(session, number) || is_answered || self.reading.contains(&(session, number)) {
+        if is_answered || self.reading.contains(&(session, number)) {
+            return;
+        }
+        if self.ahead.has(session, number) {
+            // The receiver's shard knows no moves of the sender, so the entry's answer may go to the sender's former node.
+            if matches!(request.ask, Ask::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
+                self.done(asking, out);
+            }
             return;
         }
         if shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {

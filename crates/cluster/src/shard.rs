@@ -176,7 +176,8 @@ impl Shard {
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
                     frame.concern(bound.attachment);
-                    let node = Incarnation::of(bound.attachment).node;
+                    // The next process of that node would give the stanza back, although it waits in the ring.
+                    let node = if bound.is_detached() { Direct::NO_NODE } else { Incarnation::of(bound.attachment).node };
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
                 self.answer(Some(origin), noted, &mut frame);

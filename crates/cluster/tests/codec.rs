@@ -6,7 +6,7 @@ mod samples;
 
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
-use conclave_cluster::delivery::request::{Ask, Request, Search, WhichSessions};
+use conclave_cluster::delivery::request::{Ask, Request, Resume, Search, WhichSessions};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
@@ -57,6 +57,7 @@ fn entries_of_the_shard_itself_do_as_well() {
         ShardChange::Ended(Attachment(6)),
         ShardChange::Lost(Attachment(7)),
         ShardChange::Moved { from: Attachment(8), to: Attachment(9) },
+        ShardChange::Resumed { session: session(), attachment: Attachment(10), moves: 3 },
     ] {
         let entry = entry(change);
         assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)).as_ref(), Ok(&entry));
@@ -117,6 +118,7 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
         Ask::Sessions(WhichSessions { of: None, behind: None, max: 1 }),
         Ask::Sessions(WhichSessions { of: of("a@h"), behind: FullJid::parse("a@h/1").ok(), max: 200 }),
         Ask::EndSessions(vec![session.clone(), session.clone()]),
+        Ask::Resume(Resume { moves: 2, after: 40, of_account: true }),
     ] {
         let request = ToHome::Request(Box::new(Request { session: session.clone(), number: 3, floor: 2, ask }));
         assert_eq!(ToHome::decode(&request.encode()), Ok(request));

@@ -133,6 +133,10 @@ impl Journal {
         let _ = confirmed.wait_for(|confirmed| *confirmed >= next || self.mode() == Mode::Alone).await;
     }
 
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed.is_cancelled()
+    }
+
     fn is_empty(&self) -> bool {
         self.sessions.load(Ordering::SeqCst) == 0
     }

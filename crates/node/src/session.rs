@@ -96,10 +96,15 @@ impl OpenSession {
         Ok(OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone() })
     }
 
-    /// Lets the client resume the session at any node within so many seconds, if the cluster has the feature level for that.
+    /// Whether the cluster has the feature level at which sessions move between nodes.
+    pub fn can_be_kept(&self) -> bool {
+        self.requests.hub().service().feature_level >= journal::SINCE_LEVEL
+    }
+
+    /// Lets the client resume the session at any node within so many seconds, if it can be kept.
     pub async fn keep(&self, seconds: u32, tally: Arc<Tally>) {
         let (hub, handle) = (self.requests.hub(), self.handle());
-        if hub.service().feature_level < journal::SINCE_LEVEL {
+        if !self.can_be_kept() {
             return;
         }
         let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
@@ -120,10 +125,15 @@ impl OpenSession {
         binding::unbind(self.requests.hub(), self.handle()).await;
     }
 
-    /// Whether its client still has a say. After its end another session may hold its JID. After the node began to stop, the homes have answered for the last
-    /// time.
+    /// Whether its client still has a say. After its end another session may hold its JID.
     pub fn is_heard(&self) -> bool {
-        !self.handle().is_ended() && !self.shutdown.is_cancelled()
+        !self.handle().is_ended() && !self.is_stopped()
+    }
+
+    /// Whether the node stops, and the homes have answered the session for the last time. While heirs take the resumable sessions,
+    /// the others go on.
+    pub fn is_stopped(&self) -> bool {
+        self.shutdown.is_cancelled() && (self.handle().moves().is_some() || self.requests.hub().journal.is_closed())
     }
 }
 
@@ -136,7 +146,7 @@ impl Drop for OpenSession {
         }
         self.handle().unkeep();
         // A node that stops leaves its sessions in their rooms: they have the grace to come back through another node.
-        if self.shutdown.is_cancelled() {
+        if self.is_stopped() {
             return self.requests.hub().sessions.forget(self.handle());
         }
         // Without a runtime the process is at its end.

@@ -38,6 +38,8 @@ pub struct Parking {
     /// Tokens are made with this. It is the same on all nodes.
     secret: [u8; 32],
     seconds_max: u32,
+    /// Whether the operator has set that. Else the cluster needs the feature level at which a session outlives its node.
+    is_asked_for: bool,
     pace: Pace,
     hub: Arc<Hub>,
     shutdown: CancellationToken,
@@ -89,6 +91,7 @@ impl Parking {
         Arc::new(Parking {
             secret: node.accounts.secret("resume"),
             seconds_max: node.settings.limits.resume_seconds_max,
+            is_asked_for: node.settings.given.contains("resume_seconds_max"),
             pace: Pace::of(&node.settings.limits),
             hub: node.hub.clone(),
             shutdown: node.shutdown.clone(),
@@ -104,7 +107,8 @@ impl Parking {
         seconds: u32,
         tally: Arc<Tally>,
     ) -> Option<(String, Ticket)> {
-        let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| *seconds > 0)?;
+        let is_on = self.is_asked_for || session.can_be_kept();
+        let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| is_on && *seconds > 0)?;
         let handle = session.handle().clone();
         let place = self.first_place(handle.session.id)?;
         session.keep(seconds, tally.clone()).await;

@@ -83,6 +83,9 @@ pub enum Direct {
 }
 
 impl Direct {
+    /// Stands for the node of a session that has none at the moment. Nodes are numbered from 1.
+    pub const NO_NODE: u32 = 0;
+
     /// Whether a frame with these sends one stanza to several sessions of an account.
     pub fn are_copies(all: &[Direct]) -> bool {
         matches!(all, [Direct::Stanza { session: one, .. }, Direct::Stanza { session: other, .. }, ..] if one != other)

@@ -1,6 +1,6 @@
 //! How the home deals with requests of sessions: it judges them, and then logs them, answers them, or passes them on.
 
-use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionRefusal, SessionRequest};
+use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
 use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
@@ -225,6 +225,12 @@ impl Home {
     /// Tells the nodes of these sessions to end them. The sessions leave their rooms and give up their full JIDs as they always do.
     pub(super) fn end_sessions(&mut self, shard: &Shard, sessions: &[Session], asking: Asking<'_>, out: &mut Vec<Output>) {
         let bound = sessions.iter().filter_map(|session| shard.sessions.get(session));
+        // A session that waits for its client has no node that could be told.
+        for waiting in bound.clone().filter(|bound| bound.is_detached()) {
+            let change = SessionChange::Unbound { session: waiting.session.clone() };
+            self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
+            self.ahead.change_sessions(shard, &change);
+        }
         let told = bound.map(|bound| (Direct::Ended(bound.session.clone()), bound.attachment)).collect();
         self.tell_directly(told, asking, out);
     }

@@ -9,6 +9,7 @@ use conclave_xmpp::Attachment;
 use super::asking::Asking;
 use super::{Home, Output};
 use crate::incarnation::Incarnation;
+use crate::journal;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
@@ -17,6 +18,10 @@ use crate::shard::entry::ShardChange;
 impl Home {
     /// Meta says which incarnations live. The home detaches the sessions of those that have ended.
     pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<Output>) {
+        if self.settings.feature_level >= journal::SINCE_LEVEL {
+            // A session that resumes asks all shards that it has ever used, also those where it has no seat.
+            living.ended_since(&self.living).for_each(|ended| self.absent.gone(ended.node));
+        }
         self.living = living;
         self.end_the_dead(shard, out);
     }
@@ -90,6 +95,10 @@ impl Home {
     /// The last entry that all nodes have acknowledged, also those that are taken for dead and may live. A node that has not
     /// attended this home yet may lack any frame.
     pub(super) fn acknowledged_by_all(&self) -> u64 {
+        // The next process of a node does not speak for the sessions of the last one, which may be resumed from any frame.
+        if self.settings.feature_level >= journal::SINCE_LEVEL && self.absent.nodes().next().is_some() {
+            return 0;
+        }
         let of = |node: u32| self.acknowledged.get(&node).copied().unwrap_or(0);
         self.living.nodes().chain(self.absent.nodes()).map(of).min().unwrap_or(0)
     }

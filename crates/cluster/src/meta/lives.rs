@@ -35,6 +35,12 @@ impl Lives {
         }
     }
 
+    /// The incarnations that lived by `former`, and have ended.
+    pub fn ended_since<'a>(&'a self, former: &'a Lives) -> impl Iterator<Item = Incarnation> + 'a {
+        let lived = former.nodes.iter().filter(|(_, (_, lives))| *lives);
+        lived.map(|(node, (number, _))| Incarnation { node: *node, number: *number }).filter(|life| self.has_ended(*life))
+    }
+
     /// The nodes that live.
     pub fn nodes(&self) -> impl Iterator<Item = u32> {
         self.nodes.iter().filter(|(_, (_, lives))| *lives).map(|(node, _)| *node)

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Ask, Request};
 use conclave_cluster::home::{HomeSettings, Output};
@@ -25,6 +26,8 @@ pub struct Bench {
     pub log: VecDeque<Vec<u8>>,
     pub index: u64,
     pub number: u64,
+    /// The frames of all entries, as edges get them.
+    pub frames: Vec<EncodedFrame>,
     kept: Vec<Kept>,
 }
 
@@ -47,7 +50,8 @@ impl Bench {
             Context { now: Timestamp(1_000_000), clock: ClockTime::default(), service: Arc::new(service), rooms_full: false };
         let replica = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level });
         let room = BareJid::parse("r@c").unwrap();
-        let mut bench = Bench { replica, room, context, log: VecDeque::new(), index: 0, number: 0, kept: Vec::new() };
+        let mut bench =
+            Bench { replica, room, context, log: VecDeque::new(), index: 0, number: 0, frames: Vec::new(), kept: Vec::new() };
         let mut out = Vec::new();
         bench.replica.living(Lives::new([(HERE, true)], 1), &mut out);
         bench.replica.begin(HERE, Timestamp(1_000_000), &mut out);
@@ -149,7 +153,10 @@ impl Bench {
         for output in out {
             match output {
                 Output::Propose(entry) => self.log.push_back(entry),
-                Output::Frame(frame) => delivered.extend(sent(&frame)),
+                Output::Frame(frame) => {
+                    delivered.extend(sent(&frame));
+                    self.frames.extend(Some(EncodedFrame::of(&frame)).filter(|frame| frame.index.is_some()));
+                }
                 Output::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
                 Output::Read(reading) => {
                     let Ok(answer) = archive::answer(&reading.query, &InMemory(self.kept()));

@@ -24,7 +24,7 @@ const LAST_BATCH_MAX: Duration = Duration::from_millis(500);
 pub(crate) async fn bequeath(hub: &Hub) {
     let journal = &hub.journal;
     if journal.is_empty() || journal.mode() == Mode::Alone {
-        return;
+        return journal.closed.cancel();
     }
     if !timeout(BEQUEATHING_MAX, find_heirs(hub)).await.unwrap_or(false) {
         warn!("no other node has taken over all sessions that can be resumed; their clients have the grace to come back");

@@ -55,7 +55,7 @@ struct Held {
     of: Incarnation,
     /// The incarnation of this node when the journal began. A node that was taken for dead may have been replaced as the keeper.
     by: Incarnation,
-    /// The sessions that other nodes have asked for.
+    /// The sessions that other nodes have got, with a count that fits.
     given: BTreeSet<u64>,
 }
 
@@ -88,7 +88,9 @@ impl Keeper {
             let mut held = journals.values_mut().filter(|held| held.of.node == wanted.node && held.by == me);
             found = held.find_map(|held| {
                 let parcel = held.journal.parcel(session.id).filter(|parcel| parcel.cover.moves == wanted.moves)?;
-                held.given.insert(session.id);
+                if wanted.has.is_none_or(|has| parcel.backlog.fits(has)) {
+                    held.given.insert(session.id);
+                }
                 Some((held.journal.number(), parcel))
             });
         } else if let Some(handle) = hub.sessions.find(&session).filter(|handle| handle.moves() == Some(wanted.moves)) {

@@ -141,6 +141,7 @@ fn what_was_counted_is_said() {
         conclave_sessions_ended_total{why="account_deleted"} 0
         conclave_sessions_ended_total{why="ended"} 0
         conclave_sessions_ended_total{why="stopped"} 0
+        conclave_sessions_ended_total{why="moved"} 0
         # HELP conclave_frame_sent_bytes Bytes of the frames to other nodes.
         # TYPE conclave_frame_sent_bytes counter
         # UNIT conclave_frame_sent_bytes bytes

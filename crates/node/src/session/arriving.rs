@@ -145,6 +145,9 @@ async fn move_here(hub: &Hub, handle: &Arc<SessionHandle>, cover: &Cover, client
         is_complete &= is_whole(verdict)?;
     }
     if !is_complete {
+        // The session ends here, and gives back the stanzas of other users that have come.
+        handle.unkeep();
+        handle.outbound().end_arrival();
         return Err(NotResumed::Lost);
     }
     let _moment = hub.journal.moment();

@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use conclave_node::metrics::SessionEnd;
+use conclave_node::session::OpenSession;
 use conclave_node::session::handle::End;
 use conclave_xmpp::stream_error::StreamError;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
@@ -65,7 +66,7 @@ impl Connection {
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
         self.actions.clear();
         let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(End::Moved));
-        match (has_moved, self.terms.shutdown.is_cancelled(), &mut self.session) {
+        match (has_moved, self.session.as_ref().is_some_and(OpenSession::is_stopped), &mut self.session) {
             // A client that reads a closing tag does not resume.
             (true, true, _) => return Ok(Done::Closed),
             // The node that has the session now says how many of its stanzas are handled.

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use conclave_node::outbound::Outflow;
 use conclave_node::session::OpenSession;
+use conclave_node::session::handle::End;
 use conclave_node::session::tally::Tally;
 use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
+use super::refusals::session_ended;
 use super::transfer::read;
 use super::{Connection, Woken};
 use crate::parking::{Parked, Ticket, Unclaimed};
@@ -152,6 +154,12 @@ impl Connection {
         };
         // The client sends again all that the count does not cover, so it has to cover all that was begun.
         let (tally, handle) = (parked.ticket.tally.clone(), parked.session.handle().clone());
+        if (self.terms.look_up)(account).is_none() {
+            // The account was deleted while no node had the session.
+            handle.end(End::AccountDeleted);
+            drop(parked.end());
+            return Err(session_ended(handle).await);
+        }
         let begun = tally.begun();
         let settled = async {
             tally.reaches(begun).await;

@@ -27,7 +27,7 @@ fn from_the_first_byte_to_the_last() {
               StartTls
             T: binding
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/></sasl-channel-binding></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/></sasl-channel-binding></stream:features>
             C: {plain}
               LookUp { account: user@localhost }
             L: known
@@ -61,7 +61,7 @@ fn without_waiting_for_answers() {
          X: close",
         expect![[r#"
             C: {header}{plain}{header}{bind}<presence/></stream:stream>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/></sasl-channel-binding></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/></sasl-channel-binding></stream:features>
               LookUp { account: user@localhost }
             L: known
               S: <success xmlns='…sasl'/>
@@ -93,7 +93,7 @@ fn tls_1_2_offers_no_binding() {
               StartTls
             T: none
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication></stream:features>
         "#]],
     );
 }

@@ -1,0 +1,178 @@
+//! A session that goes on at another node: the ring tells it what its edge would have, and its former node is heard no more.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod bench;
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use conclave_accounts::SessionRequest;
+use conclave_cluster::delivery::request::{Ask, Resume};
+use conclave_cluster::edge::Edge;
+use conclave_cluster::{Incarnation, Sessions};
+use conclave_muc::Service;
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{Attachment, Element, Encoded, Jid, Session, Stanza, ns};
+use proptest::prelude::*;
+
+use bench::{Bench, HERE, configure, join, open, say, session};
+
+const THERE: Incarnation = Incarnation { node: 2, number: 1 };
+const PEOPLE: [&str; 3] = ["ann", "bob", "dora"];
+const NICKS: [&str; 3] = ["A", "B", "C"];
+
+/// The stanzas that an edge has sent, each with its session.
+#[derive(Default)]
+struct Table(RefCell<Vec<(Session, Outgoing)>>);
+
+impl Sessions for Table {
+    type Handle = Session;
+
+    fn find(&self, session: &Session) -> Option<Session> {
+        Some(session.clone())
+    }
+
+    fn send(&self, to: &Session, stanza: &Encoded) {
+        self.0.borrow_mut().push((to.clone(), Outgoing::Stanza(stanza.clone())));
+    }
+
+    fn send_whole(&self, to: &Session, bytes: &[u8]) -> bool {
+        self.0.borrow_mut().push((to.clone(), Outgoing::Whole(bytes.to_vec().into())));
+        true
+    }
+
+    fn replaced(&self, _: &Session) {}
+}
+
+fn role(nick: &str, role: &str) -> Element {
+    let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role);
+    let query = Element::new("query", ns::MUC_ADMIN).with_child(item);
+    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "r").with_child(query)
+}
+
+/// Stanzas that change who sits where, and who sees what.
+fn stanzas() -> impl Strategy<Value = Element> {
+    let mut all = vec![open(), say("hi"), configure("muc#roomconfig_whois", "anyone")];
+    for nick in NICKS {
+        let presence = Element::new("presence", ns::CLIENT).with("to", &format!("r@c/{nick}"));
+        let whisper = Element::new("message", ns::CLIENT).with("to", &format!("r@c/{nick}")).with("type", "chat");
+        all.extend([join(nick), join(nick), presence.clone(), presence.with("type", "unavailable")]);
+        all.extend([whisper.with_child(Element::new("body", ns::CLIENT).with_text("psst")), say(nick)]);
+        all.extend([role(nick, "none"), role(nick, "moderator")]);
+    }
+    prop::sample::select(all)
+}
+
+fn with_an_open_room() -> Bench {
+    let mut bench = Bench::new();
+    bench.context.service = Arc::new(Service { occupants_max: 10, history_max: 3, ..Service::default() });
+    bench.living(&[(1, 1), (2, 1)]);
+    bench.ask("ann", join("A"));
+    bench.ask("ann", open());
+    bench.commit_all();
+    bench
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(100))]
+
+    #[test]
+    fn the_ring_says_what_the_edge_has_sent_after_any_entry(
+        steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), stanzas()), 1..40)
+    ) {
+        let mut bench = with_an_open_room();
+        for (who, stanza) in steps {
+            bench.ask(who, stanza);
+            bench.commit_all();
+        }
+        let (table, mut edge, mut out) = (Table::default(), Edge::new(HERE.node), Vec::new());
+        edge.joined(Some(1), 0, false, 1, &mut out);
+        let mut sent_until = Vec::new();
+        for frame in &bench.frames {
+            edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
+            sent_until.push((frame.index.unwrap(), table.0.borrow().len()));
+        }
+        let sent = table.0.take();
+        prop_assert!(!sent.is_empty());
+        for (after, skipped) in sent_until {
+            for session in PEOPLE.map(session) {
+                let later = sent[skipped..].iter().filter(|(to, _)| *to == session).map(|(_, stanza)| stanza.clone());
+                prop_assert_eq!(bench.replica.shard().said_to(&session, after), Some(later.collect()), "{} after {}", session.jid, after);
+            }
+        }
+    }
+}
+
+#[test]
+fn after_a_move_only_the_new_node_speaks_for_a_session() {
+    let mut bench = with_an_open_room();
+    let after = bench.index;
+    bench.put_by(THERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false }));
+    for is_committed in [false, true] {
+        bench.ask("ann", say("stale"));
+        bench.leave("ann");
+        assert_eq!(bench.log.len(), usize::from(!is_committed), "the move alone is proposed");
+        bench.commit_all();
+    }
+    bench.ask_by(THERE, "ann", "r@c", say("fresh"));
+    assert!(bench.commit_all().iter().any(|sent| sent.contains("fresh")));
+    // A late attempt of another node has an old count of moves.
+    bench.put_by(HERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false }));
+    assert!(bench.log.is_empty());
+}
+
+/// Bob's session can be resumed, and his node has a new process.
+fn with_a_session_whose_node_has_restarted() -> Bench {
+    let mut bench = with_an_open_room();
+    let bind = SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() };
+    for asked in [bind, SessionRequest::Resumable { session: session("bob") }] {
+        bench.put_by(THERE, session("bob"), Ask::Session(asked));
+        bench.commit_all();
+    }
+    bench.ask_by(THERE, "bob", "r@c", join("B"));
+    bench.living(&[(1, 1), (2, 2)]);
+    bench.commit_all();
+    bench
+}
+
+#[test]
+fn the_ring_waits_for_a_session_although_the_next_process_of_its_node_has_all_frames() {
+    let mut bench = with_a_session_whose_node_has_restarted();
+    let after = bench.index;
+    for _ in 0..400 {
+        bench.context.now = bench.context.now.plus(50);
+        bench.ask("ann", say("on"));
+        bench.commit_all();
+        [1, 2].into_iter().for_each(|node| bench.replica.acknowledged(node, bench.index));
+    }
+    assert_eq!(bench.replica.shard().said_to(&session("bob"), after).map(|said| said.len()), Some(400));
+    bench.after_grace();
+    bench.replica.tick(10_000, bench.context.now, &mut Vec::new());
+    bench.ask("ann", say("on"));
+    bench.commit_all();
+    assert_eq!(bench.replica.shard().said_to(&session("bob"), after), None, "the grace is over");
+}
+
+#[test]
+fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
+    let mut bench = with_a_session_whose_node_has_restarted();
+    let (after, bob) = (bench.index, session("bob"));
+    let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
+    bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+    bench.commit_all();
+    let (table, mut edge, mut out) = (Table::default(), Edge::new(THERE.node), Vec::new());
+    edge.joined(Some(1), after, false, 2, &mut out);
+    edge.deliver(after, bench.frames.last().unwrap(), &table, &mut out).unwrap();
+    assert_eq!(table.0.take(), [], "the edge does not look for the session");
+    assert_eq!(bench.replica.shard().said_to(&bob, after).map(|said| said.len()), Some(1));
+}
+
+#[test]
+fn an_administrator_ends_a_session_that_waits_for_its_client() {
+    let mut bench = with_a_session_whose_node_has_restarted();
+    bench.put("node", Ask::EndSessions(vec![session("bob")]));
+    bench.commit_all();
+    bench.put("bob", Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true }));
+    assert!(bench.log.is_empty(), "it does not move");
+}
