@@ -362,8 +362,14 @@ fn masked(challenge: &str) -> String {
     challenge.replace(challenge.split(['<', '>']).nth(2).unwrap(), &message)
 }
 
+/// Under TLS, RFC 6120 and XEP-0388 have the same mechanisms.
 fn mechanisms(features: &str) -> Vec<&str> {
-    features.split("<mechanism>").skip(1).map(|rest| rest.split('<').next().unwrap()).collect()
+    fn names(list: &str) -> Vec<&str> {
+        list.split("<mechanism>").skip(1).map(|rest| rest.split('<').next().unwrap()).collect()
+    }
+    let Some((classic, second)) = features.split_once("<authentication xmlns='urn:xmpp:sasl:2'>") else { return names(features) };
+    assert_eq!(names(classic), names(second));
+    names(classic)
 }
 
 fn starttls(mut client: Client) -> TcpStream {
