@@ -217,7 +217,7 @@ impl Home {
         }
         let asking = Asking { request, at: from.attachment() };
         let (session, number) = (request.session.id, request.number);
-        let is_answered = self.barrier.answers(session, number) || self.answered.has(from.node, session, number);
+        let is_answered = self.barrier.answers(from.node, session, number) || self.answered.has(from.node, session, number);
         // Leaving is judged again even if it was answered. The edge may have repeated an earlier request before it, such as a
         // join, and that was judged again, too.
         let is_answered = is_answered && !matches!(request.ask, Ask::LeaveRooms(_));

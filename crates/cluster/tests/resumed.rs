@@ -8,8 +8,10 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::request::{Ask, Resume};
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::{Ask, Request, Resume};
 use conclave_cluster::edge::Edge;
+use conclave_cluster::home::Output;
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_muc::Service;
 use conclave_xmpp::backlog::Outgoing;
@@ -175,4 +177,19 @@ fn an_administrator_ends_a_session_that_waits_for_its_client() {
     bench.commit_all();
     bench.put("bob", Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true }));
     assert!(bench.log.is_empty(), "it does not move");
+}
+
+#[test]
+fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
+    let mut bench = with_a_session_whose_node_has_restarted();
+    let ask = Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true });
+    let (request, mut out) = (Request { session: session("bob"), number: 1 << 32, floor: 1, ask }, Vec::new());
+    for edge in [HERE, Incarnation { number: 2, ..THERE }] {
+        bench.replica.request(edge, &request, &bench.context, &mut out);
+    }
+    bench.sort(std::mem::take(&mut out));
+    bench.replica.committed(bench.index + 1, &bench.log[0], 0, &mut out).unwrap();
+    let frames = out.iter().filter_map(|output| if let Output::Frame(frame) = output { Some(frame) } else { None });
+    let verdicts: Vec<_> = frames.flat_map(|frame| &frame.answers).map(|answer| &answer.verdict).collect();
+    assert!(matches!(verdicts[..], [Verdict::CaughtUp { .. }, Verdict::Moved]), "{verdicts:?}");
 }

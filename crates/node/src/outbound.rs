@@ -49,10 +49,16 @@ struct Queue {
 #[derive(Debug)]
 enum Stage {
     /// The session comes from another node. Its stanzas wait here, by shard, until all shards have said what it has missed.
-    Arriving(Box<(BTreeMap<Option<u16>, Vec<Outgoing>>, Amount)>),
+    Arriving(Box<Early>),
     Open,
     /// This node has the session no more.
     Closed,
+}
+
+#[derive(Debug, Default)]
+struct Early {
+    by_shard: BTreeMap<Option<u16>, Vec<Outgoing>>,
+    amount: Amount,
 }
 
 /// The queue is full: the session reads too slowly to be kept.
@@ -88,8 +94,8 @@ impl Outbound {
                 return Err(Full);
             }
             Stage::Arriving(arrived) => {
-                arrived.0.entry(shard).or_default().push(outgoing);
-                arrived.1 = Amount { stanzas: arrived.1.stanzas + 1, bytes: arrived.1.bytes + length };
+                arrived.by_shard.entry(shard).or_default().push(outgoing);
+                arrived.amount = Amount { stanzas: arrived.amount.stanzas + 1, bytes: arrived.amount.bytes + length };
             }
             Stage::Open => queue.backlog.push(outgoing),
         }
@@ -144,9 +150,9 @@ impl Outbound {
     /// A shard has said all that it has sent to the session since that backlog. Some of it may have come already.
     pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>) {
         if let Stage::Arriving(arrived) = &mut self.queue().stage {
-            let early = arrived.0.insert(Some(shard), missed);
+            let early = arrived.by_shard.insert(Some(shard), missed);
             if planted::is(Bug::NewBeforeOld) {
-                arrived.0.entry(None).or_default().extend(early.unwrap_or_default());
+                arrived.by_shard.entry(None).or_default().extend(early.unwrap_or_default());
             }
         }
     }
@@ -155,7 +161,7 @@ impl Outbound {
     pub(crate) fn end_arrival(&self) {
         let mut queue = self.queue();
         if let Stage::Arriving(arrived) = &mut queue.stage {
-            let arrived = std::mem::take(&mut arrived.0);
+            let arrived = std::mem::take(&mut arrived.by_shard);
             arrived.into_values().flatten().for_each(|outgoing| queue.backlog.push(outgoing));
             (queue.stage, queue.moved) = (Stage::Open, Instant::now());
         }
@@ -194,7 +200,7 @@ impl Queue {
     }
 
     fn unread(&self) -> Amount {
-        let arrived = if let Stage::Arriving(arrived) = &self.stage { arrived.1 } else { Amount::default() };
+        let arrived = if let Stage::Arriving(arrived) = &self.stage { arrived.amount } else { Amount::default() };
         let all = [self.backlog.waiting(), self.under_way, arrived];
         Amount { stanzas: all.iter().map(|part| part.stanzas).sum(), bytes: all.iter().map(|part| part.bytes).sum() }
     }

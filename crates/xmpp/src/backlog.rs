@@ -9,6 +9,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
@@ -181,11 +182,6 @@ impl Backlog {
         }
     }
 
-    /// Whether nobody looks at the client.
-    pub fn is_inactive(&self) -> bool {
-        self.held_back.is_some()
-    }
-
     /// The next stanza that is written is the first that counts.
     pub fn begin_counting(&mut self) {
         (self.is_counted, self.before, self.written) = (true, 0, 0);
@@ -234,27 +230,26 @@ impl Backlog {
 
     /// The next stanza to write. Of the written ones at most `kept_max` stay: with more, the client keeps its connection, but
     /// cannot resume before them.
-    pub fn write_next(&mut self, kept_max: Amount) -> Option<Outgoing> {
+    pub fn write_next(&mut self, kept_max: Amount) -> Option<Cow<'_, Outgoing>> {
         if self.written >= self.released.min(self.proven) {
             return None;
         }
-        let next = match self.is_counted {
-            true => self.stanzas.get((self.written - self.before) as usize)?.clone(),
-            false => self.stanzas.pop_front()?,
-        };
-        let length = next.len_with(self.to_len);
+        let length = self.stanzas.get((self.written - self.before) as usize)?.len_with(self.to_len);
         self.waiting_bytes -= length;
         self.written += 1;
-        if self.is_counted {
-            self.written_bytes += length;
-            while self.written - self.before > kept_max.stanzas as u64 || self.written_bytes > kept_max.bytes {
-                self.forget(self.before + 1);
-            }
-        } else {
+        if !self.is_counted {
+            let next = self.stanzas.pop_front();
             self.before = self.written;
             self.shrink();
+            return next.map(Cow::Owned);
         }
-        Some(next)
+        self.written_bytes += length;
+        let is_over = |kept: u64, bytes: usize| kept > 1 && (kept > kept_max.stanzas as u64 || bytes > kept_max.bytes);
+        while is_over(self.written - self.before, self.written_bytes) {
+            self.forget(self.before + 1);
+        }
+        // A whole room shares the stanza, so a clone would make the cores fight for its counter.
+        self.stanzas.get((self.written - 1 - self.before) as usize).map(Cow::Borrowed)
     }
 
     /// The client has `h` stanzas.

@@ -91,11 +91,11 @@ impl Barrier {
         }
     }
 
-    /// Whether the answer to a request waits here. If so, a repeat of the request must not be judged again, because this answer
+    /// Whether the answer to a node's request waits here. If so, a repeat of the request must not be judged again, because this answer
     /// leaves in any case.
-    pub fn answers(&self, session: u64, number: u64) -> bool {
+    pub fn answers(&self, node: u32, session: u64, number: u64) -> bool {
         let mut answers = self.waiting.iter().flat_map(|waiting| &waiting.soft.answers);
-        answers.any(|(answer, _)| answer.session == session && answer.number == number)
+        answers.any(|(answer, at)| at.node() == node && answer.session == session && answer.number == number)
     }
 
     /// The number of items that wait.

@@ -42,7 +42,9 @@ impl Bench {
 
     /// How many stanzas the client gets now, and how many of its own are acknowledged.
     fn told(&self) -> (usize, u64) {
-        let written = std::iter::from_fn(|| self.handle.outbound().with(|backlog| backlog.write_next(LIMITS)));
+        let written = std::iter::from_fn(|| {
+            self.handle.outbound().with(|backlog| backlog.write_next(LIMITS).map(|next| next.into_owned()))
+        });
         (written.count(), self.tally.acknowledged())
     }
 

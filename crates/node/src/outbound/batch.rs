@@ -38,13 +38,13 @@ impl Batch {
         self.amount.bytes >= BATCH_BYTES_MAX || self.slices.len() + 3 > SLICES_MAX
     }
 
-    pub(super) fn push(&mut self, outgoing: Outgoing, to: &Bytes, framing: Framing) {
+    pub(super) fn push(&mut self, outgoing: &Outgoing, to: &Bytes, framing: Framing) {
         self.amount.stanzas += 1;
         self.amount.bytes += outgoing.len_with(to.len());
         match outgoing {
             Outgoing::Whole(bytes) | Outgoing::Copy(bytes) => self.push_framed(match framing {
-                Framing::Stream => bytes,
-                Framing::Web => message_head(&bytes, bytes.len()).into(),
+                Framing::Stream => bytes.clone(),
+                Framing::Web => message_head(bytes, bytes.len()).into(),
             }),
             Outgoing::Stanza(stanza) => {
                 let head = match framing {
@@ -54,7 +54,7 @@ impl Batch {
                 if self.slices.is_empty() && self.amount.bytes <= COPIED_BYTES_MAX {
                     [&head, to, &stanza.rest].into_iter().for_each(|part| self.copied.extend_from_slice(part));
                 } else {
-                    self.slices.extend([head, to.clone(), stanza.rest]);
+                    self.slices.extend([head, to.clone(), stanza.rest.clone()]);
                 }
             }
         }
@@ -114,7 +114,7 @@ mod tests {
         for at in 0..=whole.len() {
             let mut batch = Batch::default();
             for outgoing in [Outgoing::Whole("<a/>".into()), Outgoing::Stanza(stanza.clone())] {
-                batch.push(outgoing, &"a@b".into(), Framing::Stream);
+                batch.push(&outgoing, &"a@b".into(), Framing::Stream);
             }
             let mut batch = batch.finish();
             batch.advance(at);

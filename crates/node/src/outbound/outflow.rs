@@ -11,9 +11,8 @@ use tokio::time::Instant;
 
 use super::{Batch, Outbound};
 
-/// After so many stanzas the server asks an active client, and an inactive one. The answer costs a phone energy.
-const ASK_AT: usize = 32;
-const ASK_INACTIVE_AT: usize = 256;
+/// After so many stanzas the server asks the client. The answer costs a phone energy, and the node as much as several deliveries.
+const ASK_AT: usize = 256;
 
 /// With fewer stanzas it asks so long after its last question, so that a quiet session keeps few. It never asks in a packet of its own.
 const ASK_AFTER: Duration = Duration::from_secs(5);
@@ -74,27 +73,26 @@ impl Outflow {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {
                 self.framed.pop_front().into_iter().for_each(|(_, framed)| batch.push_framed(framed));
             } else if let Some(outgoing) = queue.backlog.write_next(outbound.limits) {
-                is_urgent |= matches!(outgoing, Outgoing::Whole(_));
-                batch.push(outgoing, to, framing);
+                is_urgent |= matches!(*outgoing, Outgoing::Whole(_));
+                batch.push(&outgoing, to, framing);
             } else {
                 break;
             }
         }
         queue.under_way = batch.amount;
-        let (is_counted, is_inactive) = (queue.backlog.is_counted(), queue.backlog.is_inactive());
+        let is_counted = queue.backlog.is_counted();
         drop(queue);
-        if is_counted && self.asks(batch.amount.stanzas, is_urgent, is_inactive) {
+        if is_counted && self.asks(batch.amount.stanzas, is_urgent) {
             batch.push_framed(framing.element(management::REQUEST.to_vec()).into());
         }
         batch.finish()
     }
 
     /// Whether a batch of so many stanzas ends with a request for an acknowledgement.
-    fn asks(&mut self, stanzas: usize, is_urgent: bool, is_inactive: bool) -> bool {
+    fn asks(&mut self, stanzas: usize, is_urgent: bool) -> bool {
         self.unasked += stanzas;
-        let ask_at = if is_inactive { ASK_INACTIVE_AT } else { ASK_AT };
         let is_due = || !self.awaits_answer && self.asked_at.is_none_or(|at| at.elapsed() >= ASK_AFTER);
-        let asks = is_urgent || self.unasked >= ask_at || (self.unasked > 0 && is_due());
+        let asks = is_urgent || self.unasked >= ASK_AT || (self.unasked > 0 && is_due());
         if asks {
             (self.asked_at, self.awaits_answer, self.unasked) = (Some(Instant::now()), true, 0);
         }

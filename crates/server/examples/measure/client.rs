@@ -29,7 +29,7 @@ const TOLD_BYTES: usize = 300;
 const DIGITS: usize = 7;
 
 /// The server asks for an acknowledgement after so many stanzas.
-const ACKNOWLEDGE_AT: usize = 32;
+const ACKNOWLEDGE_AT: usize = 256;
 
 pub struct Client {
     pub ear: Ear,

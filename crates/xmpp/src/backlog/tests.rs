@@ -15,7 +15,7 @@ fn presence(nick: u8, number: usize) -> Outgoing {
 }
 
 fn written(backlog: &mut Backlog, kept_max: Amount) -> Vec<Outgoing> {
-    std::iter::from_fn(|| backlog.write_next(kept_max)).collect()
+    std::iter::from_fn(|| backlog.write_next(kept_max).map(Cow::into_owned)).collect()
 }
 
 #[test]
