@@ -82,7 +82,8 @@ fn of_cut(evidence: &Evidence<'_>, cut: &Cut<'_>, replicas: &BTreeMap<u16, BTree
         let shard = evidence.rooms.get(asked.line.room.as_str()).and_then(|room| room.shard);
         // A room that never existed has no known shard. Then the majority of all nodes counts.
         let replicas = shard.and_then(|shard| replicas.get(&shard)).unwrap_or(&all);
-        if !cut.is_in_minority(asked.line.node, replicas) {
+        // A session that is resumed at another node gets its answer there.
+        if !cut.is_in_minority(asked.line.node, replicas) || asked.end.is_some_and(|end| end.node != asked.line.node) {
             continue;
         }
         findings.checked += 1;

@@ -23,7 +23,7 @@ use crate::session::handle::End;
 
 /// How long a holder waits for the answers to a session's stanzas before it gives the parcel. Some clients do not send their
 /// unacknowledged stanzas again.
-pub(super) const SETTLING_MAX: Duration = Duration::from_millis(100);
+pub(crate) const SETTLING_MAX: Duration = Duration::from_millis(100);
 
 /// A journal stays for the grace after its stream has ended, and for so much longer: the grace begins when meta has noticed.
 const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);

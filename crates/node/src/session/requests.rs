@@ -15,14 +15,16 @@ use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza, StanzaError};
 use tokio::sync::oneshot::error::TryRecvError;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::LEAVE_MAX;
+use super::arriving::locate;
 use super::handle::SessionHandle;
 use super::tally::{Numbered, Turn, Unhandled};
 use crate::bouncing;
 use crate::hub::{Answer, Hub};
 use crate::journal::Mode;
+use crate::journal::keeper::SETTLING_MAX;
 use crate::metrics::Refused;
 
 /// The way of a session's stanzas into the node.
@@ -99,12 +101,29 @@ impl Requests {
         if !self.shards.contains(&shard) && self.handle.is_kept() {
             self.handle.change_cover(|cover| cover.shards.extend([(shard, None)]));
             // In a box, so that the task of each connection does not grow by it.
-            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), self.hub.journal.flush())).await.is_err() {
+            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), self.is_listed_in_time())).await != Ok(true) {
                 return false;
             }
         }
         self.shards.insert(shard);
         true
+    }
+
+    /// Whether the keeper has the session's cover before another node has the session. A node that has it already has told only the
+    /// other shards, so this one would seat the session here.
+    async fn is_listed_in_time(&self) -> bool {
+        if self.handle.outbound().given().is_some() {
+            // The parcel leaves without a refusal, so the client sends the stanza again.
+            sleep(2 * SETTLING_MAX).await;
+            return false;
+        }
+        self.hub.journal.flush().await;
+        if self.hub.journal.mode() == Mode::Alone {
+            return true;
+        }
+        let (session, me) = (&self.handle.session, self.hub.peers.me.borrow().node);
+        let at = locate(&self.hub, &session.jid.to_bare(), session.id).await;
+        at.is_ok_and(|at| at.is_some_and(|at| at.node == me))
     }
 
     /// Judges whether the session may enter one more room. Only a session near its limit waits here.

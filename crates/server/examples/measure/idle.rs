@@ -4,21 +4,23 @@ use crate::Result;
 use crate::client::Client;
 use crate::cluster::Clusters;
 
-const SESSIONS: usize = 1000;
+const SESSIONS: usize = 3000;
+
+/// These come first, and do not count. They cause costs that all sessions share, such as the first checkpoints.
+const EARLIER: usize = 2000;
 
 /// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their keeper.
 pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
     for nodes in [1, 3] {
         let cluster = clusters.start(nodes).await?;
         let (mut clients, mut before) = (Vec::new(), 0);
-        for number in 0..=SESSIONS {
+        for number in 1..=EARLIER + SESSIONS {
             let mut client = Client::bind(cluster.nodes[0].c2s, number).await?;
             if resumable {
                 client.enable().await?;
             }
             clients.push(client);
-            // The first session also causes costs that all sessions share.
-            if number == 0 {
+            if number == EARLIER {
                 before = cluster.resident()?;
             }
         }
