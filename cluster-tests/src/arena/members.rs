@@ -99,9 +99,11 @@ impl Arena {
         Err(self.spawn(node, true).err().unwrap_or_else(|| "it had been killed, and was started again".to_owned()))
     }
 
-    /// Whether the others do not list a node any more.
+    /// Whether none of the others lists a node any more. One of them is not enough: it may not have heard of the node yet.
     pub(super) fn is_forgotten(&self, node: u32) -> bool {
-        self.status().is_some_and(|status| status.nodes.iter().all(|line| line.node != node))
+        let others = self.awake().into_iter().filter(|other| *other != node);
+        let statuses: Vec<_> = others.filter_map(|other| self.status_at(other).ok()).collect();
+        !statuses.is_empty() && statuses.iter().flat_map(|status| &status.nodes).all(|line| line.node != node)
     }
 
     /// Notes that the node is no member of the cluster any more. It cannot be started again.
