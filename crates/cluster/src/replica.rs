@@ -2,6 +2,7 @@
 
 mod clock;
 pub mod driver;
+pub mod gathering;
 
 use std::sync::Arc;
 

@@ -254,7 +254,7 @@ impl ShardTask {
             match output {
                 Output::Propose { leadership, entry } => {
                     // `run` polls `submit_until_refused`, which hands it to Raft.
-                    self.proposals.push(leadership, entry.into());
+                    self.proposals.push(leadership, entry.into(), self.driver.replica().in_flight());
                     self.proposed_at.push_back(Instant::now());
                 }
                 Output::Barrier(round) => {

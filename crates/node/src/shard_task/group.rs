@@ -6,10 +6,14 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::Bytes;
+use conclave_cluster::replica::gathering::Gathering;
 use conclave_raft::{Group, Leadership, NotCommitted, Proposed, Refusal};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use tokio::time::{Sleep, sleep_until};
 use tracing::debug;
+
+use crate::ticks;
 
 /// The pause after a barrier that was not passed.
 const BARRIER_PAUSE: Duration = Duration::from_millis(50);
@@ -19,6 +23,10 @@ const BARRIER_PAUSE: Duration = Duration::from_millis(50);
 pub(super) struct Proposals {
     group: Group,
     waiting: VecDeque<(Leadership, Bytes)>,
+    /// So many of them may go. The others are being gathered, until the alarm at most.
+    released: usize,
+    gathering: Gathering,
+    alarm: Pin<Box<Sleep>>,
     /// The proposal that the log is about to take.
     submitting: Option<Submitting>,
     under_way: FuturesUnordered<Outcome>,
@@ -29,11 +37,21 @@ type Outcome = Pin<Box<dyn Future<Output = (Leadership, Result<u64, NotCommitted
 
 impl Proposals {
     pub fn of(group: Group) -> Proposals {
-        Proposals { group, waiting: VecDeque::new(), submitting: None, under_way: FuturesUnordered::new() }
+        let (gathering, alarm) = (Gathering::default(), Box::pin(sleep_until(ticks::at(0))));
+        Proposals {
+            group,
+            waiting: VecDeque::new(),
+            released: 0,
+            gathering,
+            alarm,
+            submitting: None,
+            under_way: FuturesUnordered::new(),
+        }
     }
 
-    /// Adds an entry at the end. The queue needs no bound, because a home limits its entries in flight.
-    pub fn push(&mut self, leadership: Leadership, entry: Bytes) {
+    /// Adds an entry at the end. The queue needs no bound, because a home limits its entries `in_flight`.
+    pub fn push(&mut self, leadership: Leadership, entry: Bytes, in_flight: usize) {
+        self.gathering.add(in_flight, ticks::now());
         self.waiting.push_back((leadership, entry));
     }
 
@@ -43,7 +61,15 @@ impl Proposals {
     /// before it returns loses nothing.
     pub async fn submit_until_refused(&mut self) -> Leadership {
         loop {
-            if self.submitting.is_none() {
+            if self.gathering.due().is_some() {
+                self.released += self.gathering.release(ticks::now());
+            }
+            let due = self.gathering.due().map(ticks::at);
+            if let Some(due) = due.filter(|due| *due != self.alarm.deadline()) {
+                self.alarm.as_mut().reset(due);
+            }
+            if self.submitting.is_none() && self.released > 0 {
+                self.released -= 1;
                 self.submitting =
                     self.waiting.pop_front().map(|(leadership, entry)| submit(self.group.clone(), leadership, entry));
             }
@@ -60,7 +86,7 @@ impl Proposals {
                     Ok(_) => continue,
                     Err(why) => (leadership, why),
                 },
-                else => pending().await,
+                () = &mut self.alarm, if due.is_some() => continue,
             };
             debug!(group = %self.group.id().0, %why, "the log refused a proposal");
             return leadership;
