@@ -47,6 +47,8 @@ pub struct BoundSession {
 pub struct Resumption {
     /// How often the session has gone to another node.
     pub moves: u32,
+    /// So many shards may know the session. A node that takes it over has to tell them all.
+    pub shards: u32,
     /// Whether its node has ended. The session stays bound for the grace, and its stanzas wait at the replicas.
     pub is_detached: bool,
 }
@@ -84,10 +86,14 @@ pub enum SessionRequest {
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// The client may resume the session at any node. Since feature level 5.
+    /// The client may resume the session at any node, or the session is about to ask one more shard. Since feature level 5.
     Resumable {
         /// The session.
         session: Session,
+        /// How often it has gone to another node.
+        moves: u32,
+        /// So many shards may know it.
+        shards: u32,
     },
 }
 
@@ -136,6 +142,8 @@ pub enum SessionChange {
         session: Session,
         /// How often it has gone to another node.
         moves: u32,
+        /// At least so many shards may know it.
+        shards: u32,
     },
     /// An account has another vCard. Since feature level 4.
     VCard {
@@ -181,10 +189,10 @@ impl BoundSessions {
                 .get(session)
                 .filter(|bound| bound.priority != *priority)
                 .map(|_| SessionChange::Priority { session: session.clone(), priority: *priority })),
-            SessionRequest::Resumable { session } => Ok(self
+            SessionRequest::Resumable { session, moves, shards } => Ok(self
                 .get(session)
-                .filter(|bound| bound.resumption.is_none())
-                .map(|_| SessionChange::Resumable { session: session.clone(), moves: 0 })),
+                .filter(|bound| bound.resumption.is_none_or(|resumption| resumption.shards < *shards))
+                .map(|_| SessionChange::Resumable { session: session.clone(), moves: *moves, shards: *shards })),
         }
     }
 
@@ -256,9 +264,13 @@ impl BoundSessions {
                     }
                 }
             }
-            SessionChange::Resumable { session, moves } => {
+            SessionChange::Resumable { session, moves, shards } => {
                 if let Some(bound) = self.get(session).cloned() {
-                    self.put(BoundSession { resumption: Some(Resumption { moves: *moves, is_detached: false }), ..bound });
+                    let shards = bound.resumption.unwrap_or_default().shards.max(*shards);
+                    self.put(BoundSession {
+                        resumption: Some(Resumption { moves: *moves, shards, is_detached: false }),
+                        ..bound
+                    });
                 }
             }
             SessionChange::Moved { session, attachment } => {

@@ -118,7 +118,7 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
         Ask::Sessions(WhichSessions { of: None, behind: None, max: 1 }),
         Ask::Sessions(WhichSessions { of: of("a@h"), behind: FullJid::parse("a@h/1").ok(), max: 200 }),
         Ask::EndSessions(vec![session.clone(), session.clone()]),
-        Ask::Resume(Resume { moves: 2, after: 40, of_account: true }),
+        Ask::Resume(Resume { moves: 2, after: 40, of_account: true, shards: 3 }),
     ] {
         let request = ToHome::Request(Box::new(Request { session: session.clone(), number: 3, floor: 2, ask }));
         assert_eq!(ToHome::decode(&request.encode()), Ok(request));

@@ -110,7 +110,7 @@ proptest! {
 fn after_a_move_only_the_new_node_speaks_for_a_session() {
     let mut bench = with_an_open_room();
     let after = bench.index;
-    bench.put_by(THERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false }));
+    bench.put_by(THERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
     for is_committed in [false, true] {
         bench.ask("ann", say("stale"));
         bench.leave("ann");
@@ -120,7 +120,7 @@ fn after_a_move_only_the_new_node_speaks_for_a_session() {
     bench.ask_by(THERE, "ann", "r@c", say("fresh"));
     assert!(bench.commit_all().iter().any(|sent| sent.contains("fresh")));
     // A late attempt of another node has an old count of moves.
-    bench.put_by(HERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false }));
+    bench.put_by(HERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
     assert!(bench.log.is_empty());
 }
 
@@ -128,7 +128,7 @@ fn after_a_move_only_the_new_node_speaks_for_a_session() {
 fn with_a_session_whose_node_has_restarted() -> Bench {
     let mut bench = with_an_open_room();
     let bind = SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() };
-    for asked in [bind, SessionRequest::Resumable { session: session("bob") }] {
+    for asked in [bind, SessionRequest::Resumable { session: session("bob"), moves: 0, shards: 2 }] {
         bench.put_by(THERE, session("bob"), Ask::Session(asked));
         bench.commit_all();
     }
@@ -175,14 +175,37 @@ fn an_administrator_ends_a_session_that_waits_for_its_client() {
     let mut bench = with_a_session_whose_node_has_restarted();
     bench.put("node", Ask::EndSessions(vec![session("bob")]));
     bench.commit_all();
-    bench.put("bob", Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true }));
+    bench.put("bob", Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 }));
     assert!(bench.log.is_empty(), "it does not move");
+}
+
+#[test]
+fn a_session_does_not_move_with_a_parcel_that_lacks_one_of_its_shards() {
+    let mut bench = with_an_open_room();
+    let resumable = |shards| Ask::Session(SessionRequest::Resumable { session: session("bob"), moves: 0, shards });
+    let resume = |shards| Ask::Resume(Resume { moves: 1, after: 0, of_account: true, shards });
+    let bind = Ask::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
+    // Each step with whether it is logged.
+    let steps = [
+        (THERE, bind, true),
+        (THERE, resumable(1), true),
+        (THERE, resumable(2), true),
+        (THERE, resumable(1), false),
+        (HERE, resume(1), false),
+        (HERE, resume(2), true),
+        (THERE, resumable(3), false),
+    ];
+    for (step, (edge, ask, is_logged)) in steps.into_iter().enumerate() {
+        bench.put_by(edge, session("bob"), ask);
+        assert_eq!(bench.log.len(), usize::from(is_logged), "step {step}");
+        bench.commit_all();
+    }
 }
 
 #[test]
 fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     let mut bench = with_a_session_whose_node_has_restarted();
-    let ask = Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true });
+    let ask = Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
     let (request, mut out) = (Request { session: session("bob"), number: 1 << 32, floor: 1, ask }, Vec::new());
     for edge in [HERE, Incarnation { number: 2, ..THERE }] {
         bench.replica.request(edge, &request, &bench.context, &mut out);

@@ -18,8 +18,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::request::Ask;
 use conclave_cluster::journal::{self, Cover};
 use conclave_xmpp::{BareJid, JidError, Timestamp};
 use futures_util::future::join;
@@ -32,7 +30,7 @@ use crate::hub::Hub;
 use crate::outbound::Outflow;
 use handle::{End, SessionHandle};
 use requests::Requests;
-use tally::{Tally, Turn};
+use tally::Tally;
 
 /// How long a session that ends waits until a home has committed that. The home carries it out in any case.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
@@ -111,8 +109,7 @@ impl OpenSession {
         let account = hub.shard_of(&jid.to_bare());
         let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
         handle.keep(&hub.journal, Cover { jid, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() }, tally);
-        let ask = Ask::Session(SessionRequest::Resumable { session: handle.session.clone() });
-        let _ = timeout(KEEPING_MAX, join(hub.ask(handle, account, ask, Turn::default()), hub.journal.flush())).await;
+        let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }
 
     /// How others reach it, and how it is told to end.

@@ -65,6 +65,8 @@ pub struct Resume {
     pub after: u64,
     /// Whether this is the shard of the session's account. It is asked first, and lets only one node make each move.
     pub of_account: bool,
+    /// The node tells so many shards.
+    pub shards: u32,
 }
 
 /// What administrators look for among all rooms.

@@ -34,7 +34,9 @@ impl Home {
         let (holder, may_move) = if resume.of_account {
             let bound = self.ahead.sessions(shard).get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
-            (holder, holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
+            // The holder has asked one more shard since it gave the parcel. That shard would go on hearing the holder.
+            let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
+            (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
         } else {
             let holder = self.holder(shard, session);
             (holder, holder.is_none_or(|holder| holder.moves < next.moves))

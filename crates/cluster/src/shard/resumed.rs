@@ -75,7 +75,10 @@ impl Shard {
 
 /// What a move changes in the bound sessions of an account.
 pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> [SessionChange; 2] {
-    [SessionChange::Moved { session: session.clone(), attachment }, SessionChange::Resumable { session: session.clone(), moves }]
+    [
+        SessionChange::Moved { session: session.clone(), attachment },
+        SessionChange::Resumable { session: session.clone(), moves, shards: 0 },
+    ]
 }
 
 /// A seating that has one session alone.

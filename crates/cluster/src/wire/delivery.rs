@@ -256,8 +256,10 @@ fn encode_request(request: &Request) -> proto::Request {
         Ask::Session(SessionRequest::Presence { priority, .. }) => {
             To::Priority(proto::Priority { priority: priority.map(i32::from) })
         }
-        Ask::Session(SessionRequest::Resumable { .. }) => To::Resumable(proto::Nothing {}),
-        &Ask::Resume(Resume { moves, after, of_account }) => To::Resume(proto::Resume { moves, after, of_account }),
+        &Ask::Session(SessionRequest::Resumable { moves, shards, .. }) => To::Resumable(proto::Resumable { moves, shards }),
+        &Ask::Resume(Resume { moves, after, of_account, shards }) => {
+            To::Resume(proto::Resume { moves, after, of_account, shards })
+        }
         Ask::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         Ask::Listings => To::Listings(proto::Nothing {}),
         Ask::VCardOf(account) => To::VcardOf(account.to_string()),
@@ -304,8 +306,12 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<Ask> {
         }
         From::Unbind(_) => Ask::Session(SessionRequest::Unbind { session: session.clone() }),
         From::Priority(said) => Ask::Session(SessionRequest::Presence { session: session.clone(), priority: priority(said)? }),
-        From::Resumable(_) => Ask::Session(SessionRequest::Resumable { session: session.clone() }),
-        From::Resume(proto::Resume { moves, after, of_account }) => Ask::Resume(Resume { moves, after, of_account }),
+        From::Resumable(proto::Resumable { moves, shards }) => {
+            Ask::Session(SessionRequest::Resumable { session: session.clone(), moves, shards })
+        }
+        From::Resume(proto::Resume { moves, after, of_account, shards }) => {
+            Ask::Resume(Resume { moves, after, of_account, shards })
+        }
         From::EdgeEnds(_) => Ask::EdgeEnds,
         From::Listings(_) => Ask::Listings,
         From::VcardOf(account) => Ask::VCardOf(BareJid::from_stored(&account)),

@@ -35,8 +35,8 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
             To::Moved(proto::Moved { session: Some(from_session(session)), attachment: attachment.0 })
         }
         SessionChange::VCard { account, vcard } => To::Vcard(from_vcard(account, vcard.as_ref())),
-        SessionChange::Resumable { session, moves } => {
-            To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves })
+        SessionChange::Resumable { session, moves, shards } => {
+            To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves, shards: *shards })
         }
     };
     proto::Change { change: Some(change) }.encode_to_vec()
@@ -58,7 +58,9 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
             SessionChange::Priority { session: to_session(said.session)?, priority: to_priority(said.priority)? }
         }
         From::Vcard(card) => to_vcard(&card),
-        From::Resumable(said) => SessionChange::Resumable { session: to_session(said.session)?, moves: said.moves },
+        From::Resumable(said) => {
+            SessionChange::Resumable { session: to_session(said.session)?, moves: said.moves, shards: said.shards }
+        }
         From::Ended(attachment) => SessionChange::Ended { attachment: Attachment(attachment) },
         From::Moved(moved) => {
             SessionChange::Moved { session: to_session(moved.session)?, attachment: Attachment(moved.attachment) }
@@ -73,6 +75,7 @@ pub(crate) fn encode_bound(bound: &BoundSession) -> Vec<u8> {
         attachment: bound.attachment.0,
         priority: bound.priority.map(i32::from),
         moves: bound.resumption.map(|resumption| resumption.moves),
+        shards: bound.resumption.unwrap_or_default().shards,
         detached: bound.is_detached(),
     }
     .encode_to_vec()
@@ -85,7 +88,7 @@ pub(crate) fn decode_bound(bytes: &[u8]) -> Decoded<BoundSession> {
         session: to_session(stored.session)?,
         attachment: Attachment(stored.attachment),
         priority: to_priority(stored.priority)?,
-        resumption: stored.moves.map(|moves| Resumption { moves, is_detached: stored.detached }),
+        resumption: stored.moves.map(|moves| Resumption { moves, shards: stored.shards, is_detached: stored.detached }),
     })
 }
 

@@ -3,7 +3,8 @@
 //! 1. The shard of the account says which node has the session ([`locate`]).
 //! 2. That node or its keeper gives the parcel.
 //! 3. This node puts the session into its own journal. If it dies from here on, the next node goes on from there.
-//! 4. The shard of the account moves the session. Of two nodes that try at once, it refuses one.
+//! 4. The shard of the account moves the session. Of two nodes that try at once, it refuses one. It also refuses a parcel
+//!    that lacks a shard of the session.
 //! 5. The shards of its rooms move its seats. Each shard says what it has sent the session since the parcel.
 
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use crate::planted::{self, Bug};
 use crate::ticks;
 
 /// How long this node's keeper may take for a session that arrives. A node that no other one hears is no place for it.
-const KEEPING_MAX: Duration = Duration::from_secs(5);
+const ARRIVING_MAX: Duration = Duration::from_secs(5);
 
 /// A session that this node has taken over.
 pub struct Arrived {
@@ -124,7 +125,7 @@ pub async fn arrive(
 }
 
 async fn move_here(hub: &Hub, handle: &Arc<SessionHandle>, cover: &Cover, client: Option<&Claim>) -> Result<(), NotResumed> {
-    timeout(KEEPING_MAX, hub.journal.flush()).await.map_err(|_| NotResumed::NotNow)?;
+    timeout(ARRIVING_MAX, hub.journal.flush()).await.map_err(|_| NotResumed::NotNow)?;
     // The client may have got its session at another node meanwhile.
     if client.is_some_and(|client| client.given_up.is_cancelled()) {
         return Err(NotResumed::NotNow);
@@ -132,7 +133,8 @@ async fn move_here(hub: &Hub, handle: &Arc<SessionHandle>, cover: &Cover, client
     let account = hub.shard_of(&cover.jid.to_bare());
     let resume = |shard: u16| {
         let after = cover.shards.get(&shard).copied().flatten().unwrap_or(0);
-        hub.ask(handle, shard, Ask::Resume(Resume { moves: cover.moves, after, of_account: shard == account }), Turn::default())
+        let resume = Resume { moves: cover.moves, after, of_account: shard == account, shards: cover.shards.len() as u32 };
+        hub.ask(handle, shard, Ask::Resume(resume), Turn::default())
     };
     let is_whole = |verdict| match verdict {
         Ok(Some(Verdict::CaughtUp { .. })) => Ok(true),

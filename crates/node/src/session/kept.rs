@@ -58,6 +58,10 @@ impl SessionHandle {
         Some(self.kept.get()?.state().cover.moves)
     }
 
+    pub(super) fn cover(&self) -> Option<Cover> {
+        Some(self.kept.get()?.state().cover.clone())
+    }
+
     /// Whether the session is in the journal.
     pub fn is_kept(&self) -> bool {
         self.kept.get().is_some_and(|kept| !kept.state().is_over)

@@ -8,23 +8,22 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_accounts::{SessionRequest, rooms, vcard};
+use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Ask;
 use conclave_cluster::edge::PATIENCE_MS;
-use conclave_cluster::journal::numbers;
+use conclave_cluster::journal::{Cover, numbers};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza, StanzaError};
 use tokio::sync::oneshot::error::TryRecvError;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::LEAVE_MAX;
-use super::arriving::locate;
 use super::handle::SessionHandle;
 use super::tally::{Numbered, Turn, Unhandled};
 use crate::bouncing;
 use crate::hub::{Answer, Hub};
 use crate::journal::Mode;
-use crate::journal::keeper::SETTLING_MAX;
 use crate::metrics::Refused;
 
 /// The way of a session's stanzas into the node.
@@ -95,13 +94,17 @@ impl Requests {
         self.entering.extend(enters.then_some(answer));
     }
 
-    /// Notes that the session asks the rooms of a shard. The keeper has to know that first, because the next node asks only these
-    /// shards for the session. Returns whether it does.
+    /// Notes that the session asks the rooms of a shard, because the next node tells only the shards of the cover. The keeper hears
+    /// of it first, and then the account, which refuses all earlier parcels from then on. Returns whether both have heard.
     async fn list(&mut self, shard: u16) -> bool {
         if !self.shards.contains(&shard) && self.handle.is_kept() {
             self.handle.change_cover(|cover| cover.shards.extend([(shard, None)]));
+            let listed = async {
+                self.hub.journal.flush().await;
+                self.note_at_account().await
+            };
             // In a box, so that the task of each connection does not grow by it.
-            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), self.is_listed_in_time())).await != Ok(true) {
+            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), listed)).await != Ok(true) {
                 return false;
             }
         }
@@ -109,21 +112,12 @@ impl Requests {
         true
     }
 
-    /// Whether the keeper has the session's cover before another node has the session. A node that has it already has told only the
-    /// other shards, so this one would seat the session here.
-    async fn is_listed_in_time(&self) -> bool {
-        if self.handle.outbound().given().is_some() {
-            // The parcel leaves without a refusal, so the client sends the stanza again.
-            sleep(2 * SETTLING_MAX).await;
-            return false;
-        }
-        self.hub.journal.flush().await;
-        if self.hub.journal.mode() == Mode::Alone {
-            return true;
-        }
-        let (session, me) = (&self.handle.session, self.hub.peers.me.borrow().node);
-        let at = locate(&self.hub, &session.jid.to_bare(), session.id).await;
-        at.is_ok_and(|at| at.is_some_and(|at| at.node == me))
+    /// Tells the shard of the account what it has to know of the cover. Returns false if another node has the session.
+    pub(super) async fn note_at_account(&self) -> bool {
+        let Some(Cover { jid, moves, shards, .. }) = self.handle.cover() else { return false };
+        let asked = SessionRequest::Resumable { session: self.handle.session.clone(), moves, shards: shards.len() as u32 };
+        let answer = self.hub.ask(&self.handle, self.hub.shard_of(&jid.to_bare()), Ask::Session(asked), Turn::default());
+        answer.await == Ok(Some(Verdict::Done))
     }
 
     /// Judges whether the session may enter one more room. Only a session near its limit waits here.

@@ -23,7 +23,7 @@ const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
 
 /// How long a resuming client waits for the answers to its earlier stanzas. Edges give up sooner, so after this time no keeper
 /// hears this node.
-const SETTLING_MAX: Duration = Duration::from_secs(6);
+const CONFIRMING_MAX: Duration = Duration::from_secs(6);
 
 /// Another node that has got the parcel of a session has this time to move it, before a client resumes it here.
 const MOVING_MAX: Duration = Duration::from_secs(1);
@@ -168,7 +168,7 @@ impl Connection {
             }
         };
         let is_settled = tokio::select! {
-            settled = timeout(SETTLING_MAX, settled) => settled.is_ok(),
+            settled = timeout(CONFIRMING_MAX, settled) => settled.is_ok(),
             _ = handle.ended() => false,
         };
         if !is_settled || !parked.session.is_heard() {
