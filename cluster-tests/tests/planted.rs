@@ -79,6 +79,11 @@ fn detach_endless_in_processes() {
     found_by_runs("detach-endless");
 }
 
+#[test]
+fn pulse_trusted() {
+    found_by_runs("pulse-trusted");
+}
+
 /// No run logs a hundred thousand entries while a client is away.
 #[test]
 fn repeats_forgotten() {

@@ -127,6 +127,14 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
+        name: "pulse-trusted",
+        what: "Leaders and followers trust a pulse a hundred times too long.",
+        proofs: &[
+            Proof::Test { promise: "I18", command: "--lib a_pulse_that_is_trusted" },
+            run("chat", &["isolate_home"], 1, &["I20"]),
+        ],
+    },
+    Planted {
         name: "refusal-overtakes",
         what: "Answers and refusals do not wait for what was proposed before them.",
         proofs: &[simulated("answers_come_in_the_order_of_what_was_asked", 0, "I1"), judged(Nicks, 0, "I1")],

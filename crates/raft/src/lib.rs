@@ -38,6 +38,7 @@ mod node;
 mod node_id;
 mod open_error;
 mod outcome;
+pub mod planted;
 mod recovery;
 mod repair;
 mod restoring;

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
-use crate::consensus::{self, Mine, Replicas, Service, Turns};
+use crate::consensus::{self, Mine, Replicas, Service, Streams, Turns};
 use crate::disk::{Disk, unreadable};
 use crate::memory::PeerMemory;
 use crate::transport::{Channel, Death, Transport, TransportLimits};
@@ -25,6 +25,7 @@ pub(crate) struct Inner {
     pub settings: Settings,
     pub disk: Disk,
     pub transport: Arc<Transport>,
+    pub streams: Arc<Streams>,
     pub replicas: Replicas,
     pub turns: Turns,
     /// Held while a state for a backup comes from a peer. Another transfer of the same group would take its place.
@@ -62,7 +63,10 @@ impl Node {
             let failure = tokio::sync::watch::Sender::new(None);
             let (id, stop) = (settings.identity.node, CancellationToken::new());
             let (turns, backup, began) = (Turns::default(), tokio::sync::Mutex::default(), Instant::now());
-            let node = Self(Arc::new(Inner { id, settings, disk, transport, replicas, turns, backup, failure, began, stop }));
+            let streams = Streams::new(transport.clone());
+            let inner = Inner { id, settings, disk, transport, streams, replicas, turns, backup, failure, began, stop };
+            let node = Self(Arc::new(inner));
+            tokio::spawn(consensus::pulse(node.0.clone()));
             tokio::spawn(node.clone().deaths());
             tokio::spawn(node.clone().unfit());
             Ok(node)

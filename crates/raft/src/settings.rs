@@ -23,7 +23,7 @@ pub struct Settings {
 /// Times of elections. The same on all nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
-    /// A leader says at least this often that it lives.
+    /// A leader sends a replica no sign of life of its own if that replica has acknowledged something within this time.
     pub heartbeat: Duration,
     /// A follower stands for election when it has heard nothing for the longest timeout and then for a random time between the two. The shortest
     /// should be three heartbeats.
@@ -39,6 +39,11 @@ impl Timing {
     /// How long after a confirmation by a majority no other leader can have been elected, with a tenth off for clocks that run differently.
     pub(crate) fn lease(self) -> Duration {
         self.election_max * 9 / 10
+    }
+
+    /// The time between two pulses. A lease outlasts two that are lost.
+    pub(crate) fn pulse(self) -> Duration {
+        self.election_max * 2 / 7
     }
 }
 

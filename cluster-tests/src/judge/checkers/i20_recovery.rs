@@ -1,4 +1,4 @@
-//! I20, recovery: when a node is killed, messages through the other nodes are acknowledged again within three seconds. When a
+//! I20, recovery: when a node is killed, frozen or cut off, messages through the other nodes are acknowledged again within three seconds. When a
 //! node is drained or ends by SIGTERM, no message waits for more than half a second.
 //!
 //! Clients and nodes share a machine that does other things as well. So two times are added to each limit: ten times what the
@@ -9,7 +9,7 @@ use crate::judge::evidence::{Asked, Evidence, Trouble};
 use crate::judge::history::{Event, Line, Phase};
 use crate::judge::verdict::{Breach, Findings, Verdict};
 
-/// The limit after a kill, in microseconds.
+/// The limit after a node has failed, in microseconds.
 const KILL_MAX: u64 = 3_000_000;
 
 /// The limit while a node hands over, in microseconds.
@@ -24,12 +24,12 @@ const NOISE_MAX: u64 = 5_000_000;
 /// Messages that are sent within this time after a kill are judged, in microseconds.
 const MEETS: u64 = 1_000_000;
 
-/// Checks every fault that kills a node or makes it hand over, if there is no other fault at that time.
+/// Checks every fault that takes a node away or makes it hand over, if there is no other fault at that time.
 pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
     let usual = usual(evidence);
     let noise = |from: u64, to: u64| (usual + evidence.stalls.within(from, to)).min(NOISE_MAX);
     let of_trouble = |trouble: &Trouble<'_>| match trouble.class {
-        "kill_home" | "kill_follower" if evidence.run.plan.nodes >= 3 => {
+        "kill_home" | "kill_follower" | "freeze" | "isolate_home" if evidence.run.plan.nodes >= 3 => {
             let begun = trouble.begun.at;
             killed(evidence, trouble, KILL_MAX + noise(begun, begun + MEETS + KILL_MAX + usual))
         }
@@ -93,7 +93,7 @@ fn killed(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Finding
         if late.len() > waited.len() / 100 {
             let (of, number) = (waited.len(), late.len());
             let (room, limit, node) = (room.jid, limit / 1000, trouble.node);
-            let what = format!("{number} of {of} sends to {room} are not answered within {limit} ms when node {node} is killed");
+            let what = format!("{number} of {of} sends to {room} are not answered within {limit} ms when node {node} fails");
             let first = late.first().copied();
             let proof = [Some(trouble.begun), first.map(|asked| asked.line), first.and_then(|asked| asked.end)];
             findings.breaches.push(Breach::new(what, &proof.into_iter().flatten().collect::<Vec<_>>()));
@@ -169,10 +169,18 @@ mod tests {
     fn who_waits_for_long_after_a_kill_fails() {
         assert_eq!(
             breach(kill("A invoke s1\n@ 5\nA ok s1 1")),
-            "1 of 1 sends to r@s are not answered within 3000 ms when node 2 is killed"
+            "1 of 1 sends to r@s are not answered within 3000 ms when node 2 fails"
         );
         assert!(matches!(kill("A invoke s1\nA unknown s1"), Verdict::Untested(_)), "it went by itself");
         assert!(matches!(kill("- fault 2 freeze begun 3\nA invoke s1\n@ 5\nA ok s1 1"), Verdict::Untested(_)));
+    }
+
+    #[test]
+    fn a_silent_node_has_the_limit_of_a_dead_one() {
+        for class in ["freeze", "isolate_home"] {
+            let late = format!("@ 1\n- fault 1 {class} begun 2\nA invoke s1\n@ 20\nA ok s1 1\n- fault 1 {class} ended 2\n");
+            assert_eq!(check(&Evidence::of(&run(&late))).breaches().len(), 1, "{class}");
+        }
     }
 
     #[test]
@@ -180,7 +188,7 @@ mod tests {
         assert!(kill("A invoke s1\n@ 3\nmachine stalled 2\n@ 4.9\nA ok s1 1").passed());
         assert_eq!(
             breach(kill("A invoke s1\n@ 3\nmachine stalled 2\n@ 5.1\nA ok s1 1")),
-            "1 of 1 sends to r@s are not answered within 4000 ms when node 2 is killed"
+            "1 of 1 sends to r@s are not answered within 4000 ms when node 2 fails"
         );
         assert!(!kill("@ 1\nmachine stalled 0\nA invoke s1\n@ 5\nA ok s1 1").passed(), "it was over then");
         assert!(!kill("A invoke s1\n@ 20\nmachine stalled 2\nA ok s1 1").passed(), "but for no more than 5 s");
@@ -192,7 +200,7 @@ mod tests {
     fn two_of_a_hundred_are_too_many() {
         let many: String = (0..98).map(|at| format!("A invoke s{at}\nA ok s{at} {at}\n")).collect();
         let late = kill(&format!("{many}A invoke s98\nA invoke s99\n@ 9\nA ok s98 98\nA unknown s99"));
-        assert_eq!(breach(late), "2 of 100 sends to r@s are not answered within 3000 ms when node 2 is killed");
+        assert_eq!(breach(late), "2 of 100 sends to r@s are not answered within 3000 ms when node 2 fails");
     }
 
     #[test]

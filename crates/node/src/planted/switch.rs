@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use conclave_cluster::planted as cluster;
 use conclave_muc::planted as muc;
+use conclave_raft::planted as raft;
 use conclave_segments::planted as segments;
 
 use super::{BUGS, Bug};
@@ -23,7 +24,7 @@ pub struct NoSuchBug(String);
 pub fn names() -> Vec<&'static str> {
     let (cluster, muc, segments) = (cluster::BUGS.iter(), muc::BUGS.iter(), segments::BUGS.iter());
     let names = cluster.map(|(name, _)| *name).chain(muc.map(|(name, _)| *name)).chain(segments.map(|(name, _)| *name));
-    let mut names: Vec<&str> = names.chain(BUGS.iter().map(|(name, _)| *name)).collect();
+    let mut names: Vec<&str> = names.chain(BUGS.iter().map(|(name, _)| *name)).chain([raft::PULSE_TRUSTED]).collect();
     names.sort_unstable();
     names.dedup();
     names
@@ -32,7 +33,7 @@ pub fn names() -> Vec<&'static str> {
 /// Plants a bug in the whole process, instead of the one that it had before.
 pub fn plant(name: &str) -> Result<(), NoSuchBug> {
     // A bug may be in two crates.
-    let known = [plant_here(name), cluster::plant(name), muc::plant(name), segments::plant(name)];
+    let known = [plant_here(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
     if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
 }
 
@@ -55,6 +56,7 @@ pub fn weed() {
     plant_here("");
     cluster::plant("");
     muc::plant("");
+    raft::plant("");
     segments::plant("");
 }
 

@@ -1,12 +1,15 @@
 //! Read barriers: one round of heartbeats answers all that wait for one.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
 use tokio::sync::{mpsc, oneshot};
 
+use super::promises::Promises;
 use super::types::{Raft, Types};
+use crate::node::held;
 use crate::{NodeId, Refusal};
 
 /// Barriers that may wait; who comes later waits to be let in.
@@ -22,13 +25,15 @@ pub(crate) struct Barrier(mpsc::Sender<Asked>);
 
 impl Barrier {
     /// Starts the task; it ends with the last handle.
-    pub fn start(raft: Raft) -> Self {
+    pub fn start(raft: Raft, promises: Arc<Mutex<Promises>>) -> Self {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
         tokio::spawn(async move {
             let mut batch = Vec::new();
             // A round confirms only those who asked before it began.
             while waiting.recv_many(&mut batch, WAITING_MAX).await > 0 {
+                held(&promises).is_proving = true;
                 let outcome = round(&raft).await;
+                held(&promises).is_proving = false;
                 for asked in batch.drain(..) {
                     let _ = asked.send(outcome.clone());
                 }

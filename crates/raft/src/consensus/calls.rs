@@ -4,13 +4,18 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use tonic::{Request, Response, Status};
+use futures_util::stream::{BoxStream, StreamExt as _};
+use openraft::raft::AppendEntriesResponse;
+use tokio::time::Instant;
+use tonic::{Request, Response, Status, Streaming};
 
 use super::codec;
 use super::failover;
 use super::giving;
+use super::pulse;
 use super::replica::Replica;
 use super::snapshot::Snapshot;
+use super::standing::WORDS_MAX;
 use super::types::{SnapshotMeta, Types, Vote};
 use crate::GroupId;
 use crate::log::Log;
@@ -71,21 +76,32 @@ fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     }
 }
 
+/// Whether no promise keeps a replica from voting. If so, it gives none until it hears a leader again. A leader that hands over or
+/// is dead has `released` it.
+fn is_free_to_vote(replica: &Replica, released: bool) -> bool {
+    let (vote, mut promises) = (replica.vote(), replica.promises());
+    let is_free = released || !(replica.may_have_promised() || promises.binds(vote, Instant::now()));
+    if is_free {
+        promises.withdraw();
+    }
+    is_free
+}
+
 #[tonic::async_trait]
 impl wire::raft_server::Raft for Service {
+    type LeadStream = BoxStream<'static, Result<wire::ToLeader, Status>>;
+
     async fn append(&self, request: Request<wire::AppendRequest>) -> Result<Response<wire::AppendReply>, Status> {
-        use wire::append_reply::Outcome;
-        let caller = caller(&request)?;
-        let request = request.into_inner();
-        claims(request.vote.as_ref(), &caller)?;
-        let outcome = match self.replicas.get(GroupId(request.group)) {
-            None => Outcome::UnknownGroup(wire::Done {}),
-            Some(replica) => match replica.raft.append_entries(codec::read_append(request).map_err(malformed)?).await {
-                Ok(response) => codec::write_append_reply(&response),
-                Err(error) => Outcome::Failed(error.to_string()),
-            },
+        self.appended(&caller(&request)?, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn lead(&self, request: Request<Streaming<wire::ToFollower>>) -> Result<Response<Self::LeadStream>, Status> {
+        let both = Arc::new((self.clone(), caller(&request)?));
+        let answer = move |word: Result<wire::ToFollower, Status>| {
+            let both = both.clone();
+            async move { both.0.answered(&both.1, word?).await }
         };
-        Ok(Response::new(wire::AppendReply { outcome: Some(outcome), synced: self.log.synced_but_notes() }))
+        Ok(Response::new(request.into_inner().map(answer).buffer_unordered(WORDS_MAX).boxed()))
     }
 
     async fn vote(&self, request: Request<wire::VoteRequest>) -> Result<Response<wire::VoteReply>, Status> {
@@ -99,7 +115,7 @@ impl wire::raft_server::Raft for Service {
         // Whether the leader may be voted down although it was heard a moment ago is for the voter to know. A candidate's word that the leader
         // is dead is no proof; that the leader itself asked for the election is.
         vote.leadership_transfer = vote.leadership_transfer || failover::leader_is_dead(&replica, caller.node).await;
-        if replica.forgot_more_than(vote.last_log_id) || !vote.leadership_transfer && replica.may_have_promised() {
+        if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, vote.leadership_transfer) {
             return Ok(Response::new(self.not_granted(&replica)));
         }
         let reply = match replica.raft.vote(vote).await {
@@ -117,7 +133,11 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::VoteReply { unknown_group: true, ..Default::default() }));
         };
         let vote = codec::read_vote_request(&request).map_err(malformed)?;
-        if replica.forgot_more_than(vote.last_log_id) || replica.may_have_promised() {
+        let ours = replica.vote();
+        if replica.forgot_more_than(vote.last_log_id)
+            || replica.may_have_promised()
+            || replica.promises().binds(ours, Instant::now())
+        {
             return Ok(Response::new(self.not_granted(&replica)));
         }
         let reply = match replica.raft.pre_vote(vote).await {
@@ -134,6 +154,9 @@ impl wire::raft_server::Raft for Service {
         let refusal = match self.replicas.get(GroupId(request.group)) {
             None => "this node does not run the group".to_owned(),
             Some(replica) => {
+                if replica.heard_leader() == Some(caller.node) {
+                    replica.promises().withdraw();
+                }
                 match replica.raft.handle_transfer_leader(codec::read_transfer(&request).map_err(malformed)?).await {
                     Ok(Ok(())) => String::new(),
                     Ok(Err(error)) => error.to_string(),
@@ -168,6 +191,36 @@ impl wire::raft_server::Raft for Service {
 }
 
 impl Service {
+    async fn answered(&self, caller: &Caller, word: wire::ToFollower) -> Result<wire::ToLeader, Status> {
+        use wire::{to_follower::Word, to_leader::Answer};
+        let answer = match word.word.ok_or_else(|| Status::invalid_argument("a word is a pulse or an append"))? {
+            Word::Append(request) => Answer::Append(self.appended(caller, request).await?),
+            Word::Pulse(pulse) => {
+                let groups = pulse::answer(&self.replicas, caller.node, pulse);
+                Answer::Promise(wire::Promise { groups, synced: self.log.synced_but_notes() })
+            }
+        };
+        Ok(wire::ToLeader { number: word.number, answer: Some(answer) })
+    }
+
+    async fn appended(&self, caller: &Caller, request: wire::AppendRequest) -> Result<wire::AppendReply, Status> {
+        use wire::append_reply::Outcome;
+        claims(request.vote.as_ref(), caller)?;
+        let reply = |outcome| Ok(wire::AppendReply { outcome: Some(outcome), synced: self.log.synced_but_notes() });
+        let Some(replica) = self.replicas.get(GroupId(request.group)) else { return reply(Outcome::UnknownGroup(wire::Done {})) };
+        let (request, came) = (codec::read_append(request).map_err(malformed)?, Instant::now());
+        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+        let (vote, committed) = (request.vote, request.leader_commit.min(last));
+        let response = match replica.raft.append_entries(request).await {
+            Ok(response) => response,
+            Err(error) => return reply(Outcome::Failed(error.to_string())),
+        };
+        if matches!(response, AppendEntriesResponse::Success) && replica.promises().appended(vote, committed, came) {
+            pulse::set_clock(&replica);
+        }
+        reply(codec::write_append_reply(&response))
+    }
+
     /// Neither for nor against: the voter says where it stands, and the candidate asks again.
     fn not_granted(&self, replica: &Replica) -> wire::VoteReply {
         let last = replica.last().max(replica.forgotten_last).as_ref().map(codec::write_log_id);

@@ -1,4 +1,4 @@
-//! When a peer is proven dead: elections at once, instead of when its silence has lasted long enough.
+//! Elections when a leader is proven dead, or has fallen silent.
 //!
 //! A follower neither votes nor stands for election while it must assume that the leader lives, and that takes a second or more. A refused
 //! reconnect proves that the process is gone. Then one survivor stands at once, and a voter that has the same proof of its own may vote for it.
@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::raft::VoteRequest;
+use tokio::time::Instant;
 
-use super::codec;
 use super::replica::Replica;
 use super::types::{LogId, Vote};
+use super::{codec, pulse};
 use crate::NodeId;
 
 /// Whoever was to stand has this long to win before the survivors look again who it should be.
@@ -31,7 +32,7 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
         return;
     }
     for round in 0..ROUNDS {
-        let first = first_in_line(&replica, round).await;
+        let first = first_in_line(&replica, dead, round).await;
         // Somebody may lead by now, or the dead one may be back.
         let led = replica.heard_leader().is_some_and(|leader| leader != dead);
         if led || !replica.transport.is_dead(dead) || replica.stop.is_cancelled() {
@@ -45,11 +46,32 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
     }
 }
 
+/// The leader with this vote was last heard `since` then. All its followers miss it at the same moment, so only one of them stands.
+/// That one asks first, because the others may still hear the leader.
+pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant) {
+    let timing = replica.timing;
+    // If this node has stalled itself, a pulse may wait in its socket.
+    tokio::time::sleep_until((since + timing.election_max + timing.election_min).max(Instant::now() + timing.pulse())).await;
+    let is_missed = || !replica.stop.is_cancelled() && replica.vote() == vote && replica.promises().misses(since);
+    for round in 0..ROUNDS {
+        if !is_missed() || !replica.voters().contains(&replica.node) {
+            break;
+        }
+        if first_in_line(&replica, NodeId(vote.leader_id.node_id), round).await == replica.node && is_missed() {
+            let _ = replica.raft.trigger().elect(true).await;
+        }
+        tokio::time::sleep(ROUND).await;
+    }
+    replica.promises().give_up(since);
+    pulse::set_clock(&replica);
+}
+
 /// The survivor who should stand: one with the longest log, since nobody else could win and a second candidate would only be in its way. Among equals it
 /// depends on the group, so that not one node gets all groups of the dead one. Where one does not answer in time they take turns: if each took itself for the
 /// only one, two would stand against each other again and again.
-async fn first_in_line(replica: &Replica, round: usize) -> NodeId {
-    let survivors: Vec<NodeId> = replica.voters().into_iter().filter(|voter| !replica.transport.is_dead(*voter)).collect();
+async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId {
+    let survivors: Vec<NodeId> =
+        replica.voters().into_iter().filter(|voter| *voter != gone && !replica.transport.is_dead(*voter)).collect();
     let turn = (replica.group.0 as usize + round) % survivors.len().max(1);
     let asked = survivors.iter().enumerate().map(|(at, survivor)| async move {
         let last = if *survivor == replica.node { Some(replica.last()) } else { ask(replica, *survivor).await };

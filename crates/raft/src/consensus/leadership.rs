@@ -1,31 +1,27 @@
 //! The watch of who leads. It names this node only while that is sure.
 
 use std::sync::Arc;
-use std::time::Duration;
 
+use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use openraft::{Instant as _, ServerState, TokioInstant};
+use tokio::time::Instant;
 
 use super::replica::Replica;
-use super::types::Types;
+use super::types::{ServerMetrics, instant};
 use crate::{Leader, Leadership, NodeId};
-
-/// The longest that the watch relies on being woken.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
-
-type Changes = openraft::alias::WatchReceiverOf<Types, openraft::metrics::RaftServerMetrics<Types>>;
 
 /// Who leads a group, now and whenever that changes.
 pub struct LeaderWatch {
     replica: Arc<Replica>,
-    changes: Changes,
+    changes: ServerMetrics,
     last: Option<Leader>,
 }
 
-/// What is so now, and until when if nothing is heard.
-struct View {
-    leader: Leader,
-    until: Option<TokioInstant>,
+/// What a replica knows of the leader.
+enum View {
+    Known(Leader),
+    /// This replica leads, and no majority has confirmed that lately.
+    Unconfirmed,
 }
 
 impl LeaderWatch {
@@ -36,24 +32,29 @@ impl LeaderWatch {
 
     /// Who leads at this moment. Never `Us` when another can have been elected: see [`Leader::Us`].
     pub fn now(&self) -> Leader {
-        view(&self.replica).leader
+        view(&self.replica).leader()
     }
 
-    /// Waits until it is not who it was at the last call; the first call answers at once. `None` when the group was stopped.
+    /// The same, and [`LeaderWatch::changed`] waits for another answer than this one.
+    pub fn seen(&mut self) -> Leader {
+        *self.last.insert(self.now())
+    }
+
+    /// Waits until it is not who it was at the last call; the first call answers at once. `None` when the group was stopped. That this
+    /// node has lost its majority is said with the next pulse.
     pub async fn changed(&mut self) -> Option<Leader> {
         loop {
             // Taken before looking, so that no change falls between.
-            let leaving = self.replica.leaving_changed.notified();
-            let View { leader, until } = view(&self.replica);
-            if self.last != Some(leader) {
-                self.last = Some(leader);
-                return Some(leader);
+            let leading = self.replica.leading_changed.notified();
+            let view = view(&self.replica);
+            if self.last != Some(view.leader()) {
+                self.last = Some(view.leader());
+                return self.last;
             }
-            let wait = until.map_or(LOOK_AGAIN, |until| until.saturating_duration_since(TokioInstant::now()));
             tokio::select! {
                 changed = self.changes.changed() => changed.ok()?,
-                () = leaving => {}
-                () = tokio::time::sleep(wait) => {}
+                () = leading => {}
+                () = confirmed(&self.replica), if matches!(view, View::Unconfirmed) => {}
                 () = self.replica.stop.cancelled() => return None,
             }
         }
@@ -66,39 +67,66 @@ impl std::fmt::Debug for LeaderWatch {
     }
 }
 
+impl View {
+    fn leader(&self) -> Leader {
+        match self {
+            View::Known(leader) => *leader,
+            View::Unconfirmed => Leader::Nobody,
+        }
+    }
+}
+
+/// Waits for the acknowledgement that confirms a leader. A promise that does so is noticed a moment later.
+async fn confirmed(replica: &Replica) {
+    let mut metrics = replica.raft.metrics();
+    while matches!(view(replica), View::Unconfirmed) {
+        if let Ok(Err(_)) = tokio::time::timeout(replica.timing.pulse(), metrics.changed()).await {
+            return;
+        }
+    }
+}
+
+/// Wakes the watches of a leader that has lost its majority.
+pub(super) fn tell_if_unconfirmed(replica: &Replica) {
+    if matches!(view(replica), View::Unconfirmed) {
+        replica.leading_changed.notify_waiters();
+    }
+}
+
 /// This node counts as leader for as long as the followers that confirmed it will vote for nobody else, less a margin for clocks that differ.
 ///
 /// They keep still for the longest election timeout after they heard of it; the time of the confirmation is that of the question.
 fn view(replica: &Replica) -> View {
     let us = replica.node;
-    let server = replica.raft.server_metrics();
-    let server = server.borrow_watched();
-    let leads = server.state == ServerState::Leader && server.vote.is_committed() && server.vote.leader_id().node_id == us.0;
-    if !leads {
-        let other = server.current_leader.map(NodeId).filter(|leader| *leader != us);
-        return View { leader: other.map_or(Leader::Nobody, Leader::Other), until: None };
-    }
-    if replica.is_leaving() {
-        return View { leader: Leader::Nobody, until: None };
-    }
-    let leader = Leader::Us(Leadership { term: server.vote.leader_id().term, node: us });
-    let metrics = replica.raft.metrics();
-    let metrics = metrics.borrow_watched();
-    // It does not wake the watch when one of these is over; look again soon.
-    let nobody_yet = View { leader: Leader::Nobody, until: Some(TokioInstant::now() + replica.timing.heartbeat / 4) };
-    if metrics.running_state.is_err() {
-        return View { leader: Leader::Nobody, until: None };
-    }
-    // These are published a moment after those: what is said there of an earlier time in office does not count.
-    if metrics.vote != server.vote {
-        return nobody_yet;
-    }
+    let (vote, is_alone) = {
+        let server = replica.server.borrow_watched();
+        let leads = server.state == ServerState::Leader && server.vote.is_committed() && server.vote.leader_id().node_id == us.0;
+        if !leads {
+            let other = server.current_leader.map(NodeId).filter(|leader| *leader != us);
+            return View::Known(other.map_or(Leader::Nobody, Leader::Other));
+        }
+        (server.vote, server.membership_config.voter_ids().all(|voter| voter == us.0))
+    };
+    let acknowledged = {
+        let metrics = replica.metrics.borrow_watched();
+        if replica.is_leaving() || metrics.running_state.is_err() {
+            return View::Known(Leader::Nobody);
+        }
+        // These are published a moment after those: what is said there of an earlier time in office does not count.
+        if metrics.vote != vote {
+            return View::Unconfirmed;
+        }
+        metrics.last_quorum_acked.map(instant)
+    };
+    let is_confirmed = || {
+        let (promises, now) = (replica.promises(), Instant::now());
+        promises.is_supported(vote, now)
+            || promises.confirmed(vote, acknowledged).is_some_and(|at| now < at + replica.timing.lease())
+    };
     // Alone, nobody else can be elected.
-    if server.membership_config.voter_ids().all(|voter| voter == us.0) {
-        return View { leader, until: None };
-    }
-    match metrics.last_quorum_acked.map(|acked| *acked + replica.timing.lease()) {
-        Some(until) if until > TokioInstant::now() => View { leader, until: Some(until) },
-        _ => nobody_yet,
+    if is_alone || is_confirmed() {
+        View::Known(Leader::Us(Leadership { term: vote.leader_id().term, node: us }))
+    } else {
+        View::Unconfirmed
     }
 }

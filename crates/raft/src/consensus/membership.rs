@@ -12,7 +12,7 @@ use tokio::sync::MutexGuard;
 
 use super::proposal::not_committed;
 use super::replica::Replica;
-use super::transfer;
+use super::{pulse, transfer};
 use crate::{NodeId, NotCommitted, Refusal};
 
 type Change = ChangeMembers<u64, EmptyNode>;
@@ -150,24 +150,12 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
     }
 }
 
-/// openraft's clock is for elections and signs of life. A leader that is all of its group needs neither, and its clock would take most of the idle time of
-/// a node that is alone. It runs again as soon as there is a learner, which is before there is a second vote.
-fn tick_unless_alone(replica: &Replica) {
-    let alone = {
-        let metrics = replica.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let membership = &metrics.membership_config;
-        metrics.state == ServerState::Leader && membership.nodes().all(|(node, _)| *node == replica.node.0)
-    };
-    replica.raft.runtime_config().tick(!alone);
-}
-
 /// Does what follows from a change of the members. Also ends changes that their leader left half done: the voters of before and after are both asked until
 /// somebody says that it is over.
 pub(crate) async fn follow_changes(replica: Arc<Replica>) {
     let mut changes = replica.raft.server_metrics();
     loop {
-        tick_unless_alone(&replica);
+        pulse::set_clock(&replica);
         let leads_joint = {
             let metrics = changes.borrow_watched();
             metrics.state == ServerState::Leader && metrics.membership_config.get_joint_config().len() > 1
@@ -202,6 +190,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     if !members(replica).1.contains(&replica.node) {
         return Err(Refusal::Membership("this node is no member any more: try again with the next leader".to_owned()).into());
     }
+    pulse::wake(replica).await;
     let still = [
         // Its vote for itself is on its disk as a leader's.
         Precondition::CommittedLeaderId { committed_leader_id: replica.vote().leader_id },

@@ -1,7 +1,5 @@
 //! openraft behind our own names. Its types do not leave this module.
 
-#[cfg(test)]
-mod alone;
 mod barrier;
 mod calls;
 mod codec;
@@ -13,12 +11,17 @@ mod machine;
 mod membership;
 mod network;
 mod progress;
+mod promises;
 mod proposal;
+mod pulse;
 mod replica;
+#[cfg(test)]
+mod resting;
 mod retention;
 #[cfg(test)]
 mod slow_line;
 mod snapshot;
+mod standing;
 mod start;
 mod status;
 #[cfg(test)]
@@ -42,7 +45,9 @@ pub(crate) use log_store::entries;
 pub(crate) use membership::{add_learner, promote, remove, replace};
 pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX};
 pub(crate) use proposal::submit;
+pub(crate) use pulse::run as pulse;
 pub(crate) use replica::Replica;
+pub(crate) use standing::Streams;
 pub(crate) use start::{create, forget, start};
 pub(crate) use status::status;
 pub(crate) use transfer::transfer;

@@ -1,21 +1,27 @@
 //! The client side of Raft's calls: one link for each group and peer, all over the peer's one connection.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, ready};
+use futures_util::stream::{BoxStream, Stream, StreamExt as _};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
-use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use prost::Message as _;
+use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 use super::codec;
+use super::promises::Promises;
 use super::snapshot::Snapshot;
+use super::standing::Streams;
 use super::types::{Types, Vote};
 use crate::NodeId;
+use crate::node::held;
 use crate::state::SnapshotFile;
 use crate::transport::{Channel, Transport};
 use crate::wire;
@@ -31,10 +37,15 @@ pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 /// megabit per second.
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
+/// Every node reads this group from its own replica, so its commits do not wait for the next append or pulse.
+const READ_EVERYWHERE: u32 = 0;
+
 /// Makes the links of one group.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub transport: Arc<Transport>,
+    pub streams: Arc<Streams>,
+    pub promises: Arc<Mutex<Promises>>,
     pub node: NodeId,
     pub group: u32,
 }
@@ -43,7 +54,11 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Link;
 
     async fn new_client(&mut self, target: u64, _node: &openraft::EmptyNode) -> Link {
-        Link { network: self.clone(), target: NodeId(target) }
+        Link { network: self.clone(), target: NodeId(target), is_for_heartbeats: false }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &openraft::EmptyNode) -> Link {
+        Link { is_for_heartbeats: true, ..self.new_client(target, node).await }
     }
 }
 
@@ -51,6 +66,7 @@ impl RaftNetworkFactory<Types> for Network {
 pub(crate) struct Link {
     network: Network,
     target: NodeId,
+    is_for_heartbeats: bool,
 }
 
 impl Link {
@@ -75,6 +91,22 @@ impl Link {
             Ok(Err(status)) if status.code() == Code::DeadlineExceeded => Err(timeout().into()),
             Ok(Err(status)) => Err(Unreachable::from_string(format!("node {}: {status}", self.target)).into()),
             Ok(Ok(response)) => Ok(response.into_inner()),
+        }
+    }
+
+    /// Sends an append on the standing stream if there is room, and else as a call.
+    async fn append(&self, message: wire::AppendRequest) -> Result<wire::AppendReply, RPCError<Types>> {
+        match self.network.streams.append(self.target, message) {
+            Ok(answer) => match tokio::time::timeout(DELIVERY_MAX, answer).await {
+                Ok(Ok(wire::to_leader::Answer::Append(reply))) => Ok(reply),
+                _ => Err(self.unreachable("it does not answer on the standing stream").into()),
+            },
+            Err(message) => {
+                let _turn = self.network.transport.turn(self.target, message.encoded_len()).await;
+                let request = limited(message, DELIVERY_MAX);
+                let append = |mut client: RaftClient<Channel>| async move { client.append(request).await };
+                Box::pin(self.call(RPCTypes::AppendEntries, DELIVERY_MAX, append)).await
+            }
         }
     }
 
@@ -163,11 +195,10 @@ impl RaftNetworkV2<Types> for Link {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         use wire::append_reply::Outcome;
-        let message = codec::write_append(self.network.group, &rpc);
-        let _turn = self.network.transport.turn(self.target, message.encoded_len()).await;
-        let request = limited(message, DELIVERY_MAX);
-        let append = |mut client: RaftClient<Channel>| async move { client.append(request).await };
-        let reply = self.call(RPCTypes::AppendEntries, DELIVERY_MAX, append).await?;
+        if self.is_for_heartbeats && held(&self.network.promises).excuse(self.target, rpc.vote, Instant::now()) {
+            return Ok(AppendEntriesResponse::Success);
+        }
+        let reply = self.append(codec::write_append(self.network.group, &rpc)).await?;
         self.observe(reply.synced);
         let malformed = |why: &dyn std::fmt::Display| RPCError::from(self.unreachable(&why.to_string()));
         match reply.outcome {
@@ -182,6 +213,26 @@ impl RaftNetworkV2<Types> for Link {
             Some(Outcome::Failed(why)) => Err(malformed(&why)),
             None => Err(malformed(&"it answered an append with nothing")),
         }
+    }
+
+    /// Leaves out requests that only tell a commit, as long as the follower gets pulses. The next append or pulse tells it.
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+    {
+        let (promises, target, may_wait) = (self.network.promises.clone(), self.target, self.network.group != READ_EVERYWHERE);
+        // The stream ends with the first request that fails, so the follower has this entry.
+        let mut sent = None;
+        let needed = input.filter(move |request| {
+            let only_commits = request.entries.is_empty() && sent.is_some() && request.prev_log_id == sent;
+            sent = request.entries.last().map(|entry| entry.log_id).or(sent);
+            ready(!(only_commits && may_wait && held(&promises).holds(target, request.vote, Instant::now())))
+        });
+        stream_append_sequential(self, needed, option)
     }
 
     async fn vote(&mut self, rpc: VoteRequest<Types>, option: RPCOption) -> Result<VoteResponse<Types>, RPCError<Types>> {

@@ -9,6 +9,7 @@ use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::pulse;
 use super::replica::Replica;
 use super::types::{LeaderId, Proposal, Types};
 use crate::{Leadership, NodeId, NotCommitted, Refusal};
@@ -65,6 +66,7 @@ pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes
     let stopped = || Refusal::Stopped("it was stopped".to_owned());
     let weight = u32::try_from(bytes.len() + ENTRY_BYTES).unwrap_or(u32::MAX);
     let weight = Arc::clone(&replica.in_flight).acquire_many_owned(weight).await.map_err(|_| stopped())?;
+    pulse::wake(replica).await;
     let (responder, outcome) = ProgressResponder::complete_only();
     let leader = LeaderId { term: expected.term, node_id: expected.node.0 };
     let written = replica.raft.write(Proposal(bytes)).with_leader(leader).responder(responder).await;

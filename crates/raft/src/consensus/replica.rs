@@ -1,7 +1,7 @@
 //! One group on this node: openraft's handle and what we keep beside it.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -12,8 +12,10 @@ use super::barrier::Barrier;
 use super::giving::ForBackups;
 use super::log_store::GroupLog;
 use super::progress::Progress;
+use super::promises::Promises;
 use super::snapshot::LastOutgoing;
-use super::types::{LogId, Raft, Vote};
+use super::types::{LogId, Metrics, Raft, ServerMetrics, Vote};
+use crate::node::held;
 use crate::settings::Timing;
 use crate::state::{Incoming, StateStore};
 use crate::transport::Transport;
@@ -24,6 +26,10 @@ pub(crate) struct Replica {
     pub node: NodeId,
     pub group: GroupId,
     pub raft: Raft,
+    pub metrics: Metrics,
+    /// The part of the metrics that seldom changes.
+    pub server: ServerMetrics,
+    pub promises: Arc<std::sync::Mutex<Promises>>,
     pub timing: Timing,
     pub transport: Arc<Transport>,
     pub log: GroupLog,
@@ -36,7 +42,8 @@ pub(crate) struct Replica {
     pub in_flight: Arc<Semaphore>,
     /// Attempts under way to hand leadership over: from the first on this node is not to be called leader.
     pub leaving: AtomicUsize,
-    pub leaving_changed: Notify,
+    /// Wakes the watches of who leads.
+    pub leading_changed: Notify,
     /// Held by whatever writes the state.
     pub saving: Arc<Mutex<()>>,
     /// When the replica started with a vote of an earlier life: whom it had heard then, and promised to wait for, it does not know any more.
@@ -52,14 +59,19 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
+    /// Take this before a look at the metrics, or after it has ended.
+    pub fn promises(&self) -> MutexGuard<'_, Promises> {
+        held(&self.promises)
+    }
+
     /// The leader by what was heard last; it may be this node.
     pub fn heard_leader(&self) -> Option<NodeId> {
-        self.raft.server_metrics().borrow_watched().current_leader.map(NodeId)
+        self.server.borrow_watched().current_leader.map(NodeId)
     }
 
     /// The last vote that is on disk.
     pub fn vote(&self) -> Vote {
-        self.raft.server_metrics().borrow_watched().vote
+        self.server.borrow_watched().vote
     }
 
     /// The last entry in the log.

@@ -19,6 +19,7 @@ use super::machine::Machine;
 use super::membership::follow_changes;
 use super::network::Network;
 use super::progress::Progress;
+use super::promises::Promises;
 use super::proposal::IN_FLIGHT_BYTES_MAX;
 use super::replica::Replica;
 use super::retention::Retention;
@@ -66,7 +67,9 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         checkpoint_entries: node.settings.sizes.checkpoint_entries,
         started: started.clone(),
     };
-    let network = Network { transport: node.transport.clone(), node: node.id, group: group.0 };
+    let promises = Arc::new(std::sync::Mutex::new(Promises::new(node.settings.timing)));
+    let (transport, streams) = (node.transport.clone(), node.streams.clone());
+    let network = Network { transport, streams, promises: promises.clone(), node: node.id, group: group.0 };
     let config = config(&node.settings).map_err(failed)?;
     let raft = Raft::build(node.id.0, config, network, log.clone(), machine).await.map_err(|fatal| failed(fatal.to_string()))?;
     let _ = retention.metrics.set(raft.metrics());
@@ -74,7 +77,10 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     let replica = Arc::new(Replica {
         node: node.id,
         group,
-        barrier: Barrier::start(raft.clone()),
+        barrier: Barrier::start(raft.clone(), promises.clone()),
+        metrics: raft.metrics(),
+        server: raft.server_metrics(),
+        promises,
         raft,
         timing: node.settings.timing,
         transport: node.transport.clone(),
@@ -85,7 +91,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         for_backups: ForBackups::default(),
         in_flight: Arc::new(Semaphore::new(IN_FLIGHT_BYTES_MAX)),
         leaving: AtomicUsize::new(0),
-        leaving_changed: Notify::new(),
+        leading_changed: Notify::new(),
         saving,
         voted_before,
         forgotten_last,
@@ -199,13 +205,9 @@ fn config(settings: &Settings) -> Result<Arc<Config>, String> {
 
 /// Reports a replica that has failed, unless it was stopped.
 async fn watch_failure(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
-    let mut metrics = replica.raft.metrics();
-    while metrics.borrow_watched().running_state.is_ok() {
-        tokio::select! {
-            changed = metrics.changed() => if changed.is_err() { break },
-            () = replica.stop.cancelled() => return,
-        }
-    }
+    // These metrics seldom change, and end with the core.
+    let mut changes = replica.raft.server_metrics();
+    while replica.stop.run_until_cancelled(changes.changed()).await.is_some_and(|changed| changed.is_ok()) {}
     if !replica.stop.is_cancelled() {
         let reason = replica.failure().unwrap_or_else(|| "its core ended".to_owned());
         failure.send_replace(Some(format!("group {}: {reason}", replica.group)));

@@ -95,7 +95,7 @@ struct Leaving<'a>(&'a Replica);
 impl<'a> Leaving<'a> {
     fn begin(replica: &'a Replica) -> Self {
         replica.leaving.fetch_add(1, Ordering::AcqRel);
-        replica.leaving_changed.notify_waiters();
+        replica.leading_changed.notify_waiters();
         Self(replica)
     }
 }
@@ -103,6 +103,6 @@ impl<'a> Leaving<'a> {
 impl Drop for Leaving<'_> {
     fn drop(&mut self) {
         self.0.leaving.fetch_sub(1, Ordering::AcqRel);
-        self.0.leaving_changed.notify_waiters();
+        self.0.leading_changed.notify_waiters();
     }
 }

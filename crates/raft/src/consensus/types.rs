@@ -34,3 +34,11 @@ pub(crate) type Membership = openraft::Membership<u64, openraft::EmptyNode>;
 pub(crate) type StoredMembership = alias::StoredMembershipOf<Types>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
 pub(crate) type Payload = openraft::EntryPayload<Proposal, u64, openraft::EmptyNode>;
+pub(crate) type Metrics = alias::WatchReceiverOf<Types, openraft::RaftMetrics<Types>>;
+pub(crate) type ServerMetrics = alias::WatchReceiverOf<Types, openraft::metrics::RaftServerMetrics<Types>>;
+
+/// A time of openraft's metrics by tokio's clock. It comes out a little early, never late.
+pub(crate) fn instant(at: openraft::metrics::SerdeInstant<openraft::TokioInstant>) -> tokio::time::Instant {
+    let now = tokio::time::Instant::now();
+    now - openraft::Instant::elapsed(&*at)
+}

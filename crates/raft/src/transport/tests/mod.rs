@@ -72,6 +72,12 @@ struct Echo;
 
 #[tonic::async_trait]
 impl wire::raft_server::Raft for Echo {
+    type LeadStream = tokio_stream::Empty<Result<wire::ToLeader, Status>>;
+
+    async fn lead(&self, _: Request<tonic::Streaming<wire::ToFollower>>) -> Result<Response<Self::LeadStream>, Status> {
+        Err(Status::unimplemented("not here"))
+    }
+
     async fn append(&self, request: Request<wire::AppendRequest>) -> Result<Response<wire::AppendReply>, Status> {
         let caller = request.extensions().get::<Caller>().cloned().ok_or_else(|| Status::internal("no caller"))?;
         let outcome = Some(wire::append_reply::Outcome::Failed(format!("{}.{}", caller.node, caller.incarnation)));

@@ -1,0 +1,154 @@
+//! One pulse between two nodes, in place of a heartbeat for each group. [`super::promises`] has the rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::raft::AppendEntriesRequest;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+
+use super::calls::Replicas;
+use super::replica::Replica;
+use super::types::{Types, Vote, instant};
+use super::{codec, failover, leadership};
+use crate::node::Inner;
+use crate::wire::{self, to_leader::Answer};
+use crate::{GroupId, NodeId};
+
+/// With every Nth pulse, the core of each leader is asked whether it runs.
+const CORE_ASKED_EVERY: u64 = 5;
+
+/// The groups of a pulse to one peer.
+type Named = Vec<(Arc<Replica>, wire::Led)>;
+
+/// Sends the pulses of a node, and looks for leaders whose pulses have stopped.
+pub(crate) async fn run(node: Arc<Inner>) {
+    let mut beats = interval(node.settings.timing.pulse());
+    beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    let mut count = 0;
+    while node.stop.run_until_cancelled(beats.tick()).await.is_some() {
+        count += 1;
+        let (now, mut pulses) = (Instant::now(), BTreeMap::<NodeId, Named>::new());
+        for replica in node.replicas.all() {
+            let missed = replica.promises().begins_to_miss(now);
+            if let Some((vote, since)) = missed {
+                tokio::spawn(failover::on_silence(replica.clone(), vote, since));
+            }
+            if lead(&replica, now, &mut pulses) && count % CORE_ASKED_EVERY == 0 {
+                ask_core(replica, now);
+            }
+        }
+        for (peer, named) in pulses {
+            let pulse = wire::Pulse { groups: named.iter().map(|(_, led)| *led).collect() };
+            if let Some(answer) = node.streams.pulse(peer, pulse) {
+                tokio::spawn(hear(peer, named, now, answer));
+            }
+        }
+    }
+}
+
+/// Names a group in the pulses to its other replicas, if this one leads it. Replicas that have not promised get a heartbeat.
+/// Returns whether it has named the group.
+fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Named>) -> bool {
+    let (vote, followers) = {
+        let metrics = replica.metrics.borrow_watched();
+        let vote = metrics.vote;
+        if metrics.state != ServerState::Leader || !vote.is_committed() || vote.leader_id.node_id != replica.node.0 {
+            return false;
+        }
+        let others = metrics.replication.iter().flatten().filter(|(node, _)| **node != replica.node.0);
+        (vote, others.map(|(node, matched)| (NodeId(*node), metrics.cluster_committed.min(*matched))).collect::<Vec<_>>())
+    };
+    leadership::tell_if_unconfirmed(replica);
+    let hangs = replica.promises().core_asked.is_some_and(|asked| now > asked + replica.timing.election_max);
+    if hangs || replica.is_leaving() || followers.is_empty() {
+        return false;
+    }
+    let mut needs_heartbeat = false;
+    for (peer, committed) in followers {
+        let holds = replica.promises().holds(peer, vote, now);
+        needs_heartbeat |= !holds && !replica.transport.is_dead(peer);
+        let committed = committed.as_ref().map(codec::write_log_id);
+        let led = wire::Led { group: replica.group.0, term: vote.leader_id.term, committed };
+        pulses.entry(peer).or_default().push((replica.clone(), led));
+    }
+    if needs_heartbeat {
+        heartbeat(replica);
+    }
+    true
+}
+
+/// A group whose core hangs is named no more, so that its followers elect another leader.
+fn ask_core(replica: Arc<Replica>, now: Instant) {
+    if *replica.promises().core_asked.get_or_insert(now) == now {
+        tokio::spawn(async move {
+            if replica.raft.with_raft_state(|_| ()).await.is_ok() {
+                replica.promises().core_asked = None;
+            }
+        });
+    }
+}
+
+/// A core whose queue is full gets none, because it must not hold up the other groups.
+fn heartbeat(replica: &Replica) {
+    let _ = tokio::task::unconstrained(replica.raft.trigger().heartbeat()).now_or_never();
+}
+
+async fn hear(peer: NodeId, named: Named, asked: Instant, answer: oneshot::Receiver<Answer>) {
+    let Ok(Answer::Promise(promise)) = answer.await else { return };
+    named.first().inspect(|(replica, _)| replica.transport.observe(peer, promise.synced));
+    let promised: BTreeSet<u32> = promise.groups.into_iter().collect();
+    for (replica, led) in named {
+        if promised.contains(&led.group) {
+            let members = replica.server.borrow_watched().membership_config.clone();
+            replica.promises().got(peer, Vote::new_committed(led.term, replica.node.0), asked, members.get_joint_config());
+        } else {
+            replica.promises().declined(peer);
+            heartbeat(&replica);
+        }
+    }
+}
+
+/// The groups of a pulse for which this node promises. Their cores hear of new commits.
+pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> Vec<u32> {
+    let promises = |led: wire::Led| {
+        let (replica, vote) = (replicas.get(GroupId(led.group))?, Vote::new_committed(led.term, from.0));
+        let committed = led.committed.as_ref().map(codec::read_log_id);
+        if replica.vote() != vote {
+            return None;
+        }
+        let is_news = replica.promises().promise(vote, committed, Instant::now())?;
+        if is_news {
+            let append = AppendEntriesRequest { vote, prev_log_id: committed, entries: Vec::new(), leader_commit: committed };
+            tokio::spawn(async move { drop(replica.raft.append_entries(append).await) });
+        }
+        Some(led.group)
+    };
+    pulse.groups.into_iter().filter_map(promises).collect()
+}
+
+/// openraft takes no entry from a leader whose last heartbeat is old. This has it send one, which the promises answer at once.
+pub(super) async fn wake(replica: &Replica) {
+    let pulse = replica.timing.pulse();
+    let is_awake = |metrics: &openraft::RaftMetrics<Types>| {
+        metrics.last_quorum_acked.is_some_and(|acknowledged| instant(acknowledged).elapsed() < 2 * pulse)
+    };
+    if is_awake(&replica.metrics.borrow_watched()) {
+        return;
+    }
+    let vote = replica.vote();
+    if replica.promises().is_supported(vote, Instant::now()) {
+        heartbeat(replica);
+        let _ = timeout(pulse, replica.raft.metrics().wait_until(is_awake)).await;
+    }
+}
+
+/// openraft's clock runs only while the replica knows no leader.
+pub(super) fn set_clock(replica: &Replica) {
+    let promises = replica.promises();
+    let server = replica.server.borrow_watched();
+    replica.raft.runtime_config().tick(server.state != ServerState::Leader && !promises.follows(server.vote));
+}

@@ -1,0 +1,88 @@
+//! Groups in which nothing is written.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver as _;
+
+use super::trial::{Trial, follow};
+use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
+
+/// Some twenty ticks of openraft's clock, each of which is news in its metrics. It is less than the time between two questions
+/// whether the core runs.
+const QUIET: Duration = Duration::from_millis(750);
+
+/// More than a group needs to begin, and less than it ticks in ten seconds.
+const NEWS_MAX: usize = 200;
+
+async fn rests(group: &Group) {
+    let (mut metrics, mut news) = (group.0.raft.metrics(), 0);
+    while tokio::time::timeout(QUIET, metrics.changed()).await.is_ok() {
+        news += 1;
+        assert!(news < NEWS_MAX, "its clock ticks");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_rests_alone_and_goes_on_with_a_second_member() {
+    let trial = Trial::start().await;
+    let group = GroupId(2);
+    let (alone, applied) = trial.nodes[&1].create(group, &[NodeId(1)]).await.unwrap();
+    tokio::spawn(follow(applied));
+    trial.within("it leads", || matches!(alone.leader().now(), Leader::Us(_)).then_some(())).await;
+    rests(&alone).await;
+    let (second, applied) = trial.nodes[&2].start(group).await.unwrap();
+    tokio::spawn(follow(applied));
+    trial.limited("a learner is added", alone.add_learner(NodeId(2))).await.unwrap();
+    trial.limited("it votes", alone.promote(NodeId(2))).await.unwrap();
+    // Nothing is written from here on, so only an answer to a pulse can be so young.
+    let written = Instant::now();
+    let answers = || {
+        let silent = alone.status().silent_for.get(&NodeId(2)).copied();
+        silent.is_some_and(|silent| written.elapsed() > 2 * QUIET && silent < QUIET).then_some(())
+    };
+    trial.within("the second member answers pulses", answers).await;
+    assert_eq!(second.leader().now(), Leader::Other(NodeId(1)));
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_that_rests_keeps_its_leader_and_takes_an_entry_that_all_replicas_apply() {
+    let trial = Trial::start().await;
+    let leader = &trial.groups[&trial.leader().await];
+    let Leader::Us(office) = leader.leader().now() else { panic!("it does not lead any more") };
+    futures_util::future::join_all((1..=3).map(|node| rests(&trial.groups[&node]))).await;
+    // A candidate that has missed the pulses gets no vote, from the leader as little as from the other follower.
+    let follower = trial.groups.values().find(|group| group.0.node != office.node()).unwrap();
+    follower.0.raft.trigger().elect(true).await.unwrap();
+    rests(leader).await;
+    let index = trial.limited("it is committed", leader.propose(office, Bytes::from("one"))).await.unwrap();
+    let all_have_it = || (1..=3).all(|node| trial.groups[&node].status().applied == Some(index)).then_some(());
+    trial.within("the followers hear of the commit", all_have_it).await;
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_promise_passes_no_barrier_and_ends_in_time() {
+    let trial = Trial::start().await;
+    let leader = trial.leader().await;
+    let group = &trial.groups[&leader];
+    rests(group).await;
+    for node in (1..=3).filter(|node| *node != leader) {
+        trial.nodes[&node].stop(group.id()).await;
+    }
+    // The pause is the time for which the followers have promised.
+    let (passed, ()) = tokio::join!(group.read_barrier(), tokio::time::sleep(Timing::default().election_max));
+    assert!(passed.is_err());
+    assert_eq!(group.leader().now(), Leader::Nobody);
+    trial.end().await;
+}
+
+#[test]
+fn a_pulse_that_is_trusted_too_long_is_found() {
+    let mut test = std::process::Command::new(std::env::current_exe().unwrap());
+    let ran = test.arg("a_promise_passes_no_barrier_and_ends_in_time").env(planted::PULSE_TRUSTED, "").output().unwrap();
+    assert!(String::from_utf8_lossy(&ran.stdout).contains("right: Nobody"), "{ran:?}");
+}

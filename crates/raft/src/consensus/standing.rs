@@ -1,0 +1,131 @@
+//! One standing stream to each peer, for pulses and small appends. A word on it costs a fraction of a call.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use prost::Message as _;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::{Code, Status};
+
+use crate::NodeId;
+use crate::node::held;
+use crate::transport::Transport;
+use crate::wire::{self, to_follower::Word, to_leader::Answer};
+
+/// Bytes of appends without an answer on one stream. Further appends are calls, so a pulse never waits for more than this, and a
+/// group that hangs holds up no other.
+const APPEND_BYTES_MAX: usize = 64 * 1024;
+
+/// What an append weighs besides its bytes.
+const APPEND_BYTES_MIN: usize = 128;
+
+/// Pulses without an answer on one stream. A peer that is so late has no use for more.
+const PULSES_MAX: usize = 8;
+
+/// Words without an answer on one stream.
+pub(super) const WORDS_MAX: usize = APPEND_BYTES_MAX / APPEND_BYTES_MIN + PULSES_MAX;
+
+/// The pause before a peer of an older version is asked again.
+const OLDER_PAUSE: Duration = Duration::from_secs(2);
+
+/// The streams of a node.
+pub(crate) struct Streams {
+    transport: Arc<Transport>,
+    open: Mutex<BTreeMap<NodeId, Arc<Stream>>>,
+}
+
+struct Stream {
+    /// Bounded by the two semaphores.
+    words: mpsc::UnboundedSender<wire::ToFollower>,
+    append_bytes: Arc<Semaphore>,
+    pulses: Arc<Semaphore>,
+    is_accepted: AtomicBool,
+    /// `None` when the stream has ended.
+    unanswered: Mutex<Option<Unanswered>>,
+}
+
+#[derive(Default)]
+struct Unanswered {
+    last: u64,
+    by_number: BTreeMap<u64, (oneshot::Sender<Answer>, OwnedSemaphorePermit)>,
+}
+
+impl Streams {
+    pub fn new(transport: Arc<Transport>) -> Arc<Streams> {
+        Arc::new(Streams { transport, open: Mutex::default() })
+    }
+
+    /// Sends a pulse, by a new stream if there is none. The receiver gets nothing if the stream ends.
+    pub fn pulse(self: &Arc<Self>, to: NodeId, pulse: wire::Pulse) -> Option<oneshot::Receiver<Answer>> {
+        let stream = held(&self.open).entry(to).or_insert_with(|| self.begin(to)).clone();
+        Some(stream.say(Word::Pulse(pulse), stream.pulses.clone().try_acquire_owned().ok()?))
+    }
+
+    /// Sends an append. Gives it back if it has to be a call.
+    pub fn append(&self, to: NodeId, append: wire::AppendRequest) -> Result<oneshot::Receiver<Answer>, wire::AppendRequest> {
+        let stream = held(&self.open).get(&to).filter(|stream| stream.is_accepted.load(Ordering::Relaxed)).cloned();
+        let weight = u32::try_from(append.encoded_len() + APPEND_BYTES_MIN).unwrap_or(u32::MAX);
+        match stream.and_then(|stream| Some((stream.append_bytes.clone().try_acquire_many_owned(weight).ok()?, stream))) {
+            Some((permit, stream)) => Ok(stream.say(Word::Append(append), permit)),
+            None => Err(append),
+        }
+    }
+
+    fn begin(self: &Arc<Self>, to: NodeId) -> Arc<Stream> {
+        let (words, receiver) = mpsc::unbounded_channel();
+        let stream = Arc::new(Stream {
+            words,
+            append_bytes: Arc::new(Semaphore::new(APPEND_BYTES_MAX)),
+            pulses: Arc::new(Semaphore::new(PULSES_MAX)),
+            is_accepted: AtomicBool::new(false),
+            unanswered: Mutex::new(Some(Unanswered::default())),
+        });
+        let (streams, begun) = (self.clone(), stream.clone());
+        tokio::spawn(async move {
+            let ended = begun.listen(&streams.transport, to, receiver).await;
+            begun.is_accepted.store(false, Ordering::Relaxed);
+            held(&begun.unanswered).take();
+            if ended.is_err_and(|status| status.code() == Code::Unimplemented) {
+                tokio::time::sleep(OLDER_PAUSE).await;
+            }
+            held(&streams.open).remove(&to);
+        });
+        stream
+    }
+}
+
+impl Stream {
+    fn say(&self, word: Word, permit: OwnedSemaphorePermit) -> oneshot::Receiver<Answer> {
+        let (answer, receiver) = oneshot::channel();
+        if let Some(unanswered) = held(&self.unanswered).as_mut() {
+            unanswered.last += 1;
+            if self.words.send(wire::ToFollower { number: unanswered.last, word: Some(word) }).is_ok() {
+                unanswered.by_number.insert(unanswered.last, (answer, permit));
+            }
+        }
+        receiver
+    }
+
+    /// Hands out the answers until the stream ends.
+    async fn listen(
+        &self,
+        transport: &Transport,
+        to: NodeId,
+        words: mpsc::UnboundedReceiver<wire::ToFollower>,
+    ) -> Result<(), Status> {
+        let Some(mut client) = transport.client(to) else { return Ok(()) };
+        let mut answers = client.lead(UnboundedReceiverStream::new(words)).await?.into_inner();
+        self.is_accepted.store(true, Ordering::Relaxed);
+        while let Some(wire::ToLeader { number, answer }) = answers.message().await? {
+            let asked = held(&self.unanswered).as_mut().and_then(|unanswered| unanswered.by_number.remove(&number));
+            if let Some(((asker, _), answer)) = asked.zip(answer) {
+                // The asker may wait no longer.
+                let _ = asker.send(answer);
+            }
+        }
+        Ok(())
+    }
+}
