@@ -89,6 +89,27 @@ fn tls_begins_right_after_the_header() {
         assert!(length > 0, "{heard}");
         heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
     }
+    let mut refused = String::new();
+    secure(&server, server.c2s_tls).read_to_string(&mut refused).unwrap();
+    assert!(refused.contains("<policy-violation"), "a second client of the same address is told why: {refused}");
+}
+
+#[test]
+fn clients_above_the_limit_of_all_are_told_so_and_the_log_has_one_line() {
+    let server = Running::start_with(&[("CONCLAVE_CONNECTIONS_MAX", "2"), ("CONCLAVE_LOG", "info")]);
+    // A connection of `dev` itself may still have a place.
+    let (mut served, mut refused) = (Vec::new(), 0);
+    while refused < 3 {
+        let mut client = server.connect();
+        client.send(&HEADER);
+        match client.until("</stream:").contains("<resource-constraint") {
+            true => refused += 1,
+            false => served.push(client),
+        }
+        assert!(served.len() <= 2);
+    }
+    let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    assert_eq!(said.matches("as many as `connections_max` allows").count(), 1, "{said}");
 }
 
 #[test]

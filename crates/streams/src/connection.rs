@@ -2,7 +2,7 @@
 
 mod binding;
 mod ending;
-mod handshake;
+pub(crate) mod handshake;
 mod managing;
 mod refusals;
 pub mod silence;

@@ -7,20 +7,22 @@ use std::time::Duration;
 
 use conclave_node::logging::Seldom;
 use conclave_node::metrics::{Metrics, TurnedAway};
-use conclave_node::seed;
-use conclave_xmpp::stream::{Action, Stream};
+use conclave_xmpp::stream::Action;
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tracing::warn;
 
-use crate::connection::{Entrance, Terms};
+use crate::connection::{Terms, handshake};
 
 /// How many clients are told at one time why they are not served. The connections of the others are closed without a word, because
 /// a flood must not cost much.
 const TOLD_AT_ONCE_MAX: usize = 64;
+
+/// How long such a client has for direct TLS, or for the upgrade to WebSocket.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
 
 /// How long a client has to take the reason.
 const FAREWELL_MAX: Duration = Duration::from_millis(500);
@@ -51,7 +53,7 @@ impl Farewells {
     }
 
     /// There are `max` connections already, of all clients or of this address.
-    pub(crate) fn without_place(&self, tcp: TcpStream, client: IpAddr, (why, max): (TurnedAway, usize), terms: &Terms) {
+    pub(crate) fn without_place(&self, tcp: TcpStream, client: IpAddr, (why, max): (TurnedAway, usize), terms: &Arc<Terms>) {
         self.0.metrics.turned_away.count(why);
         let client = client.to_canonical();
         let error = if why == TurnedAway::AddressMax {
@@ -61,18 +63,11 @@ impl Farewells {
             self.0.full.note((client, max), log_full);
             (StreamCondition::ResourceConstraint, "this server has all the connections that it can take; try again later")
         };
-        // With TLS from the first byte, telling would take a handshake.
-        if !matches!(terms.entrance, Entrance::StartTls) {
-            return;
-        }
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
-        let error = StreamError::new(error.0).text(error.1);
-        let mut stream = Stream::new(terms.stream.clone(), seed::fresh(), None);
+        let (error, terms) = (StreamError::new(error.0).text(error.1), terms.clone());
         tokio::spawn(async move {
-            let mut actions = Vec::new();
-            stream.fail(error, &mut actions);
             // The client may be gone already.
-            let _ = timeout(FAREWELL_MAX, tell(tcp, actions)).await;
+            let _ = tell(tcp, error, &terms).await;
             drop(permit);
         });
     }
@@ -84,14 +79,22 @@ impl Farewells {
     }
 }
 
-async fn tell(mut tcp: TcpStream, actions: Vec<Action>) -> io::Result<()> {
-    for action in actions {
-        if let Action::Send(bytes) = action {
-            tcp.write_all(&bytes).await?;
+async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<()> {
+    let (mut io, mut stream) = handshake::begin(tcp, Instant::now() + HANDSHAKE_MAX, terms, &mut Vec::new()).await?;
+    let mut actions = Vec::new();
+    stream.fail(error, &mut actions);
+    let told = async {
+        for action in actions {
+            match action {
+                Action::Send(xml) => io.write_all(&stream.framing().element(xml)).await?,
+                Action::Frame(bytes) => io.write_all(&bytes).await?,
+                _ => {}
+            }
         }
-    }
-    tcp.shutdown().await?;
-    copy(&mut tcp.take(UNDER_WAY_MAX), &mut sink()).await.map(drop)
+        io.shutdown().await?;
+        copy(&mut (&mut io).take(UNDER_WAY_MAX), &mut sink()).await.map(drop)
+    };
+    timeout(FAREWELL_MAX, told).await?
 }
 
 fn log_address_full((address, max): &(IpAddr, usize), number: u64) {

@@ -20,7 +20,7 @@ use crate::web;
 const TLS_HANDSHAKE: u8 = 22;
 
 /// Does all that comes before the stream. `out` gets the actions for bytes that came too early.
-pub(super) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<(Io, Stream)> {
+pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<(Io, Stream)> {
     let (io, binding) = match (&terms.entrance, &terms.tls) {
         (Entrance::Web(web), _) => {
             let upgraded = timeout_at(deadline, upgrade(tcp, web, deadline, terms, out));
