@@ -1,19 +1,19 @@
 //! The credentials of all accounts. Each request is judged once, the log holds the decision, and every replica folds it to the
 //! same state.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Credentials};
+use rpds::RedBlackTreeMapSync;
 use sha2::{Digest, Sha256};
 
-/// All accounts, as committed.
+/// All accounts, as committed. A clone shares all memory that neither side changes later.
 #[derive(Clone, Debug, Default)]
 pub struct Accounts {
     secret: Option<Secret>,
-    credentials: BTreeMap<BareJid, Arc<Credentials>>,
+    credentials: RedBlackTreeMapSync<BareJid, Arc<Credentials>>,
 }
 
 /// A request of an administrator. The caller has checked the JID: it has a localpart, and the domain is the service's.
@@ -76,10 +76,10 @@ impl Accounts {
         match change {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
             AccountChange::Put(jid, credentials) => {
-                self.credentials.insert(jid.clone(), Arc::new(credentials.clone()));
+                self.credentials.insert_mut(jid.clone(), Arc::new(credentials.clone()));
             }
             AccountChange::Delete(jid) => {
-                self.credentials.remove(jid);
+                self.credentials.remove_mut(jid);
             }
         }
     }
@@ -91,16 +91,20 @@ impl Accounts {
 
     /// The accounts after this one in the order of addresses; all accounts if it is `None`.
     pub fn behind(&self, account: Option<&BareJid>) -> impl Iterator<Item = &BareJid> {
-        let start = account.map_or(Bound::Unbounded, Bound::Excluded);
+        let start = account.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.credentials.range::<BareJid, _>((start, Bound::Unbounded)).map(|(jid, _)| jid)
     }
 
     /// The changes that build these accounts from an empty state.
     pub fn changes(&self) -> impl Iterator<Item = AccountChange> {
-        let begin = self.secret.clone().map(AccountChange::Begin);
         let put =
             |(jid, credentials): (&BareJid, &Arc<Credentials>)| AccountChange::Put(jid.clone(), Credentials::clone(credentials));
-        begin.into_iter().chain(self.credentials.iter().map(put))
+        self.beginning().into_iter().chain(self.credentials.iter().map(put))
+    }
+
+    /// The change with which these accounts began.
+    pub fn beginning(&self) -> Option<AccountChange> {
+        self.secret.clone().map(AccountChange::Begin)
     }
 
     /// Whether the service has begun.

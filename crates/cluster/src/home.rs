@@ -252,7 +252,7 @@ impl Home {
             Ask::EdgeEnds => self.edge_ends(shard, asking, out),
             Ask::Unreadable => self.tell(asking, Verdict::Unreadable, out),
             Ask::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
-            Ask::RoomPage(query) => self.tell(asking, Verdict::RoomPage(query.page_of(shard.listings())), out),
+            Ask::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
             Ask::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines(one.as_ref())), out),
             Ask::Search(search) => self.tell(asking, Verdict::Found(shard.found(search, context.now)), out),
             Ask::Sessions(which) => self.tell(asking, Verdict::Sessions(shard.bound(which)), out),
@@ -364,6 +364,13 @@ impl Home {
                 self.change_room(shard, &seat.room, None, change, out);
             }
         }
+    }
+
+    /// Whether [`Home::tick`] has nothing to do for so many milliseconds, unless something happens.
+    pub fn can_rest(&self, ms: u64) -> bool {
+        let waits = !self.grace.is_empty() || !self.detached_sessions.is_empty() || self.absent.nodes().next().is_some();
+        let ends_soon = self.endings.next().is_some_and(|end| end <= self.clock.plus(ms));
+        self.in_flight() == 0 && !waits && !ends_soon && self.deleted_accounts.is_empty()
     }
 
     /// The barrier that the home asked for has passed or failed.

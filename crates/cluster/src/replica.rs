@@ -282,6 +282,11 @@ impl Replica {
         }
     }
 
+    /// See [`Home::can_rest`].
+    pub fn can_rest(&self, ms: u64) -> bool {
+        self.home.as_ref().is_none_or(|home| home.can_rest(ms))
+    }
+
     /// The barrier that the home asked for has passed or failed.
     pub fn barrier_ended(&mut self, passed: bool, out: &mut Vec<Output>) {
         if let Some(home) = &mut self.home {

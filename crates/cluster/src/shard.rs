@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
 use conclave_muc::archive::{Archived, Kept};
-use conclave_muc::{Change, Effect, Entry, Origin, Room, SeatChange, Seats};
+use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 
 use crate::delivery::frame::{Direct, Frame};
@@ -33,6 +33,9 @@ use crate::shard::stored::Dirty;
 pub struct Shard {
     pub(crate) rooms: BTreeMap<BareJid, Room>,
     pub(crate) graves: Graves,
+    directory: Directory,
+    /// The taken nicks of all rooms.
+    occupants: usize,
     pub(crate) seating: BTreeMap<BareJid, Seats<Attachment>>,
     /// The rooms in which each full JID sits.
     pub(crate) rooms_by_session: BTreeMap<FullJid, BTreeSet<BareJid>>,
@@ -104,7 +107,7 @@ impl Shard {
 
     /// The number of taken nicks, over all rooms.
     pub fn occupant_count(&self) -> usize {
-        self.rooms.values().map(Room::occupant_count).sum()
+        self.occupants
     }
 
     /// Passes over an entry of Raft's own.
@@ -218,6 +221,7 @@ impl Shard {
         let known = self.rooms.remove(jid).or_else(|| self.graves.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone()));
         self.dirty.room(jid, &room);
+        let (listed, occupants) = (room.listed_occupants(), room.occupant_count());
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = (!is_talk).then(|| room.seated());
         let effects = match &entry.change {
@@ -228,6 +232,9 @@ impl Shard {
             }
             _ => room.apply_and_archive(entry, &mut folded.archived),
         };
+        self.dirty.reaffiliated(&room);
+        self.directory.note(jid, listed, room.listed_occupants());
+        self.occupants = self.occupants + room.occupant_count() - occupants;
         self.note_seats(jid, &effects);
         let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
         let mut seats = self.seating.remove(jid).unwrap_or_default();
@@ -346,8 +353,10 @@ impl Shard {
         }
     }
 
-    /// Derives from the rooms who sits where, because that is not stored.
+    /// Derives from the rooms who sits where, and which of them are listed, because that is not stored.
     pub(crate) fn seat_all(&mut self) {
+        self.directory = Directory::of(self.rooms.iter().filter_map(|(jid, room)| Some((jid, room.listed_occupants()?))));
+        self.occupants = self.rooms.values().map(Room::occupant_count).sum();
         for (jid, room) in &self.rooms {
             let mut seats = Seats::default();
             for change in room.seating() {

@@ -12,6 +12,7 @@
 
 #![warn(missing_docs)]
 
+mod affiliates;
 pub mod affiliation;
 pub mod archive;
 mod authority;
@@ -19,6 +20,7 @@ pub mod change;
 mod channel_search;
 pub mod clock;
 pub mod config;
+mod directory;
 pub mod discovery;
 pub mod effect;
 mod features;
@@ -49,6 +51,7 @@ pub use affiliation::{Affiliate, Affiliation};
 pub use change::{Actor, Change, Entry, Origin};
 pub use clock::{ClockTime, End};
 pub use config::RoomConfig;
+pub use directory::Directory;
 pub use effect::{Audience, Effect, SeatChange, View, What};
 pub use features::audit::{Given, Moderated};
 pub use features::avatar::VCard;

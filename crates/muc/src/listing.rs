@@ -81,16 +81,22 @@ pub struct RoomPage {
 impl Room {
     /// The room's entry in the list of rooms, if the room is public and has been configured.
     pub fn listing(&self) -> Option<Listing> {
-        let existing = self.existing.as_deref().filter(|existing| existing.config.public && existing.locked.is_none())?;
+        let (occupants, existing) = self.listed_occupants().zip(self.existing.as_deref())?;
         let config = &existing.config;
         let details = ListingDetails {
             description: config.description.clone(),
             lang: config.lang.clone(),
-            occupants: u32::try_from(existing.occupants.size()).unwrap_or(u32::MAX),
+            occupants,
             open: config.is_open_to_all(),
             non_anonymous: config.non_anonymous,
         };
         Some(Listing { jid: self.jid().clone(), name: self.name_of(existing), details: Some(details) })
+    }
+
+    /// The number of occupants, if the list of rooms has the room.
+    pub fn listed_occupants(&self) -> Option<u32> {
+        let existing = self.existing.as_deref().filter(|existing| existing.config.public && existing.locked.is_none())?;
+        Some(u32::try_from(existing.occupants.size()).unwrap_or(u32::MAX))
     }
 }
 
@@ -100,6 +106,9 @@ const PAGE_ROOMS_MAX: usize = 100;
 /// The number of rooms before a page that is asked for by its index, at most. Every home has to send so many rooms, because nobody
 /// knows in which shards they are. Pages that are asked for by `after` and `before` cost the same wherever they are.
 const INDEX_MAX: usize = 2000;
+
+/// A shard is asked for twice its share of a page, and for so many rooms more.
+const SHARE_MARGIN: usize = 8;
 
 /// The page of rooms that a client asks for.
 pub(crate) fn page_asked(set: Option<&Element>) -> Result<PageRequest, StanzaError> {
@@ -139,6 +148,32 @@ impl RoomQuery {
         RoomQuery { page, ..self.clone() }
     }
 
+    /// The same for one of so many shards, with only as many rooms as any shard is likely to have on the page. A hash spreads the
+    /// rooms evenly, so [`RoomQuery::has_enough`] nearly always.
+    pub fn of_a_share(&self, shards: usize) -> RoomQuery {
+        let mut query = self.of_one_shard();
+        query.page.max = query.page.max.min(2 * query.page.max / shards.max(1) + SHARE_MARGIN);
+        query
+    }
+
+    /// Whether no shard has left out a room that may be on the page of the whole service.
+    pub fn has_enough(&self, pages: &[RoomPage]) -> bool {
+        let wanted = self.of_one_shard().page.max;
+        let is_forwards = matches!(self.page.place, Place::Index(_) | Place::After(_));
+        let keys = |page: &RoomPage| page.rooms.iter().map(|room| self.order.key(room)).collect::<Vec<_>>();
+        let all: Vec<String> = pages.iter().flat_map(keys).collect();
+        // All rooms that a shard has left out lie beyond the furthest one that it has named.
+        pages.iter().all(|page| {
+            let (has_more, furthest) = match is_forwards {
+                true => (page.index + page.rooms.len() < page.count, page.rooms.last()),
+                false => (page.index > 0, page.rooms.first()),
+            };
+            let Some(furthest) = furthest.filter(|_| has_more).map(|room| self.order.key(room)) else { return true };
+            let is_nearer = |key: &&String| if is_forwards { **key <= furthest } else { **key >= furthest };
+            all.iter().filter(is_nearer).take(wanted).count() == wanted
+        })
+    }
+
     /// Makes one page of those that all shards have answered.
     pub fn join(&self, pages: Vec<RoomPage>) -> RoomPage {
         let (before, count) = (pages.iter().map(|page| page.index).sum::<usize>(), pages.iter().map(|page| page.count).sum());
@@ -161,11 +196,14 @@ impl RoomQuery {
 impl RoomOrder {
     /// The text by which the rooms are sorted. Pages begin and end at such texts, so each room has its own.
     pub(crate) fn key(self, room: &Listing) -> String {
-        let occupants = room.details.as_ref().map_or(0, |details| details.occupants);
+        self.key_of(&room.jid, room.details.as_ref().map_or(0, |details| details.occupants))
+    }
+
+    pub(crate) fn key_of(self, room: &BareJid, occupants: u32) -> String {
         match self {
-            RoomOrder::Address => room.jid.to_string(),
+            RoomOrder::Address => room.to_string(),
             // Ten digits have room for every number, and higher numbers of occupants give lower texts.
-            RoomOrder::Occupants => format!("{:010} {}", u32::MAX - occupants, room.jid),
+            RoomOrder::Occupants => format!("{:010} {room}", u32::MAX - occupants),
         }
     }
 }
@@ -202,6 +240,24 @@ mod tests {
                     query.of_one_shard().page_of(rooms.cloned().collect())
                 };
                 assert_eq!(query.join((0..3).map(of_shard).collect()), query.page_of(rooms.clone()), "{query:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_share_of_each_shard_is_enough_unless_one_has_most_of_the_page() {
+        let rooms: Vec<Listing> = (0..400).map(|number| room(&format!("r{number:03}"), 1)).collect();
+        let spreads: [(fn(usize) -> usize, bool); 2] = [(|number| number % 8, true), (|number| number / 50, false)];
+        for (shard_of, is_enough) in spreads {
+            for place in [Place::Index(3), Place::After("r100@c".into()), Place::Before("r300@c".into()), Place::Last] {
+                let query = RoomQuery::all(PageRequest { place, max: 40 });
+                let of_shard = |shard: usize| {
+                    let rooms = rooms.iter().enumerate().filter(|(number, _)| shard_of(*number) == shard);
+                    query.of_a_share(8).page_of(rooms.map(|(_, room)| room.clone()).collect())
+                };
+                let pages: Vec<RoomPage> = (0..8).map(of_shard).collect();
+                assert_eq!(query.has_enough(&pages), is_enough, "{query:?}");
+                assert_eq!(query.join(pages) == query.page_of(rooms.clone()), is_enough, "{query:?}");
             }
         }
     }

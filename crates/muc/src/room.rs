@@ -10,6 +10,7 @@ use conclave_xmpp::{
 };
 use rpds::{QueueSync, RedBlackTreeMapSync};
 
+use crate::affiliates::AffiliateIndex;
 use crate::affiliation::{Affiliate, Affiliation, covers};
 use crate::archive::Query;
 use crate::change::{Change, Entry, InviteToken};
@@ -46,6 +47,7 @@ pub struct Room {
 pub(crate) struct Existing {
     pub config: Arc<RoomConfig>,
     pub affiliates: RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
+    pub index: AffiliateIndex,
     /// Each reserved nick, with the account that it is reserved for (§7.10).
     pub reserved: RedBlackTreeMapSync<Nick, BareJid>,
     pub occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
@@ -224,6 +226,7 @@ impl Room {
         // Most entries are messages, and those change no list.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
+        self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
         let mut effects = self.apply_change(entry);
         let kept = self.kept_archive(entry.time).map(|kept| kept.archive);
         if let Some(existing) = self.existing.as_deref_mut() {
@@ -388,7 +391,9 @@ impl Existing {
             let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
             Arc::make_mut(versions).affiliations.note(&self.occupant_key, jid, former, affiliate.affiliation);
         }
-        let former = self.affiliates.get(jid).and_then(|former| former.nick.clone());
+        self.index.changed.push_front_mut(jid.clone());
+        let former =
+            self.affiliates.get(jid).inspect(|former| self.index.remove(jid, former)).and_then(|former| former.nick.clone());
         if let Some(nick) = former.filter(|nick| self.reserved.get(nick) == Some(jid)) {
             self.reserved.remove_mut(&nick);
         }
@@ -399,6 +404,7 @@ impl Existing {
         if let Some(nick) = &affiliate.nick {
             self.reserved.insert_mut(nick.clone(), jid.clone());
         }
+        self.index.add(jid, &affiliate);
         self.affiliates.insert_mut(jid.clone(), Arc::new(affiliate));
     }
 

@@ -6,6 +6,7 @@ use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 use rpds::{QueueSync, RedBlackTreeMapSync};
 
+use crate::affiliates::AffiliateIndex;
 use crate::affiliation::Affiliate;
 use crate::change::InviteToken;
 use crate::config::RoomConfig;
@@ -108,7 +109,10 @@ impl From<RoomState> for Room {
     fn from(state: RoomState) -> Room {
         let reserved = state.affiliates.iter().filter_map(|(jid, affiliate)| Some((affiliate.nick.clone()?, jid.clone())));
         let seats = state.occupants.values().flat_map(|occupant| occupant.jids().map(|jid| (jid.clone(), occupant.nick.clone())));
+        let mut index = AffiliateIndex::default();
+        state.affiliates.iter().for_each(|(jid, affiliate)| index.add(jid, affiliate));
         let existing = Existing {
+            index,
             reserved: reserved.collect(),
             sessions: seats.collect(),
             history_bytes: state.history.iter().map(|message| message.content.as_str().len()).sum(),

@@ -29,7 +29,7 @@ fn passes(stage: &mut Stage, script: &str) -> bool {
 
 #[test]
 fn invitations_of_members_leave_the_last_places_to_admins() {
-    let mut stage = with_affiliates(1799);
+    let mut stage = with_affiliates(19_799);
     let invite = |who: &str, to: &str| {
         format!("{who}: <message to='r@c'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='{to}'/></x></message>")
     };
@@ -41,7 +41,7 @@ fn invitations_of_members_leave_the_last_places_to_admins() {
 
 #[test]
 fn registrations_leave_the_last_places_to_admins() {
-    let mut stage = with_affiliates(1798);
+    let mut stage = with_affiliates(19_798);
     stage.play(&admin("owner", "<item jid='h' affiliation='member'/>"));
     let register = |who: &str| {
         format!(
@@ -56,11 +56,22 @@ fn registrations_leave_the_last_places_to_admins() {
 
 #[test]
 fn a_room_above_the_limit_refuses_only_a_longer_list() {
-    let mut stage = with_affiliates(2005);
+    let mut stage = with_affiliates(20_005);
     assert!(!passes(&mut stage, &admin("owner", "<item jid='bad@h' affiliation='outcast'/>")));
     for item in ["nick='Ann' role='none'", "jid='ann@h' affiliation='outcast'", "jid='m2@h' affiliation='none'"] {
         assert!(passes(&mut stage, &admin("owner", &format!("<item {item}/>"))), "{item}");
     }
+}
+
+#[test]
+fn long_reasons_fill_a_large_room_sooner() {
+    let mut stage = with_affiliates(2000);
+    let bans = |set: usize| {
+        let ban =
+            |number| format!("<item jid='b{set}-{number}@h' affiliation='outcast'><reason>{}</reason></item>", "x".repeat(1000));
+        admin("owner", &(0..200).map(ban).collect::<String>())
+    };
+    assert_eq!((0..20).take_while(|set| passes(&mut stage, &bans(*set))).count(), 10);
 }
 
 #[test]

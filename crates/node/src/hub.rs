@@ -208,7 +208,11 @@ impl Hub {
 
     /// The page that a client wants of the public rooms of all shards; or the shards that cannot be reached.
     pub async fn room_page(&self, query: &RoomQuery) -> Result<RoomPage, Vec<u16>> {
-        let of_shard = query.of_one_shard();
+        let shares = self.pages(&query.of_a_share(self.map.shards().into())).await?;
+        Ok(query.join(if query.has_enough(&shares) { shares } else { self.pages(&query.of_one_shard()).await? }))
+    }
+
+    async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
         // Homes of an earlier level can only list all their rooms.
         let has_pages = self.service().feature_level >= PAGES_SINCE;
         let pages = self.ask_all(
@@ -219,7 +223,7 @@ impl Hub {
                 _ => None,
             },
         );
-        Ok(query.join(pages.await?))
+        pages.await
     }
 
     /// All rooms, by address, for administrators; or the shards that cannot be reached.

@@ -7,6 +7,7 @@ mod streams;
 
 use std::collections::VecDeque;
 use std::future::{Future, pending};
+use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,11 +20,11 @@ use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, Output, ReplicaDriver};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_muc::Letter;
-use conclave_raft::{Applied, Group, Leader, Leadership};
+use conclave_raft::{Applied, Group, Leader, Leadership, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
 use crate::archives::Archives;
@@ -63,8 +64,9 @@ pub struct Shared {
     pub replicas: Arc<Replicas>,
     /// The incarnation of this node.
     pub me: watch::Receiver<Incarnation>,
-    /// Meta, which says which incarnations live.
     pub meta: watch::Receiver<Arc<Meta>>,
+    /// Meta as it was at the last change of the living incarnations or of the deleted accounts.
+    pub lives: watch::Receiver<Arc<Meta>>,
     /// Takes the stanzas between users that did not arrive.
     pub bounces: mpsc::Sender<Bounce>,
     /// Takes the letters of rooms to accounts.
@@ -99,9 +101,24 @@ pub fn start(shared: Shared, shard: u16, group: Group, applied: Applied) {
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
         rooms_counted: 0,
+        rests: false,
         tend_at: Instant::now() + TEND,
     };
     vital::spawn("a shard's replica", task.run(receiver, applied));
+}
+
+/// What has woken the task.
+enum Event {
+    Refused(Leadership),
+    Step(Step),
+    Leader(Leader),
+    Barrier(u64, bool),
+    Meta,
+    Terms,
+    Me,
+    Word(ToShard),
+    Tick,
+    Stopped,
 }
 
 type BarrierRound = Pin<Box<dyn Future<Output = (u64, bool)> + Send>>;
@@ -123,65 +140,91 @@ struct ShardTask {
     /// at once.
     bounced: VecDeque<Bounce>,
     rooms_counted: usize,
+    /// Nothing has happened since the last tick, and nothing is due.
+    rests: bool,
     /// When the archive is looked after next.
     tend_at: Instant,
 }
+
+const TICK: Duration = Duration::from_millis(driver::TICK);
+const REST: Duration = Duration::from_millis(driver::REST);
 
 /// How often an archive is looked after. With a file of 32 MiB each time, a week is enough for 5 GB.
 const TEND: Duration = Duration::from_secs(60 * 60);
 
 impl ShardTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<ToShard>, mut applied: Applied) {
-        let (mut meta, mut me, mut terms) = (self.shared.meta.clone(), self.shared.me.clone(), self.shared.terms.clone());
+        let (mut meta, mut me, mut terms) = (self.shared.lives.clone(), self.shared.me.clone(), self.shared.terms.clone());
         let mut leader = self.group.leader();
-        let mut ticks = ticks::every(Duration::from_millis(driver::TICK));
+        let alarm = sleep_until(ticks::next(TICK));
+        tokio::pin!(alarm);
         self.note_meta();
         loop {
-            tokio::select! {
+            let event = tokio::select! {
                 biased;
-                leadership = self.proposals.submit_until_refused() => {
-                    if self.leadership == Some(leadership) {
-                        info!(shard = self.shard, %leadership, "the log refused a proposal, which ends this office");
-                    }
-                    self.driver.refused(leadership, self.moment());
-                }
-                step = applied.next() => match step {
-                    Some(step) => self.follow(step, &mut applied),
-                    None => break,
-                },
-                change = leader.changed() => match change {
-                    Some(leader) => self.driver.note_leader(known(leader), self.moment()),
-                    None => break,
-                },
-                (round, passed) = round(&mut self.barrier) => {
-                    self.barrier = None;
-                    self.driver.barrier_ended(round, passed, self.moment());
-                }
-                Ok(()) = meta.changed() => self.note_meta(),
-                Ok(()) = terms.changed() => {
-                    let HomeTerms { home, service, rooms_max } = terms.borrow_and_update().clone();
-                    self.rooms_max = rooms_max;
-                    self.driver.set(home, service);
-                }
-                Ok(()) = me.changed() => {
-                    self.proposed_at.clear();
-                    self.driver.note_me(*me.borrow_and_update(), self.moment());
-                }
-                word = inbox.recv() => match word {
-                    Some(word) => self.hear(word),
-                    None => break,
-                },
-                _ = ticks.tick() => self.tick(),
+                leadership = self.proposals.submit_until_refused() => Event::Refused(leadership),
+                step = applied.next() => step.map_or(Event::Stopped, Event::Step),
+                change = leader.changed() => change.map_or(Event::Stopped, Event::Leader),
+                (round, passed) = round(&mut self.barrier) => Event::Barrier(round, passed),
+                Ok(()) = meta.changed() => Event::Meta,
+                Ok(()) = terms.changed() => Event::Terms,
+                Ok(()) = me.changed() => Event::Me,
+                word = inbox.recv() => word.map_or(Event::Stopped, Event::Word),
+                () = &mut alarm => Event::Tick,
+            };
+            let is_tick = matches!(event, Event::Tick);
+            if std::mem::take(&mut self.rests) && !is_tick {
+                self.driver.tick(self.moment());
+                alarm.as_mut().reset(ticks::next(TICK));
+            }
+            if self.take(event, &mut applied).is_break() {
+                break;
             }
             self.carry_out();
+            if is_tick {
+                self.rests = self.driver.can_rest() && self.bounced.is_empty();
+                alarm.as_mut().reset(ticks::next(if self.rests { REST } else { TICK }));
+            }
         }
-        self.shared.replicas.note(self.shard, None);
+        self.publish(None);
         self.count_rooms(0);
         let (me, meta) = (self.shared.me.borrow().node, self.shared.meta.borrow());
         let is_of_this_node = |placement: &Placement| placement.target.contains(&me) || placement.voters.contains(&me);
         if !meta.placement(self.shard).is_some_and(is_of_this_node) {
             self.shared.archives.forget(self.shard);
         }
+    }
+
+    fn take(&mut self, event: Event, applied: &mut Applied) -> ControlFlow<()> {
+        match event {
+            Event::Refused(leadership) => {
+                if self.leadership == Some(leadership) {
+                    info!(shard = self.shard, %leadership, "the log refused a proposal, which ends this office");
+                }
+                self.driver.refused(leadership, self.moment());
+            }
+            Event::Step(step) => self.follow(step, applied),
+            Event::Leader(leader) => self.driver.note_leader(known(leader), self.moment()),
+            Event::Barrier(round, passed) => {
+                self.barrier = None;
+                self.driver.barrier_ended(round, passed, self.moment());
+            }
+            Event::Meta => self.note_meta(),
+            Event::Terms => {
+                let HomeTerms { home, service, rooms_max } = self.shared.terms.borrow().clone();
+                self.rooms_max = rooms_max;
+                self.driver.set(home, service);
+            }
+            Event::Me => {
+                self.proposed_at.clear();
+                let me = *self.shared.me.borrow();
+                self.driver.note_me(me, self.moment());
+            }
+            Event::Word(word) => self.hear(word),
+            Event::Tick => self.tick(),
+            Event::Stopped => return ControlFlow::Break(()),
+        }
+        ControlFlow::Continue(())
     }
 
     fn moment(&self) -> Moment {
@@ -203,7 +246,7 @@ impl ShardTask {
 
     fn note_meta(&mut self) {
         let (living, deleted) = {
-            let meta = self.shared.meta.borrow_and_update();
+            let meta = self.shared.meta.borrow();
             (meta.incarnations(), meta.deleted_accounts(self.shard))
         };
         self.driver.note_meta(living, deleted, self.moment());
@@ -236,10 +279,15 @@ impl ShardTask {
         let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
         let serves = self.driver.replica().serves().is_some();
         let figures = Figures { epoch: shard.epoch(), applied: shard.applied(), serves, rooms, occupants };
-        self.shared.replicas.note(self.shard, Some(figures));
-        let at_home = self.shared.replicas.at_home();
-        self.shared.metrics.rooms.set(at_home.rooms as i64);
-        self.shared.metrics.occupants.set(at_home.occupants as i64);
+        self.publish(Some(figures));
+    }
+
+    /// The metrics count the rooms and occupants of the shards that have their home here.
+    fn publish(&self, figures: Option<Figures>) {
+        let at_home = |figures: Option<Figures>| figures.filter(|figures| figures.serves).unwrap_or_default();
+        let (former, now) = (at_home(self.shared.replicas.note(self.shard, figures)), at_home(figures));
+        self.shared.metrics.rooms.inc_by(now.rooms as i64 - former.rooms as i64);
+        self.shared.metrics.occupants.inc_by(now.occupants as i64 - former.occupants as i64);
     }
 
     fn carry_out(&mut self) {

@@ -9,11 +9,15 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 /// Ticks that fall together with all others of this process that have the same period, or a multiple of it. A node has many tasks
 /// with ticks: so it wakes once for all of them, and not once for each. A missed tick is left out.
 pub fn every(period: Duration) -> Interval {
-    let (now, began) = (Instant::now(), began());
-    let passed = u32::try_from((now - began).as_millis() / period.as_millis().max(1)).unwrap_or(0);
-    let mut ticks = interval_at(began + period * (passed + 1), period);
+    let mut ticks = interval_at(next(period), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks
+}
+
+/// The next of these ticks.
+pub fn next(period: Duration) -> Instant {
+    let period = u64::try_from(period.as_millis()).unwrap_or(u64::MAX).max(1);
+    at((now() + 1).next_multiple_of(period))
 }
 
 /// Milliseconds since this process first looked at its clock.

@@ -22,6 +22,12 @@ const TELL_AGAIN_MS: u64 = 2_000;
 #[derive(Debug, Default)]
 pub(super) struct DeletedAccounts(BTreeMap<BareJid, State>);
 
+impl DeletedAccounts {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 struct State {
     number: u64,

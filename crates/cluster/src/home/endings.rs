@@ -31,6 +31,11 @@ impl Endings {
         }
     }
 
+    /// When the next ban or loss of voice ends.
+    pub fn next(&self) -> Option<ClockTime> {
+        self.by_time.first().map(|(end, _)| *end)
+    }
+
     /// Takes the next room in which something is over.
     fn over(&mut self, now: ClockTime) -> Option<BareJid> {
         let (_, room) = self.by_time.first().filter(|(end, _)| *end <= now)?.clone();

@@ -30,6 +30,10 @@ impl Grace {
         self.running.push_back(seat);
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.running.is_empty()
+    }
+
     /// Takes the next seat whose grace is over.
     pub fn over(&mut self, now: u64) -> Option<Seat> {
         if self.running.front()?.until > now {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_accounts::{AccountChange, Accounts};
+use conclave_accounts::AccountChange;
 
 use super::{
     EndReason, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState, Placement,
@@ -158,7 +158,7 @@ impl Meta {
 
     /// A group can move only with a majority of its present voters, and can go on only with a majority of its future ones.
     fn check_majorities(&self, node: u32, leaving: &[MetaChange]) -> Result<(), MetaRefusal> {
-        let mut after = self.without_accounts();
+        let mut after = self.clone();
         leaving.iter().for_each(|change| after.apply(change));
         let placed = after.place_all();
         let moved = placed.iter().filter_map(|change| match change {
@@ -177,7 +177,7 @@ impl Meta {
 
     /// Adds the changes that follow, for placements, for the voters of the meta group, and for nodes that are to leave.
     fn follow_up(&self, changes: &mut Vec<MetaChange>) {
-        let mut after = self.without_accounts();
+        let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));
         let follows = after.place_all().into_iter().chain(after.choose_meta_voters());
         let follows: Vec<MetaChange> = follows.collect();
@@ -188,27 +188,6 @@ impl Meta {
         };
         let gone = after.nodes.iter().filter(|(node, entry)| entry.state == NodeState::Leaving && !named(node));
         changes.extend(gone.map(|(node, _)| MetaChange::Forget(*node)));
-    }
-
-    /// A copy without the accounts. There may be many, and no rule about nodes looks at them.
-    fn without_accounts(&self) -> Meta {
-        Meta {
-            cluster: self.cluster.clone(),
-            shards: self.shards,
-            wait_for: self.wait_for,
-            feature_level: self.feature_level,
-            authority: self.authority.clone(),
-            last_node: self.last_node,
-            nodes: self.nodes.clone(),
-            meta_voters: self.meta_voters.clone(),
-            placements: self.placements.clone(),
-            accounts: Accounts::default(),
-            deletions: self.deletions,
-            deleted_accounts: Default::default(),
-            service: self.service.clone(),
-            api_tokens: Default::default(),
-            last_backup: self.last_backup,
-        }
     }
 }
 

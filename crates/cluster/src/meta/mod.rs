@@ -50,6 +50,7 @@ pub use register::{NodeEntry, NodeState};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
 pub use restored::{NewCluster, archived_in, for_backup, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
+pub use stored::StoredMeta;
 
 /// The state of the meta group.
 #[derive(Clone, Debug, Default)]
@@ -180,6 +181,16 @@ impl Meta {
     pub fn incarnations(&self) -> Lives {
         let newest = self.nodes.iter().map(|(node, entry)| Incarnation { node: *node, number: entry.incarnation });
         Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.last_node)
+    }
+
+    /// Whether another state has the same living incarnations and the same deleted accounts. Replicas go by nothing else of meta.
+    pub fn has_lives_of(&self, other: &Meta) -> bool {
+        self.incarnations() == other.incarnations() && self.deleted_accounts == other.deleted_accounts
+    }
+
+    /// Whether another state has the same nodes and the same placements. Leaders of groups go by nothing else of meta.
+    pub fn has_places_of(&self, other: &Meta) -> bool {
+        (&self.nodes, &self.meta_voters, &self.placements) == (&other.nodes, &other.meta_voters, &other.placements)
     }
 
     /// When the last backup was made, in seconds since 1970; `None` if there was none.

@@ -1,9 +1,11 @@
 //! The meta state as records of the state store: all of them, or only those that have changed.
 
-use conclave_accounts::AccountChange;
-use conclave_xmpp::BareJid;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ApiToken, Deletion, Meta};
+use conclave_accounts::AccountChange;
+use conclave_xmpp::{BareJid, Credentials};
+
+use super::{ApiToken, Deletion, Meta, MetaChange};
 use crate::shard::stored::{Record, RecordChange};
 use crate::wire::{self, Undecodable, accounts};
 
@@ -18,6 +20,13 @@ const API_TOKEN: &[u8] = b"token/";
 impl Meta {
     /// All records.
     pub fn records(&self) -> Vec<Record> {
+        let mut records = self.records_but_accounts();
+        let of_accounts = self.accounts.changes().filter(|change| !matches!(change, AccountChange::Begin(_)));
+        records.extend(of_accounts.map(|change| account_record(&change)));
+        records
+    }
+
+    fn records_but_accounts(&self) -> Vec<Record> {
         let mut records = vec![(HEAD.to_vec(), wire::meta::encode_head(self))];
         records.extend(
             self.nodes.iter().map(|(node, entry)| (key(NODE, &node.to_be_bytes()), wire::meta::encode_node_record(*node, entry))),
@@ -35,17 +44,8 @@ impl Meta {
             (key(API_TOKEN, name.as_bytes()), wire::meta::encode_api_token_record(name, token))
         };
         records.extend(self.api_tokens.iter().map(token));
-        records.extend(self.accounts.changes().map(|change| (account_key(&change), accounts::encode_change(&change))));
+        records.extend(self.accounts.beginning().as_ref().map(account_record));
         records
-    }
-
-    /// The records that differ between two states.
-    pub fn changes(before: &Meta, after: &Meta) -> Vec<RecordChange> {
-        let before: std::collections::BTreeMap<_, _> = before.records().into_iter().collect();
-        let after: std::collections::BTreeMap<_, _> = after.records().into_iter().collect();
-        let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();
-        let new = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
-        gone.into_iter().chain(new.map(|(key, value)| (key, Some(value)))).collect()
     }
 
     /// Reads the state from its records.
@@ -77,11 +77,55 @@ impl Meta {
     }
 }
 
-fn account_key(change: &AccountChange) -> Vec<u8> {
-    match change {
+/// Meta, and what has changed in it since the last checkpoint.
+#[derive(Debug, Default)]
+pub struct StoredMeta {
+    meta: Meta,
+    stored: Meta,
+    /// A checkpoint looks at these accounts only, however many there are.
+    accounts: BTreeSet<BareJid>,
+}
+
+impl StoredMeta {
+    /// A state that the store has.
+    pub fn of(meta: Meta) -> StoredMeta {
+        StoredMeta { stored: meta.clone(), meta, accounts: BTreeSet::new() }
+    }
+
+    /// The present state.
+    pub fn meta(&self) -> &Meta {
+        &self.meta
+    }
+
+    /// Folds a change.
+    pub fn apply(&mut self, change: &MetaChange) {
+        if let MetaChange::Account(AccountChange::Put(account, _) | AccountChange::Delete(account)) = change {
+            self.accounts.insert(account.clone());
+        }
+        self.meta.apply(change);
+    }
+
+    /// The records that have changed since the last call.
+    pub fn changes(&mut self) -> Vec<RecordChange> {
+        let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
+        let records = |meta: &Meta| -> BTreeMap<_, _> {
+            let put =
+                |jid: &BareJid| Some(AccountChange::Put(jid.clone(), Credentials::clone(&*meta.accounts.credentials(jid)?)));
+            accounts.iter().filter_map(put).map(|put| account_record(&put)).chain(meta.records_but_accounts()).collect()
+        };
+        let (before, after) = (records(&stored), records(&self.meta));
+        let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key.clone(), None)).collect::<Vec<_>>();
+        let new = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
+        gone.into_iter().chain(new.map(|(key, value)| (key, Some(value)))).collect()
+    }
+}
+
+fn account_record(change: &AccountChange) -> Record {
+    let key = match change {
         AccountChange::Begin(_) => SECRET.to_vec(),
         AccountChange::Put(jid, _) | AccountChange::Delete(jid) => key(ACCOUNT, jid.as_str().as_bytes()),
-    }
+    };
+    (key, accounts::encode_change(change))
 }
 
 fn key(kind: &[u8], which: &[u8]) -> Vec<u8> {

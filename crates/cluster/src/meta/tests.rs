@@ -40,15 +40,16 @@ fn register_at(node: u32, feature_level: u32) -> MetaRequest {
 /// Asks and applies. On the way, this checks that requests, outcomes, entries and records survive their encoding.
 fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, MetaRefusal> {
     assert_eq!(wire::meta::decode_request(&wire::meta::encode_request(&request)).unwrap(), request);
-    let before = meta.clone();
+    let (before, mut stored) = (meta.clone(), StoredMeta::of(meta.clone()));
     let outcome = meta.decide(&request).map(|(changes, done)| {
         let changes = wire::meta::decode_entry(&wire::meta::encode_entry(&changes)).unwrap();
-        changes.iter().for_each(|change| meta.apply(change));
+        changes.iter().for_each(|change| stored.apply(change));
+        *meta = stored.meta().clone();
         done
     });
     assert_eq!(wire::meta::decode_outcome(&wire::meta::encode_outcome(&outcome)).unwrap(), outcome);
     let mut records: std::collections::BTreeMap<_, _> = before.records().into_iter().collect();
-    for (key, value) in Meta::changes(&before, meta) {
+    for (key, value) in stored.changes() {
         match value {
             Some(value) => drop(records.insert(key, value)),
             None => drop(records.remove(&key)),

@@ -2,7 +2,7 @@
 //! sends edges the frames of committed entries.
 //!
 //! The driver has no clock, no log and no socket. Its owner tells it what happened and what time it is, carries out its outputs,
-//! and ticks it every [`TICK`].
+//! and ticks it every [`TICK`] unless it can rest.
 
 mod attending;
 mod requests;
@@ -27,6 +27,9 @@ use attending::Subscriber;
 
 /// Milliseconds between two ticks.
 pub const TICK: u64 = 100;
+
+/// Milliseconds between two ticks of a replica that rests.
+pub const REST: u64 = 10_000;
 
 /// If the log commits nothing for this many milliseconds while entries are in flight, the home begins another office. Edges then
 /// repeat their unanswered requests.
@@ -288,6 +291,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             self.note_leader(self.leader, at);
         }
         self.work(at);
+    }
+
+    /// After a tick: whether the next one can wait for [`REST`]. If something happens earlier, the owner ticks the driver first.
+    pub fn can_rest(&self) -> bool {
+        self.replica.can_rest(REST + TICK)
     }
 
     /// Whether the log has committed nothing of this office for too long.

@@ -1,7 +1,7 @@
 //! What clients and administrators see of the rooms and sessions of a shard, without entering a room.
 
 use conclave_accounts::sessions::BoundSession;
-use conclave_muc::{Listing, Room};
+use conclave_muc::{Listing, Room, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
 
 use super::Shard;
@@ -12,6 +12,11 @@ impl Shard {
     /// The public rooms, by address (XEP-0045 §6.3).
     pub fn listings(&self) -> Vec<Listing> {
         self.rooms.values().filter_map(Room::listing).collect()
+    }
+
+    /// The page of the public rooms that a query finds.
+    pub fn room_page(&self, query: &RoomQuery) -> RoomPage {
+        self.directory.page(query, |jid| self.rooms.get(jid)?.listing())
     }
 
     /// One room, or all rooms, as administrators see them.

@@ -28,6 +28,8 @@ const REPEATS: &[u8] = b"repeat/";
 pub struct Dirty {
     /// The changed rooms, as they were then.
     rooms: BTreeMap<BareJid, Option<Room>>,
+    /// The changed affiliates of those rooms that have existed all the time since.
+    affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
     /// All bound sessions, as they were then.
     sessions: BoundSessions,
     /// Sessions with new requests in the log.
@@ -38,7 +40,19 @@ impl Dirty {
     /// Notes that a room is about to change.
     pub(crate) fn room(&mut self, jid: &BareJid, room: &Room) {
         let is_stored = !room.is_absent() || room.grave().is_some();
-        self.rooms.entry(jid.clone()).or_insert_with(|| is_stored.then(|| room.clone()));
+        if !self.rooms.contains_key(jid) {
+            self.rooms.insert(jid.clone(), is_stored.then(|| room.clone()));
+            self.affiliates.extend((!room.is_absent()).then(|| (jid.clone(), BTreeSet::new())));
+        }
+    }
+
+    /// Notes the affiliates that an entry has just changed.
+    pub(crate) fn reaffiliated(&mut self, room: &Room) {
+        if room.is_absent() {
+            self.affiliates.remove(room.jid());
+        } else if let Some(changed) = self.affiliates.get_mut(room.jid()) {
+            changed.extend(room.reaffiliated().cloned());
+        }
     }
 }
 
@@ -52,7 +66,8 @@ impl Shard {
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let mut changes = vec![(HEAD.to_vec(), Some(self.head()))];
         for (jid, before) in std::mem::take(&mut self.dirty.rooms) {
-            changes.extend(stored_room::changes(before.as_ref(), Some(&self.at(&jid))));
+            let affiliates = self.dirty.affiliates.remove(&jid);
+            changes.extend(stored_room::changes_among(before.as_ref(), Some(&self.at(&jid)), affiliates.as_ref()));
         }
         changes.extend(stored_sessions::changes(&self.dirty.sessions, &self.sessions));
         self.dirty.sessions = self.sessions.clone();

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_muc::effect::Message;
@@ -32,13 +32,22 @@ const NAME_BYTES_MAX: usize = 480;
 /// The records that differ between two versions of one room. `None` stands for a room that does not exist, or for a record that
 /// is gone. Parts that both versions share in memory are passed over.
 pub fn changes(before: Option<&Room>, after: Option<&Room>) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    changes_among(before, after, None)
+}
+
+/// The same, if it is known that only these `affiliates` can differ.
+pub(crate) fn changes_among(
+    before: Option<&Room>,
+    after: Option<&Room>,
+    affiliates: Option<&BTreeSet<BareJid>>,
+) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let Some(jid) = before.or(after).map(Room::jid) else { return Vec::new() };
     let mut difference = Difference { jid, prefix: prefix(jid), changes: Vec::new() };
     difference.of_graves(before.and_then(Room::grave), after.and_then(Room::grave));
     let (before, after) = (before.and_then(Room::state), after.and_then(Room::state));
     difference.of_heads(before.as_ref(), after.as_ref());
     difference.of_subjects(before.as_ref(), after.as_ref());
-    difference.of_affiliates(before.as_ref(), after.as_ref());
+    difference.of_affiliates(before.as_ref(), after.as_ref(), affiliates);
     difference.of_occupants(before.as_ref(), after.as_ref());
     difference.of_histories(before.as_ref(), after.as_ref());
     difference.of_part(VCARD, [&before, &after].map(|state| state.as_ref()?.vcard.as_ref()), room::encode_vcard);
@@ -117,13 +126,15 @@ impl Difference<'_> {
         }
     }
 
-    fn of_affiliates(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
+    fn of_affiliates(&mut self, before: Option<&RoomState>, after: Option<&RoomState>, among: Option<&BTreeSet<BareJid>>) {
         if before.zip(after).is_some_and(|(before, after)| before.affiliates.ptr_eq(&after.affiliates)) {
             return;
         }
         let all = |state: Option<&RoomState>| state.map(|state| state.affiliates.clone()).unwrap_or_default();
         let (before, after) = (all(before), all(after));
-        for (jid, affiliate) in differing(before.iter(), after.iter()) {
+        let [had, has] = [&before, &after].map(|all| among.into_iter().flatten().filter_map(|jid| all.get_key_value(jid)));
+        let changed = if among.is_some() { differing(had, has) } else { differing(before.iter(), after.iter()) };
+        for (jid, affiliate) in changed {
             self.put(AFFILIATE, jid.as_str(), affiliate.map(|affiliate| room::encode_affiliate(jid, affiliate)));
         }
     }

@@ -22,9 +22,15 @@ const REASON_CHARS_MAX: usize = 1000;
 
 /// Affiliates of a room, at most, of all ranks together: they are in memory for as long as the room lives, and a list of them is
 /// one stanza.
-const AFFILIATES_MAX: usize = 2000;
+const AFFILIATES_MAX: usize = 20_000;
 /// Places among those that only admins and owners can fill, so that members cannot keep them from banning somebody.
 const AFFILIATES_RESERVE: usize = 200;
+/// Bytes of all addresses, nicks and reasons, at most, so that the stanza of a list fits into the queue of a session.
+const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// The same reserve in bytes.
+const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
+/// A room takes so many affiliates however long their texts are.
+const AFFILIATES_ANY_LENGTH: usize = 2000;
 
 /// The sender of an admin request. Its authority counts even if it is not in the room; its role counts only in the room.
 pub(crate) struct Asker<'a> {
@@ -146,6 +152,12 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     if size(after) > AFFILIATES_MAX.max(size(before)) {
         return Err(Refusal::not_acceptable("this room has all the affiliates that it may have; remove some first"));
     }
+    let bytes = |room: Option<&Existing>| room.map_or(0, |existing| existing.index.bytes);
+    if size(after) > AFFILIATES_ANY_LENGTH.max(size(before)) && bytes(after) > AFFILIATES_BYTES_MAX {
+        return Err(Refusal::not_acceptable(
+            "the addresses, nicks and reasons of this room's affiliates are too long together; remove some first",
+        ));
+    }
     // A room may have lost its owners in another way, such as the deletion of an account. Its admins can still moderate it.
     if before.is_some_and(has_owner) && !after.is_some_and(has_owner) {
         return Err(Refusal::conflict("§10.4: a room must keep an owner"));
@@ -154,12 +166,14 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
 }
 
 fn has_owner(existing: &Existing) -> bool {
-    existing.affiliates.values().any(|affiliate| affiliate.affiliation == Affiliation::Owner)
+    existing.index.owners > 0
 }
 
 /// Refuses so many new members if they would take places of the reserve. This is for members that no admin has named.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
-    if existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {
+    let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
+    if existing.affiliates.size() + members > (if is_long { AFFILIATES_ANY_LENGTH } else { AFFILIATES_MAX }) - AFFILIATES_RESERVE
+    {
         return Err(Refusal::not_acceptable("this room has so many affiliates that only its admins can add more"));
     }
     Ok(())

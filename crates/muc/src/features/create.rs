@@ -101,6 +101,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
     Existing {
         config: Arc::new(config.clone()),
         affiliates: Default::default(),
+        index: Default::default(),
         reserved: Default::default(),
         occupants: Default::default(),
         sessions: Default::default(),
@@ -133,6 +134,6 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
         created: creation.notes_time.then_some(entry.time),
         ..empty(&creation.config, creation.occupant_key)
     };
-    existing.affiliates.insert_mut(seat.session.jid.to_bare(), Arc::new(owner));
+    existing.set_affiliate(&seat.session.jid.to_bare(), owner);
     existing
 }

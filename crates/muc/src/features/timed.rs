@@ -9,7 +9,7 @@
 
 use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 
-use crate::affiliation::{Affiliate, Affiliation};
+use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Moderation, Mute, Unmute};
 use crate::clock::{ClockTime, End};
 use crate::effect::Effect;
@@ -117,15 +117,14 @@ impl Room {
     /// When the next ban or loss of voice ends by itself.
     pub fn next_end(&self) -> Option<ClockTime> {
         let existing = self.existing.as_deref()?;
-        let bans = existing.affiliates.values().filter_map(|affiliate| affiliate.until);
-        bans.chain(existing.muted.values().map(|muted| muted.until)).map(|end| end.clock).min()
+        let ban = existing.index.ban_ends.first().map(|(end, _)| *end);
+        ban.into_iter().chain(existing.muted.values().map(|muted| muted.until.clock)).min()
     }
 
     /// The change that ends a ban or a loss of voice whose time is over; `None` if there is none.
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
-        let is_over = |affiliate: &Affiliate| affiliate.until.is_some_and(|until| until.clock <= now);
-        if let Some((jid, _)) = existing.affiliates.iter().find(|(_, affiliate)| is_over(affiliate)) {
+        if let Some((_, jid)) = existing.index.ban_ends.first().filter(|(end, _)| *end <= now) {
             return Some(lifted(jid));
         }
         let (jid, _) = existing.muted.iter().find(|(_, muted)| muted.until.clock <= now)?;

@@ -43,19 +43,21 @@ impl PreferredHomes {
 pub(super) struct Calm(Option<(u32, Instant)>);
 
 impl Calm {
-    /// Hands over if another node has been the better leader for a while. A node that is drained hands over at once.
-    pub async fn consider(&mut self, inner: &Inner, group: &Group, shard: Option<u16>) {
+    /// Hands over if another node has been the better leader for a while. A node that is drained hands over at once. Returns
+    /// whether this node is the one that should lead.
+    pub async fn consider(&mut self, inner: &Inner, group: &Group, shard: Option<u16>) -> bool {
         let meta = inner.meta();
         if is_draining(&meta, inner.node) {
             if let Some(to) = successor(inner, &meta, group, shard) {
                 transfer(inner, group, to).await;
             }
-            return;
+            return false;
         }
-        let preferred = shard.and_then(|shard| inner.preferred_homes.of(&meta, shard)).filter(|node| *node != inner.node);
+        let places = inner.places.borrow().clone();
+        let preferred = shard.and_then(|shard| inner.preferred_homes.of(&places, shard)).filter(|node| *node != inner.node);
         let Some(preferred) = preferred.filter(|node| able(inner, &meta, group).contains(node)) else {
             self.0 = None;
-            return;
+            return preferred.is_none();
         };
         match self.0 {
             Some((node, since)) if node == preferred => {
@@ -66,6 +68,7 @@ impl Calm {
             }
             Some(_) | None => self.0 = Some((preferred, Instant::now())),
         }
+        false
     }
 }
 

@@ -7,11 +7,12 @@ use std::time::Duration;
 use conclave_cluster::meta::membership::{Leaving, Step, View};
 use conclave_cluster::meta::{Meta, MetaRequest};
 use conclave_raft::{Group, Leader, NotCommitted, PeerState, Refusal, Status};
-use tokio::time::sleep;
+use tokio::time::sleep_until;
 use tracing::{debug, info, warn};
 
 use super::balance::Calm;
 use super::{ASK_MAX, Inner, asking, number_of, raft_id};
+use crate::ticks;
 
 /// A learner that lacks no more entries than this has caught up.
 pub(crate) const LAG_MAX: u64 = 100;
@@ -19,39 +20,62 @@ pub(crate) const LAG_MAX: u64 = 100;
 /// How long a removed node still receives the log of meta, so that it learns of its removal. Its connections last longer.
 const LINGER: Duration = Duration::from_secs(2);
 
+/// How often the leader looks at a group that lacks nothing. It hears of a change of meta at once.
+const SETTLED_LOOK: Duration = Duration::from_secs(10);
+
 /// Governs a group for as long as it runs on this node. `shard` is `None` for the meta group.
 pub(super) async fn govern(inner: Arc<Inner>, group: Group, shard: Option<u16>) {
     let mut leader = group.leader();
-    let mut meta = inner.meta.clone();
+    let mut places = inner.places.clone();
     let mut calm = Calm::default();
     let mut leaving = Leaving::default();
     loop {
-        if matches!(leader.now(), Leader::Us(_)) {
-            if !improve(&inner, &group, shard, &mut leaving).await {
-                calm.consider(&inner, &group, shard).await;
+        places.mark_unchanged();
+        let leads = matches!(leader.seen(), Leader::Us(_));
+        let is_settled = if leads {
+            match improve(&inner, &group, shard, &mut leaving).await {
+                Members::Voters => false,
+                members => calm.consider(&inner, &group, shard).await && members == Members::Settled,
             }
         } else {
             calm = Calm::default();
-        }
+            true
+        };
+        let again = ticks::next(if is_settled { SETTLED_LOOK } else { inner.settings.timing.look_again });
         tokio::select! {
             changed = leader.changed() => if changed.is_none() { return },
-            changed = meta.changed() => if changed.is_err() { return },
-            () = sleep(inner.settings.timing.look_again), if matches!(leader.now(), Leader::Us(_)) => {}
+            changed = places.changed(), if leads => if changed.is_err() { return },
+            () = sleep_until(again), if leads => {}
         }
     }
 }
 
-/// Takes all steps that can be taken now. Returns whether the group still lacks something.
-async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut Leaving) -> bool {
+/// What a group still lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Members {
+    /// The voters are not those that it should have.
+    Voters,
+    /// A learner has to come or to go, or meta does not know the voters.
+    Others,
+    Settled,
+}
+
+/// Takes all steps that can be taken now. Returns what the group still lacks.
+async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut Leaving) -> Members {
     loop {
         let (meta, status) = (inner.meta(), group.status());
-        let Some(mut view) = view(inner, &meta, shard, &status) else { return false };
+        let Some(mut view) = view(inner, &meta, shard, &status) else { return Members::Settled };
+        let wanted_learners = view.wanted_learners.clone();
         if shard.is_none() {
             leaving.linger(&mut view, inner.now(), LINGER);
         }
         let Some(step) = view.next_step() else {
-            report(inner, &meta, shard, &view.voters).await;
-            return view.voters != view.wanted_voters;
+            let is_known = report(inner, &meta, shard, &view.voters).await;
+            return match (view.voters == view.wanted_voters, is_known && view.learners == wanted_learners) {
+                (false, _) => Members::Voters,
+                (true, false) => Members::Others,
+                (true, true) => Members::Settled,
+            };
         };
         if let Some(shard) = shard
             && !archive_stays(inner, &view, shard, step).await
@@ -61,15 +85,15 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
                 ?step,
                 "the replica that is to go is the only one with the whole archive; it stays until another one has fetched it"
             );
-            return true;
+            return Members::Voters;
         }
         match take(group, step).await {
             Ok(()) => info!(group = %group.id(), ?step, "the group changes"),
             // Another node leads now, and goes on.
-            Err(NotCommitted::Refused(Refusal::NotLeader { .. })) => return true,
+            Err(NotCommitted::Refused(Refusal::NotLeader { .. })) => return Members::Voters,
             Err(error) => {
                 warn!(group = %group.id(), ?step, %error, "the group could not be changed; trying again");
-                return true;
+                return Members::Voters;
             }
         }
     }
@@ -136,14 +160,15 @@ pub(super) fn caught_up(inner: &Inner, status: &Status) -> BTreeSet<u32> {
     has_all.filter_map(|(node, _)| number_of(*node)).chain([inner.node]).collect()
 }
 
-/// Tells meta which nodes vote in the group.
-async fn report(inner: &Inner, meta: &Meta, shard: Option<u16>, voters: &BTreeSet<u32>) {
-    let Some((shard, placement)) = shard.and_then(|shard| Some((shard, meta.placement(shard)?))) else { return };
+/// Tells meta which nodes vote in the group. Returns whether it knew that already.
+async fn report(inner: &Inner, meta: &Meta, shard: Option<u16>, voters: &BTreeSet<u32>) -> bool {
+    let Some((shard, placement)) = shard.and_then(|shard| Some((shard, meta.placement(shard)?))) else { return true };
     if placement.voters.iter().copied().collect::<BTreeSet<u32>>() == *voters {
-        return;
+        return true;
     }
     let request = MetaRequest::Made { shard, voters: voters.iter().copied().collect() };
     if let Err(error) = asking::ask(inner, &request, ASK_MAX).await {
         debug!(shard, %error, "could not tell meta which nodes vote in a shard's group; trying again");
     }
+    false
 }

@@ -16,7 +16,7 @@ use super::{Inner, number_of};
 use crate::ticks;
 
 /// How often the leader looks for silent nodes.
-const LOOK: Duration = Duration::from_millis(100);
+const LOOK: Duration = Duration::from_millis(250);
 
 /// How long a node waits for the answer to a sign of life.
 const ANSWER_MAX: Duration = Duration::from_secs(1);

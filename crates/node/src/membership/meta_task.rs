@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use conclave_cluster::meta::Meta;
+use conclave_cluster::meta::{Meta, StoredMeta};
 use conclave_cluster::wire::meta as codec;
 use conclave_raft::{Applied, Change, Pair, Step};
 use tokio::sync::watch;
@@ -23,7 +23,7 @@ impl Published {
 /// Runs until the group is stopped. `Err` says which part of the log or of the stored state this version cannot read. The node
 /// must not go on then, because it would know less than the others.
 pub(super) async fn run(mut steps: Applied, published: Published) -> Result<(), String> {
-    let mut fold = Fold { meta: Meta::default(), count: 0, stored: Meta::default() };
+    let mut fold = Fold { meta: StoredMeta::default(), count: 0 };
     while let Some(step) = steps.next().await {
         fold.take(step)?;
         // Steps that have come in the meantime are folded in before the result is published.
@@ -36,18 +36,16 @@ pub(super) async fn run(mut steps: Applied, published: Published) -> Result<(), 
 }
 
 struct Fold {
-    meta: Meta,
+    meta: StoredMeta,
     count: u64,
-    /// Meta as it was when the group last asked for the changes.
-    stored: Meta,
 }
 
 impl Fold {
     fn take(&mut self, step: Step) -> Result<(), String> {
         match step {
             Step::State { index, pairs } => {
-                self.meta = Meta::read(&pairs).map_err(|cause| format!("cannot read the stored state of meta: {cause}"))?;
-                self.stored = self.meta.clone();
+                let meta = Meta::read(&pairs).map_err(|cause| format!("cannot read the stored state of meta: {cause}"))?;
+                self.meta = StoredMeta::of(meta);
                 self.count = index.map_or(0, |index| index + 1);
             }
             Step::Entry { index, proposal } => {
@@ -60,7 +58,7 @@ impl Fold {
             }
             Step::Changes(answer) => answer.give(self.changes()),
             Step::Freeze(answer) => {
-                let meta = self.meta.clone();
+                let meta = self.meta.meta().clone();
                 let pair = |(key, value)| -> Pair { (Bytes::from(key), Bytes::from(value)) };
                 // The records are made when their receiver takes them.
                 answer.give(Box::new(std::iter::once_with(move || meta.records()).flatten().map(pair)));
@@ -70,14 +68,12 @@ impl Fold {
     }
 
     fn changes(&mut self) -> Vec<Change> {
-        let before = std::mem::replace(&mut self.stored, self.meta.clone());
-        let changes = Meta::changes(&before, &self.meta).into_iter();
-        changes.map(|(key, value)| (key.into(), value.map(Bytes::from))).collect()
+        self.meta.changes().into_iter().map(|(key, value)| (key.into(), value.map(Bytes::from))).collect()
     }
 
     fn publish(&self, published: &Published) {
         if *published.applied.borrow() != self.count {
-            published.meta.send_replace(Arc::new(self.meta.clone()));
+            published.meta.send_replace(Arc::new(self.meta.meta().clone()));
             published.applied.send_replace(self.count);
         }
     }

@@ -26,6 +26,7 @@ mod introductions;
 mod invitations;
 mod liveness;
 mod meta_task;
+pub mod narrowed;
 mod opening;
 mod peers;
 mod registering;
@@ -98,6 +99,8 @@ struct Inner {
     raft: conclave_raft::Node,
     meta_group: Group,
     meta: watch::Receiver<Arc<Meta>>,
+    /// See [`narrowed::places`].
+    places: watch::Receiver<Arc<Meta>>,
     /// How many entries of meta's log are in `meta`.
     applied: watch::Receiver<u64>,
     me: watch::Sender<Incarnation>,

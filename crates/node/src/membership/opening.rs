@@ -26,7 +26,7 @@ use super::identity::{self, Founding, StoredIdentity};
 use super::liveness;
 use super::meta_task::{self, Published};
 use super::{
-    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, governing, introductions, invitations, peers, raft_id,
+    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, governing, introductions, invitations, narrowed, peers, raft_id,
     registering, replicas, succession,
 };
 use crate::seed;
@@ -124,6 +124,7 @@ async fn open(
         raft,
         meta_group,
         meta: published.meta.subscribe(),
+        places: narrowed::places(published.meta.subscribe()),
         applied: published.applied.subscribe(),
         me: watch::Sender::new(Incarnation::default()),
         failure: watch::Sender::new(None),

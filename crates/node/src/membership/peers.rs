@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_raft::PeerState;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
 use super::{Inner, identity, raft_id};
+use crate::ticks;
 
 /// A removed node keeps its connections for this time, so that it still learns of the decision. After that the others only tell
 /// it that it was removed.
@@ -17,6 +18,9 @@ const FAREWELL: Duration = Duration::from_secs(3);
 
 /// When all peers have refused a node for this long, it is no accident.
 const REFUSED_MAX: Duration = Duration::from_secs(10);
+
+/// How often the node looks whether they do.
+const REFUSALS_LOOK: Duration = Duration::from_secs(1);
 
 /// Gives the transport the nodes and their addresses whenever meta changes.
 pub(super) async fn follow(inner: Arc<Inner>) {
@@ -93,6 +97,6 @@ pub(super) async fn watch_refusals(inner: Arc<Inner>) {
             Some([_, ..]) => {}
             Some([]) | None => since = None,
         }
-        sleep(inner.settings.timing.look_again).await;
+        sleep_until(ticks::next(REFUSALS_LOOK)).await;
     }
 }

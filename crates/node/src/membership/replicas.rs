@@ -18,7 +18,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// Starts and stops replicas whenever the placement changes. Replicas that cannot be deleted yet are looked at again soon.
 pub(super) async fn follow(inner: Arc<Inner>) {
-    let mut meta = inner.meta.clone();
+    let mut meta = inner.places.clone();
     loop {
         meta.borrow_and_update();
         let wanted = wanted(&inner);
@@ -49,7 +49,8 @@ fn wanted(inner: &Inner) -> BTreeSet<u16> {
 
 fn unwanted(inner: &Inner, wanted: &BTreeSet<u16>) -> Vec<GroupId> {
     let stored = inner.raft.stored_groups().into_iter().filter(|group| *group != META);
-    stored.filter(|group| !wanted.iter().any(|shard| group_of(*shard) == *group)).collect()
+    let wanted: BTreeSet<GroupId> = wanted.iter().copied().map(group_of).collect();
+    stored.filter(|group| !wanted.contains(group)).collect()
 }
 
 async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), StartError> {

@@ -40,25 +40,16 @@ impl Replicas {
         self.figures.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Rooms and occupants of the shards that have their home here.
-    pub(super) fn at_home(&self) -> Figures {
-        let figures = self.figures.lock().unwrap_or_else(PoisonError::into_inner);
-        figures.values().filter(|one| one.serves).fold(Figures::default(), |sum, one| Figures {
-            rooms: sum.rooms + one.rooms,
-            occupants: sum.occupants + one.occupants,
-            ..sum
-        })
-    }
-
     pub(super) fn put(&self, shard: u16, inbox: mpsc::UnboundedSender<ToShard>) {
         self.inboxes.write().unwrap_or_else(PoisonError::into_inner).insert(shard, inbox);
     }
 
-    pub(super) fn note(&self, shard: u16, figures: Option<Figures>) {
+    /// Returns the former figures.
+    pub(super) fn note(&self, shard: u16, figures: Option<Figures>) -> Option<Figures> {
         let mut all = self.figures.lock().unwrap_or_else(PoisonError::into_inner);
         match figures {
             Some(figures) => all.insert(shard, figures),
             None => all.remove(&shard),
-        };
+        }
     }
 }

@@ -88,6 +88,7 @@ pub(super) async fn start(
         replicas: replicas.clone(),
         me: cluster.me(),
         meta: cluster.meta(),
+        lives: conclave_node::membership::narrowed::lives(cluster.meta()),
         terms: terms.clone(),
         rooms: Arc::new(AtomicUsize::new(0)),
         metrics: metrics.clone(),
