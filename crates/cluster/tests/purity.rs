@@ -76,6 +76,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-archive", &[]),
     ("conclave-raft", &["conclave-segments"]),
     ("conclave-client", &["conclave-xmpp"]),
+    ("conclave-load", &["conclave-accounts", "conclave-client", "conclave-cluster", "conclave-xmpp"]),
     ("conclave-scansion", &["conclave-client", "conclave-xmpp"]),
     (
         "conclave-node",

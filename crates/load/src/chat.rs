@@ -42,7 +42,7 @@ pub async fn measure(clusters: &Clusters, resumable: bool, rounds: usize) -> Res
 /// Prints the figures of three nodes as multiples of those of one.
 pub fn compare(one: &Figures, three: &Figures) {
     let (lowest, median) = (three.lowest() / one.lowest(), three.median() / one.median());
-    println!("  three by one: lowest {lowest:.2}, median {median:.2} (at most 1.5)");
+    println!("  three by one: lowest {lowest:.2}, median {median:.2}");
 }
 
 /// Compares the first program with the second.
@@ -94,7 +94,7 @@ async fn fill(cluster: &Cluster, resumable: bool, round: usize) -> Result<Room> 
 
 /// Has all messages said and heard. Returns the microseconds per delivery.
 async fn talk(cluster: &Cluster, room: &mut Room) -> Result<f64> {
-    let before = cluster.processor_seconds()?;
+    let before = cluster.processes().seconds()?;
     let mut tasks = Vec::new();
     for (number, occupant) in room.occupants.drain(..).enumerate() {
         tasks.push(spawn_local(converse(occupant, room.address.clone(), number)));
@@ -102,7 +102,7 @@ async fn talk(cluster: &Cluster, room: &mut Room) -> Result<f64> {
     for task in tasks {
         room.occupants.push(task.await??);
     }
-    Ok((cluster.processor_seconds()? - before) * 1e6 / DELIVERIES)
+    Ok((cluster.processes().seconds()? - before) * 1e6 / DELIVERIES)
 }
 
 /// Reads until the occupant has received all messages. A sender says its next message when one of its own has come back.
@@ -123,15 +123,16 @@ async fn converse(mut occupant: Occupant, room: String, number: usize) -> Result
         if !occupant.client.ear.read().await? {
             return Err("a node ended a stream".into());
         }
-        let before = heard;
+        let (before, mut is_asked) = (heard, false);
         may_say = 0;
         occupant.client.ear.marks(|mark| {
+            is_asked |= matches!(mark, Mark::Request);
             if let Mark::Message(number) = mark {
                 heard += 1;
                 may_say += u32::from(sender && number / OF_SENDER == own);
             }
         });
-        lines.extend(occupant.client.count(heard - before));
+        lines.extend(occupant.client.count(heard - before, is_asked));
     }
     Ok(occupant)
 }

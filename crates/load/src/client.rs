@@ -17,7 +17,7 @@ use crate::Result;
 const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", "admin"];
 
 /// How long an answer may take before the measurement is given up.
-const ANSWER_MAX: Duration = Duration::from_secs(30);
+const ANSWER_MAX: Duration = Duration::from_secs(120);
 
 /// How many bytes the client makes room for before each read.
 const READ_BYTES: usize = 16 * 1024;
@@ -28,14 +28,14 @@ const TOLD_BYTES: usize = 300;
 /// The body of a message begins with its number, in this many digits.
 const DIGITS: usize = 7;
 
-/// The server asks for an acknowledgement after so many stanzas.
-const ACKNOWLEDGE_AT: usize = 256;
+/// How the server asks for an acknowledgement (XEP-0198).
+const REQUEST: &str = "<r xmlns";
 
 pub struct Client {
     pub ear: Ear,
     pub mouth: OwnedWriteHalf,
-    /// With stream management: the messages that the client has, and those that it has acknowledged.
-    counted: Option<(usize, usize)>,
+    /// With stream management: the messages that the client has.
+    counted: Option<usize>,
 }
 
 pub struct Ear {
@@ -51,16 +51,26 @@ pub enum Mark<'a> {
     Refused(u32),
     /// Somebody left. The bytes are the beginning of the stanza that says so.
     Left(&'a [u8]),
+    /// The server asks for an acknowledgement.
+    Request,
 }
 
 impl Client {
-    /// Logs in and binds a resource.
-    pub async fn bind(address: SocketAddr, number: usize) -> Result<Client> {
+    pub async fn connect(address: SocketAddr) -> Result<Client> {
         let tcp = TcpStream::connect(address).await?;
         tcp.set_nodelay(true)?;
         let (tcp, mouth) = tcp.into_split();
-        let mut client = Client { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None };
-        let jid = FullJid::parse(&format!("{}@localhost/r{number}", ACCOUNTS[number % ACCOUNTS.len()]))?;
+        Ok(Client { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None })
+    }
+
+    /// Logs in and binds a resource.
+    pub async fn bind(address: SocketAddr, number: usize) -> Result<Client> {
+        Client::bind_as(address, ACCOUNTS[number % ACCOUNTS.len()], number).await
+    }
+
+    pub async fn bind_as(address: SocketAddr, account: &str, number: usize) -> Result<Client> {
+        let mut client = Client::connect(address).await?;
+        let jid = FullJid::parse(&format!("{account}@localhost/r{number}"))?;
         for step in login::steps(&jid, "password") {
             client.exchange(&step.say, step.mark).await?;
         }
@@ -69,11 +79,9 @@ impl Client {
 
     /// Enters a room as `n` and the number. The client with the number 0 creates the room.
     pub async fn enter(&mut self, room: &str, number: usize) -> Result<()> {
-        let x = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x>";
-        self.exchange(&format!("<presence to='{room}/n{number}'>{x}</presence>"), "<subject").await?;
+        self.exchange(&entering(room, number, 0), "<subject").await?;
         if number == 0 {
-            let form = "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'/></query>";
-            self.exchange(&format!("<iq type='set' id='o' to='{room}'>{form}</iq>"), "type='result'").await?;
+            self.exchange(&of_owner(room, "<x xmlns='jabber:x:data' type='submit'/>"), "type='result'").await?;
         }
         Ok(())
     }
@@ -86,18 +94,19 @@ impl Client {
     /// Enables resumption. From here on only messages may come, because the client counts nothing else.
     pub async fn enable(&mut self) -> Result<()> {
         self.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", " resume='true'").await?;
-        self.counted = Some((0, 0));
+        self.counted = Some(0);
         Ok(())
     }
 
-    /// Counts so many messages. Returns the acknowledgement that the server has asked for by now.
-    pub fn count(&mut self, messages: usize) -> Option<String> {
-        let (has, told) = self.counted.as_mut()?;
+    /// Counts so many messages. Returns an acknowledgement if the server has asked for one.
+    pub fn count(&mut self, messages: usize, is_asked: bool) -> Option<String> {
+        let has = self.counted.as_mut()?;
         *has += messages;
-        (*has >= *told + ACKNOWLEDGE_AT).then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{has}'/>")).inspect(|_| *told = *has)
+        is_asked.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{has}'/>"))
     }
 
-    async fn exchange(&mut self, said: &str, answer: &str) -> Result<()> {
+    /// Says something, and reads up to a mark of the answer.
+    pub async fn exchange(&mut self, said: &str, answer: &str) -> Result<()> {
         self.mouth.write_all(said.as_bytes()).await?;
         self.ear.until(answer).await
     }
@@ -110,10 +119,11 @@ impl Ear {
         Ok(self.tcp.read_buf(&mut self.received).await? > 0)
     }
 
-    /// Calls `each` with every mark in the received stanzas: first the messages, then the refusals, then the leaves.
+    /// Calls `each` with every mark in the received stanzas: first the messages, then the refusals, then the leaves, then requests.
     pub fn marks(&mut self, mut each: impl FnMut(Mark<'_>)) {
-        // Everything before the last tag is complete.
-        let Some(end) = memrchr(b'<', &self.received) else { return };
+        // Everything before the last tag is complete. A request is a tag of its own.
+        let Some(last) = memrchr(b'<', &self.received) else { return };
+        let end = if self.received[last..].starts_with(REQUEST.as_bytes()) { last + REQUEST.len() } else { last };
         let whole = &self.received[..end];
         for at in memmem::find_iter(whole, "<body>") {
             if let Some(number) = number_at(&whole[at + "<body>".len()..]) {
@@ -129,20 +139,35 @@ impl Ear {
             let start = memrchr(b'<', &whole[..at]).unwrap_or(at);
             each(Mark::Left(&whole[start..whole.len().min(start + TOLD_BYTES)]));
         }
+        memmem::find_iter(whole, REQUEST).for_each(|_| each(Mark::Request));
         self.received.drain(..end);
     }
 
-    async fn until(&mut self, what: &str) -> Result<()> {
+    pub async fn until(&mut self, what: &str) -> Result<()> {
         loop {
             if let Some(at) = memmem::find(&self.received, what.as_bytes()) {
                 self.received.drain(..at + what.len());
                 return Ok(());
             }
-            if !timeout(ANSWER_MAX, self.read()).await?? {
+            let read = timeout(ANSWER_MAX, self.read()).await;
+            if !read
+                .map_err(|_| format!("the server does not say {what}, but: {}", String::from_utf8_lossy(&self.received)))??
+            {
                 return Err(format!("the server closed, after: {}", String::from_utf8_lossy(&self.received)).into());
             }
         }
     }
+}
+
+/// The presence that enters a room as `n` and the number, with so many messages of history.
+pub fn entering(room: &str, number: usize, history: usize) -> String {
+    let x = format!("<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='{history}'/></x>");
+    format!("<presence to='{room}/n{number}'>{x}</presence>")
+}
+
+/// An owner's request to a room.
+pub fn of_owner(room: &str, content: &str) -> String {
+    format!("<iq type='set' id='o' to='{room}'><query xmlns='http://jabber.org/protocol/muc#owner'>{content}</query></iq>")
 }
 
 /// A groupchat message to a room.

@@ -43,6 +43,7 @@ pub fn listen(mut ear: Ear) -> (Hearing, JoinHandle<()>) {
                 Mark::Message(number) => heard.messages.push((number, now)),
                 Mark::Refused(number) => heard.refused.push(number),
                 Mark::Left(stanza) => heard.left.push((String::from_utf8_lossy(stanza).into_owned(), now)),
+                Mark::Request => {}
             });
         }
         hearing.borrow_mut().ended = Some(Instant::now());

@@ -74,14 +74,14 @@ async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<Round> {
     let silent_mouths = mouths.split_off(SENDERS);
     let (said, goes_on) = (Rc::default(), Rc::new(Cell::new(true)));
     let speech = Speech { room: room.address, mouths, every: EVERY, said: Rc::clone(&said), goes_on: Rc::clone(&goes_on) };
-    let (before, start) = (cluster.processor_seconds()?, Instant::now());
+    let (before, start) = (cluster.processes().seconds()?, Instant::now());
     let speaking = spawn_local(speech.speak());
     sleep(LASTS).await;
     goes_on.set(false);
     let mouths = speaking.await??;
     let messages = said.borrow().len();
     await_last(&hearings, messages).await;
-    let (spent, lasted) = (cluster.processor_seconds()? - before, start.elapsed().as_secs_f64());
+    let (spent, lasted) = (cluster.processes().seconds()? - before, start.elapsed().as_secs_f64());
     let latencies = latencies(&said, &hearings)?;
     let per_delivery = 1e6 / (latencies.len() * OCCUPANTS) as f64;
     let above_silence = (spent - silent * lasted) * per_delivery;
@@ -100,9 +100,9 @@ async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<Round> {
 /// Processor time that the cluster needs while nothing is said, in seconds per second.
 async fn silence(cluster: &Cluster) -> Result<f64> {
     sleep(Duration::from_secs(1)).await;
-    let (before, start) = (cluster.processor_seconds()?, Instant::now());
+    let (before, start) = (cluster.processes().seconds()?, Instant::now());
     sleep(SILENCE).await;
-    Ok((cluster.processor_seconds()? - before) / start.elapsed().as_secs_f64())
+    Ok((cluster.processes().seconds()? - before) / start.elapsed().as_secs_f64())
 }
 
 /// For each message, the milliseconds until the last occupant had received it.

@@ -21,10 +21,10 @@ pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
             }
             clients.push(client);
             if number == EARLIER {
-                before = cluster.resident()?;
+                before = cluster.processes().resident()?;
             }
         }
-        let after = cluster.resident()?;
+        let after = cluster.processes().resident()?;
         let per_session = (after as f64 - before as f64) / SESSIONS as f64;
         println!(
             "idle, nodes: {nodes}: {SESSIONS} sessions: {after} KiB resident, {before} before: {per_session:.1} KiB a session"

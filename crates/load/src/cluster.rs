@@ -13,12 +13,10 @@ use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
-
-/// Ticks of `/proc/PID/stat` per second on Linux.
-const TICKS_PER_SECOND: f64 = 100.0;
+use crate::processes::Processes;
 
 /// How long all nodes together may take to serve.
-const START_MAX: Duration = Duration::from_secs(60);
+const START_MAX: Duration = Duration::from_secs(120);
 
 /// Leadership has settled if it did not move for this long: it moves a second after a node sees a better place for it.
 const CALM: Duration = Duration::from_secs(3);
@@ -27,7 +25,7 @@ const CALM: Duration = Duration::from_secs(3);
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 /// How long leadership may take to settle.
-const CALM_MAX: Duration = Duration::from_secs(60);
+const CALM_MAX: Duration = Duration::from_secs(120);
 
 /// How long the nodes may take to end before they are killed.
 const END_MAX: Duration = Duration::from_secs(15);
@@ -73,11 +71,16 @@ impl Clusters {
 
     /// Starts a cluster. Returns when all nodes serve and leadership has settled.
     pub async fn start(&self, nodes: usize) -> Result<Cluster> {
+        self.start_with(nodes, &[]).await
+    }
+
+    /// The same with these settings, as variables of the environment.
+    pub async fn start_with(&self, nodes: usize, settings: &[(&str, &str)]) -> Result<Cluster> {
         let dir = tempfile::tempdir()?;
         let mut command = Command::new(&self.program);
         command.arg("dev").args(["--nodes", &nodes.to_string(), "--port", "0", "--dir"]).arg(dir.path());
         // All clients come from one address and share four accounts.
-        command.env("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "10000");
+        command.env("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "10000").envs(settings.iter().copied());
         let log = match &self.log {
             Some(path) => OpenOptions::new().create(true).append(true).open(path)?.into(),
             None => Stdio::null(),
@@ -93,11 +96,11 @@ impl Clusters {
     }
 }
 
-/// `target/release/conclave` for `target/release/examples/measure`.
+/// `target/release/conclave` for `target/release/load`, and for an example.
 fn beside_us() -> Result<PathBuf> {
     let us = std::env::current_exe()?;
-    let directory = us.parent().and_then(Path::parent).ok_or("this program is in no directory of cargo's; use --program")?;
-    Ok(directory.join("conclave"))
+    let directory = us.ancestors().skip(1).find(|directory| !directory.ends_with("examples"));
+    Ok(directory.ok_or("this program is in no directory; use --program")?.join("conclave"))
 }
 
 async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<Node>> {
@@ -177,26 +180,14 @@ impl Cluster {
         Ok(kill_process(pid.ok_or("no such node")?, signal)?)
     }
 
-    /// Processor time that all nodes have used so far, user and system, in seconds: fields 14 and 15 of `/proc/PID/stat`.
-    pub fn processor_seconds(&self) -> Result<f64> {
-        let mut ticks = 0;
-        for node in &self.nodes {
-            let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.pid))?;
-            let fields: Vec<&str> = stat.rsplit_once(')').ok_or("no name in /proc/PID/stat")?.1.split_whitespace().collect();
-            ticks += fields[11].parse::<u64>()? + fields[12].parse::<u64>()?;
-        }
-        Ok(ticks as f64 / TICKS_PER_SECOND)
+    pub fn processes(&self) -> Processes {
+        Processes(self.nodes.iter().map(|node| node.pid.unsigned_abs()).collect())
     }
 
-    /// Resident memory of all nodes, in KiB.
-    pub fn resident(&self) -> Result<u64> {
-        let mut all = 0;
-        for node in &self.nodes {
-            let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid))?;
-            let line = status.lines().find(|line| line.starts_with("VmRSS:")).ok_or("no VmRSS")?;
-            all += line.split_whitespace().nth(1).ok_or("no value of VmRSS")?.parse::<u64>()?;
-        }
-        Ok(all)
+    /// Ends the nodes at once, frozen ones too.
+    pub fn kill(self) {
+        // One of them may have ended.
+        self.nodes.iter().for_each(|node| drop(self.signal(node.node, Signal::KILL)));
     }
 
     pub async fn end(mut self) -> Result<()> {

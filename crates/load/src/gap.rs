@@ -30,6 +30,8 @@ const BEHIND: Duration = Duration::from_secs(3);
 pub enum Ending {
     /// `kill -9`.
     Killed,
+    /// SIGSTOP.
+    Frozen,
     /// `conclave cluster drain`.
     Drained,
     /// SIGTERM.
@@ -114,7 +116,7 @@ async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round
     await_last(&hearings, messages).await;
     tasks.iter().for_each(|task| task.abort());
     drop((senders, others));
-    cluster.end().await?;
+    cluster.kill();
     Ok(Round::of(&hearings, messages, ended))
 }
 
@@ -122,6 +124,7 @@ impl Ending {
     pub async fn bring_about(self, cluster: &Cluster, node: usize) -> Result<()> {
         match self {
             Ending::Killed => cluster.signal(node, Signal::KILL),
+            Ending::Frozen => cluster.signal(node, Signal::STOP),
             Ending::Stopped => cluster.signal(node, Signal::TERM),
             Ending::Drained => cluster.drain(node).await,
         }
@@ -199,6 +202,7 @@ impl fmt::Display for Ending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Ending::Killed => "kills",
+            Ending::Frozen => "freezes",
             Ending::Drained => "drains",
             Ending::Stopped => "stops",
         })

@@ -1,29 +1,32 @@
-//! Measures a server from outside: memory, processor time, latency, and the pause when a home ends.
+//! Measures Conclave from outside, alone and beside other servers: memory, processor time, latency, and the pause when a home ends.
 //!
-//! ```text
-//! cargo build --profile dist --bin conclave
-//! cargo run --profile dist -p conclave-server --example measure -- chat
-//! ```
-//!
-//! Every measurement starts its own clusters with `conclave dev`, in temporary directories (`TMPDIR` sets the place), and ends
+//! Every measurement starts its own clusters with `conclave dev`, and its own peers, in temporary directories (`TMPDIR` sets the place), and ends
 //! them. Processor time is that of the nodes, user and system, of all threads, from `/proc`. It does not include the clients. All
 //! clients run in one thread. They look for marks in the bytes and parse nothing, because they use the same machine as the nodes.
 
 mod chat;
 mod client;
 mod cluster;
+mod compare;
+mod crowd;
+mod etcd;
 mod figures;
 mod gap;
+mod growth;
 mod heard;
 mod idle;
 mod latency;
+mod peers;
+mod processes;
 mod resumed;
 mod room;
 
 use std::error::Error;
 use std::path::PathBuf;
+use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use tokio::signal::unix::{SignalKind, signal};
 
 use cluster::Clusters;
 use gap::Ending;
@@ -32,16 +35,17 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Measures clusters of `conclave dev`, which it starts and ends.
 #[derive(Parser)]
+#[command(name = "load")]
 struct Arguments {
     #[command(subcommand)]
     what: What,
-    /// The program to measure [default: conclave beside the directory of this program]
+    /// The program to measure [default: conclave beside this program]
     #[arg(long, global = true, value_name = "FILE")]
     program: Option<PathBuf>,
     /// Where to append what the nodes say; CONCLAVE_LOG says how much that is
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// How often; each time with a new cluster [default: 5; kills 30, drains 10]
+    /// How often; each time with a new cluster [default: 5; compare 3, kills and freezes 30, drains 10]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// The clients of `idle` and `chat`, and those of the first program of `against`, enable resumption (XEP-0198)
@@ -51,6 +55,22 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
+    /// All loads on Conclave, ejabberd, Prosody and etcd, which run side by side and take turns. Needs Debian's packages ejabberd,
+    /// prosody and etcd-server
+    Compare {
+        /// Only these loads, separated by commas [default: all]
+        #[arg(long, value_delimiter = ',', value_name = "LOADS")]
+        only: Vec<compare::Load>,
+        /// Without the peers
+        #[arg(long)]
+        alone: bool,
+    },
+    /// What a thing costs at the usual size and at a large one
+    Growth {
+        /// Only these things, separated by commas [default: all]
+        #[arg(long, value_delimiter = ',', value_name = "THINGS")]
+        only: Vec<growth::Thing>,
+    },
     /// Memory per idle session
     Idle,
     /// Processor time per delivery, 100 occupants, 10 senders with 4 messages under way each: one node and three in turn
@@ -64,6 +84,8 @@ enum What {
     Latency,
     /// The pause when the home of a room is killed: 60 occupants on three nodes, 200 messages a second
     Kills,
+    /// The same when it is frozen by SIGSTOP
+    Freezes,
     /// The same when it is drained with `conclave cluster drain`
     Drains,
     /// The same when it gets SIGTERM
@@ -75,14 +97,24 @@ enum What {
     },
 }
 
+/// Runs the measurement that the command line names.
+pub fn run() -> ExitCode {
+    let Err(error) = measure(Arguments::parse()) else { return ExitCode::SUCCESS };
+    eprintln!("load: {error}");
+    ExitCode::FAILURE
+}
+
 // One thread: the clients take one core at most, and need no locks.
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<()> {
-    let arguments = Arguments::parse();
+async fn measure(arguments: Arguments) -> Result<()> {
+    processes::allow_all_files();
     let clusters = Clusters::new(arguments.program, arguments.log)?;
     let rounds = |default: usize| arguments.rounds.map_or(default, usize::from);
     let measured = async {
         match arguments.what {
+            What::Compare { only, alone } => compare::measure(&clusters, &only, alone, rounds(3)).await,
+            What::Growth { only } => growth::measure(&clusters, &only).await,
+            What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {
@@ -95,5 +127,12 @@ async fn main() -> Result<()> {
             What::Stops => gap::measure(&clusters, Ending::Stopped, rounds(10)).await,
         }
     };
-    tokio::task::LocalSet::new().run_until(measured).await
+    // Ending this way ends the servers, too.
+    let mut term = signal(SignalKind::terminate())?;
+    let clients = tokio::task::LocalSet::new();
+    tokio::select! {
+        measured = clients.run_until(measured) => measured,
+        _ = tokio::signal::ctrl_c() => Err("interrupted".into()),
+        _ = term.recv() => Err("told to end".into()),
+    }
 }

@@ -1,0 +1,19 @@
+hosts: [localhost]
+loglevel: warning
+auth_password_format: scram
+registration_timeout: infinity
+acme: {auto: false}
+listen:
+  - {port: @PORT@, ip: "127.0.0.1", module: ejabberd_c2s, backlog: 1024}
+shaper_rules:
+  max_user_sessions: 10000
+modules:
+  mod_disco: {}
+  mod_register: {}
+  mod_muc:
+    host: conference.localhost
+    history_size: 20
+    max_users: 2000
+    max_users_presence: 2000
+    max_user_conferences: 2000
+    default_room_options: {max_users: 2000}

@@ -1,0 +1,55 @@
+//! What processes cost, from `/proc`.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use crate::Result;
+
+/// Ticks of `/proc/PID/stat` per second on Linux.
+const TICKS_PER_SECOND: f64 = 100.0;
+
+/// The processes of one server, by their ids.
+#[derive(Clone)]
+pub struct Processes(pub Vec<u32>);
+
+impl Processes {
+    /// Processor time that all have used so far, user and system, in seconds: fields 14 and 15 of `/proc/PID/stat`.
+    pub fn seconds(&self) -> Result<f64> {
+        let mut ticks = 0;
+        for pid in &self.0 {
+            let stat = read(*pid, "stat")?;
+            for field in stat.rsplit_once(')').ok_or("no name in /proc/PID/stat")?.1.split_whitespace().skip(11).take(2) {
+                ticks += field.parse::<u64>()?;
+            }
+        }
+        Ok(ticks as f64 / TICKS_PER_SECOND)
+    }
+
+    /// The processor time that all use while something is done, in microseconds for each unit that it returns.
+    pub async fn spent_on(&self, work: impl Future<Output = Result<usize>>) -> Result<f64> {
+        let before = self.seconds()?;
+        let units = work.await?;
+        Ok((self.seconds()? - before) * 1e6 / units as f64)
+    }
+
+    /// Resident memory of all, in KiB.
+    pub fn resident(&self) -> Result<u64> {
+        let mut all = 0;
+        for pid in &self.0 {
+            let status = read(*pid, "status")?;
+            let line = status.lines().find(|line| line.starts_with("VmRSS:")).ok_or("no VmRSS")?;
+            all += line.split_whitespace().nth(1).ok_or("no value of VmRSS")?.parse::<u64>()?;
+        }
+        Ok(all)
+    }
+}
+
+fn read(pid: u32, file: &str) -> Result<String> {
+    Ok(std::fs::read_to_string(format!("/proc/{pid}/{file}"))
+        .map_err(|error| format!("the server with the id {pid} has ended: {error}"))?)
+}
+
+/// Raises the limit of open files as far as it goes, also for the servers. If that fails, a connection says so later.
+pub fn allow_all_files() {
+    let limit = getrlimit(Resource::Nofile);
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+}
