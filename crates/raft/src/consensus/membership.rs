@@ -150,12 +150,11 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
     }
 }
 
-/// Does what follows from a change of the members. Also ends changes that their leader left half done: the voters of before and after are both asked until
+/// Ends changes of the members that their leader left half done: the voters of before and after are both asked until
 /// somebody says that it is over.
 pub(crate) async fn follow_changes(replica: Arc<Replica>) {
     let mut changes = replica.raft.server_metrics();
     loop {
-        pulse::set_clock(&replica);
         let leads_joint = {
             let metrics = changes.borrow_watched();
             metrics.state == ServerState::Leader && metrics.membership_config.get_joint_config().len() > 1

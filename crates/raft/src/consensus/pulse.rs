@@ -67,7 +67,8 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
     if hangs || replica.is_leaving() || followers.is_empty() {
         return false;
     }
-    let mut needs_heartbeat = false;
+    // openraft sends one heartbeat for a barrier, and gives up an answer that is a little late.
+    let mut needs_heartbeat = replica.promises().is_proving;
     for (peer, committed) in followers {
         let holds = replica.promises().holds(peer, vote, now);
         needs_heartbeat |= !holds && !replica.transport.is_dead(peer);
@@ -141,8 +142,8 @@ pub(super) async fn wake(replica: &Replica) {
     }
     let vote = replica.vote();
     if replica.promises().is_supported(vote, Instant::now()) {
-        heartbeat(replica);
-        let _ = timeout(pulse, replica.raft.metrics().wait_until(is_awake)).await;
+        let _ = replica.raft.trigger().heartbeat().await;
+        let _ = timeout(replica.timing.lease(), replica.raft.metrics().wait_until(is_awake)).await;
     }
 }
 

@@ -21,6 +21,7 @@ use super::network::Network;
 use super::progress::Progress;
 use super::promises::Promises;
 use super::proposal::IN_FLIGHT_BYTES_MAX;
+use super::pulse;
 use super::replica::Replica;
 use super::retention::Retention;
 use super::snapshot::LastOutgoing;
@@ -103,7 +104,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     replica.raft.run();
     tokio::spawn(replica.clone().checkpoints(node.began, node.settings.sizes.checkpoint_interval));
     tokio::spawn(follow_changes(replica.clone()));
-    tokio::spawn(watch_failure(node.failure.clone(), replica.clone()));
+    tokio::spawn(watch_core(node.failure.clone(), replica.clone()));
     if replica.voters() == [node.id] {
         // Nobody else could be leader, so there is nothing to wait for.
         let _ = replica.raft.trigger().elect(false).await;
@@ -203,11 +204,16 @@ fn config(settings: &Settings) -> Result<Arc<Config>, String> {
     config.validate().map(Arc::new).map_err(|error| error.to_string())
 }
 
-/// Reports a replica that has failed, unless it was stopped.
-async fn watch_failure(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
+/// Sets the core's clock whenever the replica's role changes, and reports a core that ends without being stopped.
+async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
     // These metrics seldom change, and end with the core.
     let mut changes = replica.raft.server_metrics();
-    while replica.stop.run_until_cancelled(changes.changed()).await.is_some_and(|changed| changed.is_ok()) {}
+    loop {
+        pulse::set_clock(&replica);
+        if !matches!(replica.stop.run_until_cancelled(changes.changed()).await, Some(Ok(()))) {
+            break;
+        }
+    }
     if !replica.stop.is_cancelled() {
         let reason = replica.failure().unwrap_or_else(|| "its core ended".to_owned());
         failure.send_replace(Some(format!("group {}: {reason}", replica.group)));
