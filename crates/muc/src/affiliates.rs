@@ -1,6 +1,6 @@
 //! What follows from the affiliates of a room, kept beside them, so that no change of one has to read them all.
 
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Nick};
 use rpds::{ListSync, RedBlackTreeSetSync};
 
 use crate::affiliation::{Affiliate, Affiliation};
@@ -11,7 +11,7 @@ use crate::room::Room;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AffiliateIndex {
     pub owners: usize,
-    /// Bytes of all addresses, nicks and reasons.
+    /// Bytes of all addresses, nicks and reasons as XML, at most.
     pub bytes: usize,
     /// The bans that end by themselves, the next one first.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
@@ -38,8 +38,9 @@ impl AffiliateIndex {
 }
 
 fn bytes(jid: &BareJid, affiliate: &Affiliate) -> usize {
-    let nick = affiliate.nick.as_ref().map_or(0, |nick| nick.as_str().len());
-    jid.as_str().len() + nick + affiliate.reason.as_ref().map_or(0, String::len)
+    let texts = [Some(jid.as_str()), affiliate.nick.as_ref().map(Nick::as_str), affiliate.reason.as_deref()];
+    let escaped = |byte: u8| if b"&<>'\"\t\r\n".contains(&byte) { "&quot;".len() } else { 1 };
+    texts.into_iter().flatten().flat_map(str::bytes).map(escaped).sum()
 }
 
 impl Room {

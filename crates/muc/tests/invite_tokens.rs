@@ -178,8 +178,9 @@ fn a_token_does_not_stand_for_the_password() {
 fn tokens_leave_the_last_places_to_admins() {
     let mut stage = closed();
     let token = issue(&mut stage, "owner", "");
-    for number in 2..1799 {
-        stage.play(&admin("owner", &format!("<item jid='m{number}@h' affiliation='member'/>")));
+    let items: Vec<String> = (2..19_799).map(|number| format!("<item jid='m{number}@h' affiliation='member'/>")).collect();
+    for set in items.chunks(200) {
+        stage.play(&admin("owner", &set.concat()));
     }
     assert!(enters(&mut stage, "gus", &token) && !enters(&mut stage, "hen", &token));
 }

@@ -72,6 +72,12 @@ fn long_reasons_fill_a_large_room_sooner() {
         admin("owner", &(0..200).map(ban).collect::<String>())
     };
     assert_eq!((0..20).take_while(|set| passes(&mut stage, &bans(*set))).count(), 10);
+    let explained =
+        |number| format!("<item jid='m{number}@h' affiliation='member'><reason>{}</reason></item>", "&amp;".repeat(100));
+    assert!(
+        !passes(&mut stage, &admin("owner", &(2..200).map(explained).collect::<String>())),
+        "also those of present affiliates"
+    );
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! When the entries of a busy shard go to the log. A round of the log, and a write to each occupant, cost nearly the same for
-//! one entry as for fifty. So a home waits a moment for as many entries as it had in flight before. A lone entry never waits.
+//! one entry as for fifty. So a home waits a moment for as many entries as it had in flight before. In a quiet shard nothing waits.
 
 /// The wait is a millisecond for so many expected entries. Only a shard with more than 2000 entries a second fills each wait
 /// with more than it expects, and so gets to the longest one.

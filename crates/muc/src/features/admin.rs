@@ -153,7 +153,7 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
         return Err(Refusal::not_acceptable("this room has all the affiliates that it may have; remove some first"));
     }
     let bytes = |room: Option<&Existing>| room.map_or(0, |existing| existing.index.bytes);
-    if size(after) > AFFILIATES_ANY_LENGTH.max(size(before)) && bytes(after) > AFFILIATES_BYTES_MAX {
+    if size(after) > AFFILIATES_ANY_LENGTH && bytes(after) > AFFILIATES_BYTES_MAX.max(bytes(before)) {
         return Err(Refusal::not_acceptable(
             "the addresses, nicks and reasons of this room's affiliates are too long together; remove some first",
         ));
