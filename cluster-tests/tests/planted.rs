@@ -117,8 +117,13 @@ fn found_by_runs(name: &str) {
                 let complains = complaint.is_some_and(|words| findings.contains(words));
                 complains || promises.iter().all(|promise| broken.contains(*promise))
             };
-            let seed = (*first..first + RUNS).find(finds).unwrap_or_else(|| panic!("no run finds {promises:?} broken"));
-            let whole = run(seed, &[]);
+            // Runs mostly wait, so the one without the bug is made meanwhile.
+            let (seed, whole) = std::thread::scope(|scope| {
+                let whole = scope.spawn(|| run(*first, &[]));
+                ((*first..first + RUNS).find(finds), whole.join().expect("the run is made"))
+            });
+            let seed = seed.unwrap_or_else(|| panic!("no run finds {promises:?} broken"));
+            let whole = if seed == *first { whole } else { run(seed, &[]) };
             assert!(whole.passes && whole.broken.is_empty(), "without the bug: {whole:?}");
         }
     }
