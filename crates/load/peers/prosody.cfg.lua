@@ -8,6 +8,7 @@ c2s_require_encryption = false
 allow_unencrypted_plain_auth = true
 allow_registration = true
 authentication = "internal_hashed"
+default_iteration_count = 4096
 modules_enabled = { "saslauth", "disco", "register" }
 modules_disabled = { "s2s", "limits" }
 -- Writes go out at once, as with the other servers.

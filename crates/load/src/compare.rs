@@ -25,8 +25,11 @@ const IDLE: Duration = Duration::from_secs(30);
 /// How long each server is under a load in one round.
 const TURN: Duration = Duration::from_secs(3);
 
-/// The same for lone messages. At the slow rate, a shorter turn would be a few ticks of the system's account.
-const LONE: [(u32, Duration); 2] = [(20, Duration::from_secs(10)), (200, Duration::from_secs(5))];
+/// The same for lone messages: from one of Conclave's checkpoints to the next, so that each turn pays for one.
+const LONE_TURN: Duration = Duration::from_secs(10);
+
+/// As many rounds of PBKDF2 for a password as ejabberd makes.
+const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_PASSWORD_ITERATIONS", "4096")];
 
 const COLUMNS: [&str; 6] = ["Conclave", "Conclave x3", "ejabberd", "Prosody", "etcd", "etcd x3"];
 
@@ -72,12 +75,13 @@ pub async fn measure(clusters: &Clusters, only: &[Load], is_alone: bool, rounds:
             (vec![peers::ejabberd().await?, peers::prosody().await?], vec![Etcd::start::<1>().await?, Etcd::start::<3>().await?])
         }
     };
-    let ours = [clusters.start(1).await?, clusters.start(3).await?];
+    let ours = [clusters.start_with(1, &SETTINGS).await?, clusters.start_with(3, &SETTINGS).await?];
     let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
     let mut servers = Servers { xmpp, etcd, rounds };
     println!(
         "Processor time is that of all nodes of a server. Figures are medians of {rounds} rounds, or of one where it says so."
     );
+    println!("Each client of a peer has its own account; those of Conclave share four. Only Conclave and etcd write to disk.");
     println!("{:58}{}", "", COLUMNS.map(|column| format!("{column:>12}"))[..servers.xmpp.len() + servers.etcd.len()].concat());
     for load in Load::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
         servers.run(*load).await?;
@@ -114,8 +118,8 @@ impl Servers {
             Load::Logins => return self.logins().await,
             Load::Lone => {
                 self.enter("lone", 200, 5).await?;
-                for (rate, lasts) in LONE {
-                    self.lone(rate, lasts).await?;
+                for rate in [20, 200] {
+                    self.lone(rate).await?;
                 }
             }
             Load::Small => {
@@ -171,8 +175,8 @@ impl Servers {
         Ok(())
     }
 
-    async fn lone(&mut self, rate: u32, lasts: Duration) -> Result<()> {
-        let (every, messages, mut rounds) = (Duration::from_secs(1) / rate, (lasts * rate).as_secs() as usize, Vec::new());
+    async fn lone(&mut self, rate: u32) -> Result<()> {
+        let (every, messages, mut rounds) = (Duration::from_secs(1) / rate, (LONE_TURN * rate).as_secs() as usize, Vec::new());
         for _ in 0..self.rounds {
             let mut round = Vec::new();
             for Server { processes, crowd, .. } in &mut self.xmpp {

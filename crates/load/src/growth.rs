@@ -91,11 +91,11 @@ async fn rooms(clusters: &Clusters) -> Result<()> {
     const AT_ONCE: usize = 20;
     let cluster = clusters.start_with(1, &[("CONCLAVE_ROOMS_MAX", "100000")]).await?;
     let (mut client, mut made) = (Client::bind(cluster.nodes[0].c2s, 0).await?, 0);
-    let persistent =
-        "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";
+    let field = |name: &str| format!("<field var='muc#roomconfig_{name}'><value>1</value></field>");
+    let listed = format!("<x xmlns='jabber:x:data' type='submit'>{}{}</x>", field("persistentroom"), field("publicroom"));
     let make = |number: usize| {
         let room = address(&format!("r{number:05}"));
-        format!("{}{}<presence type='unavailable' to='{room}/n0'/>", entering(&room, 0, 0), of_owner(&room, persistent))
+        format!("{}{}<presence type='unavailable' to='{room}/n0'/>", entering(&room, 0, 0), of_owner(&room, &listed))
     };
     for size in [300, 30_000] {
         while made < size {
