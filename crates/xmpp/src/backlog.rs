@@ -89,6 +89,8 @@ impl Excerpt {
 #[derive(Debug)]
 pub struct Backlog {
     stanzas: VecDeque<Outgoing>,
+    /// The room that `stanzas` had when it last gave its memory back.
+    last_room: u16,
     before: u64,
     written: u64,
     /// The highest count that the client has named.
@@ -122,6 +124,7 @@ impl Backlog {
     pub fn new(to_len: usize) -> Backlog {
         Backlog {
             stanzas: VecDeque::new(),
+            last_room: 0,
             before: 0,
             written: 0,
             acknowledged: 0,
@@ -307,6 +310,10 @@ impl Backlog {
 
     fn append(&mut self, outgoing: Outgoing) {
         self.waiting_bytes += outgoing.len_with(self.to_len);
+        if self.stanzas.len() == IDLE_STANZAS_MAX {
+            // A busy room fills the backlog as far as last time, and growing step by step would cost more than the stanzas.
+            self.stanzas.reserve(usize::from(std::mem::take(&mut self.last_room)).saturating_sub(IDLE_STANZAS_MAX));
+        }
         self.stanzas.push_back(outgoing);
     }
 
@@ -328,6 +335,7 @@ impl Backlog {
     /// An idle session is small.
     fn shrink(&mut self) {
         if self.stanzas.is_empty() && self.stanzas.capacity() > IDLE_STANZAS_MAX {
+            self.last_room = self.stanzas.capacity().min(RESERVED_STANZAS_MAX) as u16;
             self.stanzas = VecDeque::new();
         }
     }
@@ -335,3 +343,6 @@ impl Backlog {
 
 /// Room for so many stanzas stays in an empty backlog, so that a lone message allocates nothing.
 const IDLE_STANZAS_MAX: usize = 4;
+
+/// Room for so many stanzas is made at once, at most.
+const RESERVED_STANZAS_MAX: usize = 64;

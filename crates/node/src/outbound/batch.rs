@@ -1,5 +1,6 @@
 //! The bytes of one vectored write to a client.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
@@ -18,20 +19,28 @@ const SLICES_MAX: usize = 1020;
 /// Bytes after which a batch is full. A larger one gains nothing, and the connection has to finish it before it can end the stream.
 const BATCH_BYTES_MAX: usize = 128 * 1024;
 
+thread_local! {
+    /// The first slice of this thread's last batch. To allocate one for each write costs more than to fill it.
+    static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
+
 /// Slices that go out in as few writes as possible.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Batch {
-    /// The first slice, while the batch is filled.
+    /// The first slice, and how much of it is written.
     copied: Vec<u8>,
+    copied_written: usize,
     slices: VecDeque<Bytes>,
     /// Its stanzas.
     pub(super) amount: Amount,
 }
 
 impl Batch {
-    /// An empty batch, for which so many bytes wait.
-    pub(super) fn with_room(bytes: usize) -> Batch {
-        Batch { copied: Vec::with_capacity(bytes.min(COPIED_BYTES_MAX)), ..Batch::default() }
+    pub(super) fn new() -> Batch {
+        let mut copied = SPARE.take();
+        copied.clear();
+        copied.reserve(COPIED_BYTES_MAX);
+        Batch { copied, copied_written: 0, slices: VecDeque::new(), amount: Amount::default() }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -65,21 +74,17 @@ impl Batch {
         self.slices.push_back(bytes);
     }
 
-    /// Nothing more is added.
-    pub(super) fn finish(mut self) -> Batch {
-        if !self.copied.is_empty() {
-            self.slices.push_front(std::mem::take(&mut self.copied).into());
-        }
-        self
+    fn unwritten(&self) -> impl Iterator<Item = &[u8]> {
+        let copied = Some(&self.copied[self.copied_written..]).filter(|copied| !copied.is_empty());
+        copied.into_iter().chain(self.slices.iter().map(|bytes| &bytes[..]))
     }
 
     /// Writes the rest. A cancelled write can be continued.
     pub async fn write<W: AsyncWrite + Unpin>(&mut self, io: &mut W) -> std::io::Result<()> {
-        while !self.slices.is_empty() {
-            let written = {
-                let mut slices = Vec::with_capacity(self.slices.len().min(SLICES_MAX));
-                slices.extend(self.slices.iter().take(SLICES_MAX).map(|bytes| IoSlice::new(bytes)));
-                io.write_vectored(&slices).await?
+        while self.unwritten().next().is_some() {
+            let written = match self.slices.is_empty() {
+                true => io.write(&self.copied[self.copied_written..]).await?,
+                false => io.write_vectored(&self.unwritten().take(SLICES_MAX).map(IoSlice::new).collect::<Vec<_>>()).await?,
             };
             if written == 0 {
                 return Err(std::io::ErrorKind::WriteZero.into());
@@ -90,6 +95,9 @@ impl Batch {
     }
 
     fn advance(&mut self, mut written: usize) {
+        let of_copied = written.min(self.copied.len() - self.copied_written);
+        self.copied_written += of_copied;
+        written -= of_copied;
         while let Some(first) = self.slices.front_mut() {
             if written < first.len() {
                 first.advance(written);
@@ -98,6 +106,13 @@ impl Batch {
             written -= first.len();
             self.slices.pop_front();
         }
+    }
+}
+
+impl Drop for Batch {
+    fn drop(&mut self) {
+        // A thread that ends has no use for it.
+        let _ = SPARE.try_with(|spare| spare.set(std::mem::take(&mut self.copied)));
     }
 }
 
@@ -110,15 +125,14 @@ mod tests {
     #[test]
     fn a_write_that_stops_anywhere_goes_on_there() {
         let stanza = StanzaWriter::new(StanzaName::Iq).attribute("id", "12").finish();
-        let whole = b"<a/><iq to='a@b' id='12'/>";
+        let whole = b"<iq to='a@b' id='12'/><a/><iq to='a@b' id='12'/>";
         for at in 0..=whole.len() {
-            let mut batch = Batch::default();
-            for outgoing in [Outgoing::Whole("<a/>".into()), Outgoing::Stanza(stanza.clone())] {
+            let mut batch = Batch::new();
+            for outgoing in [Outgoing::Stanza(stanza.clone()), Outgoing::Whole("<a/>".into()), Outgoing::Stanza(stanza.clone())] {
                 batch.push(&outgoing, &"a@b".into(), Framing::Stream);
             }
-            let mut batch = batch.finish();
             batch.advance(at);
-            assert_eq!(batch.slices.iter().flatten().copied().collect::<Vec<u8>>(), whole[at..]);
+            assert_eq!(batch.unwritten().flatten().copied().collect::<Vec<u8>>(), whole[at..]);
         }
     }
 }

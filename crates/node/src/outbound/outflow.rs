@@ -66,7 +66,7 @@ impl Outflow {
     /// The next batch of slices. The rest stays for the one after it.
     pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> Batch {
         let mut queue = outbound.queue();
-        let mut batch = Batch::with_room(queue.backlog.waiting().bytes);
+        let mut batch = Batch::new();
         // The sender of such a stanza gets an error if it is never acknowledged.
         let mut is_urgent = false;
         while !batch.is_full() && queue.given.is_none() {
@@ -85,7 +85,7 @@ impl Outflow {
         if is_counted && self.asks(batch.amount.stanzas, is_urgent) {
             batch.push_framed(framing.element(management::REQUEST.to_vec()).into());
         }
-        batch.finish()
+        batch
     }
 
     /// Whether a batch of so many stanzas ends with a request for an acknowledgement.
