@@ -22,6 +22,9 @@ const CLIENTS: usize = 2000;
 const SETTLING: Duration = Duration::from_secs(12);
 const IDLE: Duration = Duration::from_secs(30);
 
+/// ejabberd gives back the memory of a login when the connection has been silent for 90 s.
+const HIBERNATION: Duration = Duration::from_secs(100);
+
 /// How long each server is under a load in one round.
 const TURN: Duration = Duration::from_secs(3);
 
@@ -162,17 +165,25 @@ impl Servers {
     }
 
     async fn logins(&mut self) -> Result<()> {
-        let (mut spent, mut memory) = (Vec::new(), Vec::new());
         for server in &mut self.xmpp {
             server.register(CLIENTS).await?;
             server.grow_to(CLIENTS / 2).await?;
-            let before = server.processes.resident()?;
-            spent.push(server.grow_to(CLIENTS).await?);
-            memory.push((server.processes.resident()? as f64 - before as f64) / (CLIENTS / 2) as f64);
         }
+        let (before, mut spent) = (self.resident().await?, Vec::new());
+        for server in &mut self.xmpp {
+            spent.push(server.grow_to(CLIENTS).await?);
+        }
+        let after = self.resident().await?;
+        let memory = after.iter().zip(before).map(|(after, before)| (after - before) / (CLIENTS / 2) as f64).collect();
         tell("login with PLAIN: us, one round", &[spent]);
         tell("idle connection: KiB on all nodes, one round", &[memory]);
         Ok(())
+    }
+
+    /// The KiB of each XMPP server, when its connections count as idle.
+    async fn resident(&self) -> Result<Vec<f64>> {
+        sleep(HIBERNATION).await;
+        self.xmpp.iter().map(|server| Ok(server.processes.resident()? as f64)).collect()
     }
 
     async fn lone(&mut self, rate: u32) -> Result<()> {
