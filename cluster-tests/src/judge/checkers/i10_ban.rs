@@ -136,6 +136,8 @@ fn deaf(room: &Room<'_>) -> Findings {
 /// enter.
 fn overheard<'a>(session: &'a Session<'_>) -> impl Iterator<Item = Breach> + 'a {
     let behind = session.stays.iter().zip(session.stays.iter().skip(1)).filter(|(before, _)| before.told.is_some());
+    // A session that was told to wait has asked again. If its first request let it in, the second one may do so now.
+    let behind = behind.filter(|(before, stay)| before.wanted.len() < 2 || stay.joined.is_none() || stay.entry.is_none());
     behind.filter_map(|(before, stay)| {
         let mut outside = stay.lines.iter().take_while(|(line, _)| !line.event.asks_to_enter());
         let (line, _) = outside.find(|(line, sight)| is_of_inside(line, sight.as_ref()))?;
@@ -270,6 +272,18 @@ mod tests {
                 "b@s/1 is shown what happens in the room when it was told that it is out"
             );
         }
+    }
+
+    #[test]
+    fn a_second_request_to_enter_may_be_granted_after_a_kick() {
+        let inside = "= join c@s/1 cid\nc@s/1 sees ada\nc@s/1 sees cid - 110\nc@s/1 joined\n";
+        let kicked = "= role cid none\nc@s/1 misses cid none 307,110\nc@s/1 left removed\n";
+        let once = format!("{BOTH}c@s/1 enter e1 cid\n");
+        assert!(
+            judged(&format!("{once}c@s/1 refused e1 wait resource-constraint\nc@s/1 enter e2 cid\n{inside}{kicked}{inside}"))
+                .passed()
+        );
+        assert!(!judged(&format!("{once}{inside}{kicked}{inside}")).passed());
     }
 
     #[test]
