@@ -247,7 +247,8 @@ mod tests {
     #[test]
     fn a_share_of_each_shard_is_enough_unless_one_has_most_of_the_page() {
         let rooms: Vec<Listing> = (0..400).map(|number| room(&format!("r{number:03}"), 1)).collect();
-        let spreads: [(fn(usize) -> usize, bool); 2] = [(|number| number % 8, true), (|number| number / 50, false)];
+        type ShardOf = fn(usize) -> usize;
+        let spreads: [(ShardOf, bool); 2] = [(|number| number % 8, true), (|number| number / 50, false)];
         for (shard_of, is_enough) in spreads {
             for place in [Place::Index(3), Place::After("r100@c".into()), Place::Before("r300@c".into()), Place::Last] {
                 let query = RoomQuery::all(PageRequest { place, max: 40 });

@@ -85,7 +85,7 @@ impl Refusal {
     }
 
     /// The request is valid, but against the rules of this room or service.
-    pub fn not_acceptable(text: &'static str) -> Refusal {
+    pub fn not_acceptable(text: impl Into<Cow<'static, str>>) -> Refusal {
         Refusal::of(Condition::NotAcceptable, ErrorKind::Cancel, text)
     }
 

@@ -64,6 +64,15 @@ fn a_room_above_the_limit_refuses_only_a_longer_list() {
 }
 
 #[test]
+fn a_list_of_affiliates_comes_in_pages_if_a_client_asks_so() {
+    let set = "<set xmlns='http://jabber.org/protocol/rsm'><max>2</max><after>m3@h</after></set>";
+    let query = format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='member'/>{set}</query>");
+    let sent = with_affiliates(9).play(&format!("owner: <iq id='l' type='get' to='r@c'>{query}</iq>"));
+    assert_eq!(sent.matches("<item ").count(), 2, "{sent}");
+    assert!(sent.contains("<first index='3'>m4@h</first><last>m5@h</last><count>8</count>"), "{sent}");
+}
+
+#[test]
 fn long_reasons_fill_a_large_room_sooner() {
     let mut stage = with_affiliates(2000);
     let bans = |set: usize| {

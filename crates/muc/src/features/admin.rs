@@ -1,7 +1,7 @@
 //! The namespace muc#admin (§8, §9): clients read lists here, and a set of items becomes one change, which applies as a whole or
 //! not at all.
 
-use conclave_xmpp::{BareJid, Element, ErrorKind, Iq, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, Element, ErrorKind, Iq, IqKind, Nick, ns, result_set};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
@@ -71,7 +71,7 @@ pub(crate) fn decide(
     let asker = asker(room, existing, request, &context.service);
     let items: Vec<&Element> = query.children().filter(|child| child.is("item", ns::MUC_ADMIN)).collect();
     if iq.kind == IqKind::Get {
-        return Ok(answer(request, iq.result(Some(&list(existing, &asker, &items)?))));
+        return Ok(answer(request, iq.result(Some(&list(existing, &asker, &items, query.child("set", ns::RSM))?))));
     }
     if items.is_empty() {
         return Err(bad_item("a set has at least one item"));
@@ -150,7 +150,7 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
     // A room from an older version may be above the limit. Its admins can do all that does not make the list longer.
     if size(after) > AFFILIATES_MAX.max(size(before)) {
-        return Err(Refusal::not_acceptable("this room has all the affiliates that it may have; remove some first"));
+        return Err(Refusal::not_acceptable(format!("a room has at most {AFFILIATES_MAX} affiliates; remove some first")));
     }
     let bytes = |room: Option<&Existing>| room.map_or(0, |existing| existing.index.bytes);
     if size(after) > AFFILIATES_ANY_LENGTH && bytes(after) > AFFILIATES_BYTES_MAX.max(bytes(before)) {
@@ -225,7 +225,8 @@ pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
     item.attribute("nick").map(Nick::parse).transpose().map_err(super::nickname::refusal)
 }
 
-fn list(existing: &Existing, asker: &Asker, items: &[&Element]) -> Result<Element, Refusal> {
+/// A client that limits the size of a stanza can ask for a list of affiliates in pages, by a `set` (XEP-0059).
+fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
     let [item] = items else { return Err(bad_item("a list is asked for by exactly one item")) };
     let listed = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
@@ -235,7 +236,13 @@ fn list(existing: &Existing, asker: &Asker, items: &[&Element]) -> Result<Elemen
         (None, Some(affiliation)) => affiliation_change::list(existing, asker, parse_affiliation(affiliation)?)?,
         _ => return Err(bad_item("an item has either a role or an affiliation")),
     };
-    Ok(Element::new("query", ns::MUC_ADMIN).with_children(listed))
+    let query = Element::new("query", ns::MUC_ADMIN);
+    if set.is_none() || item.attribute("role").is_some() {
+        return Ok(query.with_children(listed));
+    }
+    let page = result_set::page(&listed, |item| item.attribute("jid").unwrap_or_default(), set, usize::MAX);
+    let page = page.map_err(|error| Refusal::bad_request(error.text.unwrap_or_default()))?;
+    Ok(query.with_children(page.items.iter().cloned()).with_children(page.set))
 }
 
 pub(crate) fn apply(room: &mut Room, moderation: &Moderation) -> Vec<Effect> {
