@@ -28,7 +28,7 @@ pub enum Thing {
     Shards,
     /// A change of one account with its checkpoint, among 10,000 and among 1,000,000; in this process
     Accounts,
-    /// A page of the list of rooms, among 300 and among 30,000
+    /// A page of the list of rooms, among 300, 3,000 and 30,000
     Rooms,
     /// A change of one affiliation, among 200 and among 20,000
     Affiliations,
@@ -97,7 +97,7 @@ async fn rooms(clusters: &Clusters) -> Result<()> {
         let room = address(&format!("r{number:05}"));
         format!("{}{}<presence type='unavailable' to='{room}/n0'/>", entering(&room, 0, 0), of_owner(&room, &listed))
     };
-    for size in [300, 30_000] {
+    for size in [300, 3_000, 30_000] {
         while made < size {
             client.mouth.write_all((made..made + AT_ONCE).map(make).collect::<String>().as_bytes()).await?;
             for _ in 0..AT_ONCE {
