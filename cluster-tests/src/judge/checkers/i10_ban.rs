@@ -136,11 +136,15 @@ fn deaf(room: &Room<'_>) -> Findings {
 /// enter.
 fn overheard<'a>(session: &'a Session<'_>) -> impl Iterator<Item = Breach> + 'a {
     let behind = session.stays.iter().zip(session.stays.iter().skip(1)).filter(|(before, _)| before.told.is_some());
-    // A session that was told to wait has asked again. If its first request let it in, the second one may do so now.
-    let behind = behind.filter(|(before, stay)| before.wanted.len() < 2 || stay.joined.is_none() || stay.entry.is_none());
     behind.filter_map(|(before, stay)| {
-        let mut outside = stay.lines.iter().take_while(|(line, _)| !line.event.asks_to_enter());
-        let (line, _) = outside.find(|(line, sight)| is_of_inside(line, sight.as_ref()))?;
+        // A session that was told to wait has asked again. If its first request let it in, the second one may do so now. Then it
+        // is shown who is there, and its own presence ends the time outside.
+        let is_let_in = before.wanted.len() > 1 && stay.joined.is_some() && stay.entry.is_some();
+        let at_the_door = |sight: &Option<Sight>, is_own: bool| {
+            is_let_in && matches!(sight, Some(Sight::Presence(presence)) if !presence.unavailable && presence.is_own() == is_own)
+        };
+        let mut outside = stay.lines.iter().take_while(|(line, sight)| !line.event.asks_to_enter() && !at_the_door(sight, true));
+        let (line, _) = outside.find(|(line, sight)| is_of_inside(line, sight.as_ref()) && !at_the_door(sight, false))?;
         let farewell = before.told.as_ref().map(|(line, _)| *line);
         let what = format!("{} is shown what happens in the room when it was told that it is out", session.name);
         Some(Breach::new(what, &farewell.into_iter().chain([*line]).collect::<Vec<_>>()))
@@ -279,10 +283,14 @@ mod tests {
         let inside = "= join c@s/1 cid\nc@s/1 sees ada\nc@s/1 sees cid - 110\nc@s/1 joined\n";
         let kicked = "= role cid none\nc@s/1 misses cid none 307,110\nc@s/1 left removed\n";
         let once = format!("{BOTH}c@s/1 enter e1 cid\n");
-        assert!(
-            judged(&format!("{once}c@s/1 refused e1 wait resource-constraint\nc@s/1 enter e2 cid\n{inside}{kicked}{inside}"))
-                .passed()
-        );
+        let twice = format!("{once}c@s/1 refused e1 wait resource-constraint\nc@s/1 enter e2 cid\n{inside}{kicked}");
+        assert!(judged(&format!("{twice}{inside}")).passed());
+        for overheard in ["received 1 s1", "misses bob"] {
+            assert_eq!(
+                breach(&format!("{twice}c@s/1 {overheard}\n{inside}")),
+                "c@s/1 is shown what happens in the room when it was told that it is out"
+            );
+        }
         assert!(!judged(&format!("{once}{inside}{kicked}{inside}")).passed());
     }
 
