@@ -1,4 +1,4 @@
-//! The public rooms of one shard in each order in which clients list them, so that a page costs the same however many there are.
+//! The public rooms of one shard in each order in which clients list them, so that a page reads only the rooms on it.
 
 use conclave_xmpp::BareJid;
 

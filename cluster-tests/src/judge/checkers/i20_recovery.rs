@@ -1,5 +1,5 @@
-//! I20, recovery: when a node is killed, frozen or cut off, messages through the other nodes are acknowledged again within three seconds. When a
-//! node is drained or ends by SIGTERM, no message waits for more than half a second.
+//! I20, recovery: when a node is killed, frozen or cut off, messages through the other nodes are acknowledged again within three
+//! seconds. When a node is drained or ends by SIGTERM, no message waits for more than half a second.
 //!
 //! Clients and nodes share a machine that does other things as well. So two times are added to each limit: ten times what the
 //! slowest of a hundred sends took in the same run without faults, and the time for which the machine itself was late just then.
