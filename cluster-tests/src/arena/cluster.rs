@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
+use conclave_cluster::shard::map::ShardMap;
 use conclave_server::admin::cluster::ClusterStatus;
+use conclave_xmpp::BareJid;
 
 use super::awaiting::{LIMIT, START_LIMIT, awaited, within};
 use super::doors::Doors;
@@ -58,6 +60,14 @@ impl Cluster {
     /// The home of a room. A room that does not exist has a home, too.
     pub fn home(&self, room: &str) -> u32 {
         awaited(&format!("the home of {room}"), || self.arena.home(room))
+    }
+
+    /// The home of an account, as the node `by` knows it. An account that does not exist has a home, too.
+    pub fn home_of_account(&self, by: u32, name: &str) -> u32 {
+        let groups = self.await_status(by, "all homes", |status| status.groups.iter().all(|group| group.leader.is_some())).groups;
+        let account = BareJid::parse(&format!("{name}@localhost")).expect("it is a name");
+        let shard = ShardMap::new(groups.len() as u16 - 1).shard_of(&account);
+        groups.iter().find(|group| group.shard == Some(shard)).and_then(|group| group.leader).expect("each shard has a home")
     }
 
     /// The node that this node takes for the home of a room.

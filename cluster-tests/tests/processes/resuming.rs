@@ -65,6 +65,12 @@ impl Train {
         self.phone.passed()
     }
 
+    /// The phone sends the desk an IQ. Returns it as the desk has got it.
+    async fn question(&mut self, id: &str) -> Element {
+        self.phone.send(&format!("<iq type='get' id='{id}' to='{ROOM}@{SERVICE}/Desk'><q xmlns='urn:example'/></iq>")).await;
+        self.desk.until("the question", |stanza| stanza.child("q", "urn:example").is_some()).await
+    }
+
     fn await_death(&self, node: u32) {
         let is_dead = |line: &NodeLine| line.node == node && matches!(line.stands, NodeStands::Drained | NodeStands::Down);
         self.cluster.await_status(self.nodes[2], "the end of the node", |status| status.nodes.iter().any(is_dead));
@@ -108,6 +114,7 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     let mut train = Train::start(settings).await;
     train.desk.say(ROOM, "unread").await;
     train.phone.hear("unread").await;
+    train.question("open").await;
     train.phone.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
     train.phone.say(ROOM, "asleep").await;
     train.desk.hear("asleep").await;
@@ -121,12 +128,16 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     drop(train.phone.try_send(&groupchat(ROOM, "unsent")).await);
     train.await_death(train.nodes[0]);
     train.desk.say(ROOM, "meanwhile").await;
-    train.desk.hear("meanwhile").await;
+    let reflected = train.desk.hear("meanwhile").await;
     train.desk.send("<message type='chat' id='private' to='user@localhost/phone'><body>there?</body></message>").await;
     train.resume_at(train.nodes[2]).await;
     train.phone.until_within(LOST_AFTER, "the private message", |stanza| stanza.attribute("id") == Some("private")).await;
     let heard = train.goes_on().await;
-    assert_eq!(ids(&heard), ["asleep", "meanwhile", "unsent"]);
+    assert_eq!(ids(&heard), ["asleep", "open", "meanwhile", "unsent"]);
+    let named = |id| heard.iter().find(|stanza| stanza.attribute("id") == Some(id)).unwrap();
+    assert!(error_of(named("open")).starts_with("wait"));
+    let archived_as = |message: &Element| message.child("stanza-id", ns::STANZA_ID).unwrap().clone();
+    assert_eq!(archived_as(named("meanwhile")), archived_as(&reflected));
     assert_eq!(heard.iter().filter(|stanza| stanza.to_string().contains("<status>held")).count(), 1, "{heard:?}");
 }
 
@@ -221,4 +232,63 @@ async fn an_heir_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
     let returned = train.desk.until("the error", |stanza| stanza.attribute("id") == Some("unread")).await;
     assert_eq!(error_of(&returned), "cancel service-unavailable");
     assert!(matches!(train.phone.resume(&train.cluster.door(train.nodes[2])).await, Err(ConnectionError::NotResumed)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_question_has_one_answer_although_its_session_moves() {
+    let mut train = Train::start(&[]).await;
+    let mut answers = Vec::new();
+    for (id, moves_first) in [("answered", false), ("open", true)] {
+        let question = train.question(id).await;
+        // The phone has this when its node has heard that the question is passed on.
+        train.phone.ask(&format!("{ROOM}@{SERVICE}/Phone"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+        if moves_first {
+            train.resume_at(train.nodes[1]).await;
+        }
+        let marked = question.attribute("id").unwrap();
+        train.desk.send(&format!("<iq type='result' id='{marked}' to='{ROOM}@{SERVICE}/Phone'/>")).await;
+        train.desk.say(ROOM, "done").await;
+        train.phone.hear("done").await;
+        answers.extend(train.phone.passed());
+    }
+    assert_eq!(ids(&answers), ["answered", "open"]);
+    assert!(!is_error(&answers[0]) && error_of(&answers[1]).starts_with("wait"), "{answers:?}");
+}
+
+/// The node of the phone dies when it has lost its way to one other node. Without the home of the guest it has not delivered the
+/// invitation. Without its keeper it has, and nobody knows.
+async fn invites_and_is_killed(is_delivered: bool) {
+    let mut train = Train::start(&[]).await;
+    let [former, keeper, last] = train.nodes;
+    let mut names = (0..).map(|number| format!("guest{number}"));
+    let name = names.find(|name| train.cluster.home_of_account(last, name) == last).unwrap();
+    train.cluster.add_account(last, &name);
+    let mut guest = Client::must_open(&train.cluster.door(last), &name, "r").await;
+    train.cluster.cut(former, if is_delivered { keeper } else { last }, Passage::closed());
+    let invitation = format!("<x xmlns='{}'><invite to='{}'/></x>", ns::MUC_USER, guest.jid());
+    let is_invitation = |stanza: &Element| stanza.child("x", ns::MUC_USER).is_some();
+    train.phone.send(&format!("<message id='come' to='{ROOM}@{SERVICE}'>{invitation}</message>")).await;
+    if is_delivered {
+        guest.until("the invitation", is_invitation).await;
+    } else {
+        train.phone.ask(&format!("{ROOM}@{SERVICE}/Phone"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+    }
+    train.cluster.kill(former);
+    train.resume_at(last).await;
+    train.phone.send(&format!("<message id='last' to='{ROOM}@{SERVICE}'>{invitation}</message>")).await;
+    guest.until("the last invitation", |stanza| stanza.attribute("id") == Some("last")).await;
+    // Letters may overtake each other, but not by the time that a message takes.
+    train.goes_on().await;
+    guest.ask(&format!("{ROOM}@{SERVICE}"), "get", "<query xmlns='http://jabber.org/protocol/disco#info'/>").await;
+    assert_eq!(guest.passed().iter().filter(|stanza| is_invitation(stanza)).count(), usize::from(!is_delivered));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_invitation_is_not_lost_with_its_node() {
+    invites_and_is_killed(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_invitation_that_its_client_repeats_at_another_node_comes_once() {
+    invites_and_is_killed(true).await;
 }

@@ -196,6 +196,7 @@ impl<H: Clone> Edge<H> {
         self.attends = false;
         for request in std::mem::take(&mut self.relayed).into_values() {
             give_up(&request, &StanzaError::wait("the way to the room's server broke meanwhile; ask again"), sessions, out);
+            sessions.find(&request.session).inspect(|handle| sessions.settled(handle, request.number));
         }
     }
 
@@ -361,6 +362,9 @@ impl<H: Clone> Edge<H> {
         let waiting = self.places.remove(&key).and_then(|place| self.waiting.remove(&place));
         let request = match (waiting, &verdict) {
             (Some(waiting), Verdict::Relayed) => {
+                if let Some((handle, iq)) = sessions.find(&waiting.request.session).zip(waiting.request.ask.stanza()) {
+                    sessions.asked(&handle, number, iq);
+                }
                 self.relayed.insert(key, waiting.request);
                 None
             }
@@ -368,7 +372,10 @@ impl<H: Clone> Edge<H> {
             (None, Verdict::Relayed) => return,
             (Some(waiting), _) => Some(waiting.request),
             (None, _) => match self.relayed.remove(&key) {
-                Some(request) => Some(request),
+                Some(request) => {
+                    sessions.find(&request.session).inspect(|handle| sessions.settled(handle, number));
+                    Some(request)
+                }
                 // The session has had an answer, if only that the outcome is unknown.
                 None => return,
             },

@@ -398,12 +398,9 @@ impl Home {
 
     /// Answers the requests whose questions are settled. If such a request has an answer already, the edge drops this one.
     fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<Output>) {
-        for Settled { asker, at, has_moved, number, mut reply } in settled {
-            // The new edge of a session that has moved does not know the request.
-            let direct = reply.take_if(|_| has_moved).map(|reply| reply.for_receiver(asker.jid.as_str()));
-            let direct = direct.map(|bytes| (asking::direct(asker.clone(), at, bytes), at)).into_iter().collect();
+        for Settled { asker, at, number, reply } in settled {
             let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
-            let soft = Soft { direct, answers: vec![(answer, at)], ..Soft::default() };
+            let soft = Soft { answers: vec![(answer, at)], ..Soft::default() };
             self.barrier.push(soft, self.ahead.proposed());
         }
         self.begin_barrier(out);

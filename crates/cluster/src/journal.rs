@@ -5,11 +5,14 @@
 //! have the rest: see [`crate::Shard::said_to`].
 
 pub mod numbers;
+pub mod questions;
 
 use std::collections::BTreeMap;
 
 use conclave_xmpp::backlog::Excerpt;
 use conclave_xmpp::{FullJid, Timestamp};
+
+use questions::Questions;
 
 /// The feature level from which sessions go on at other nodes.
 pub const SINCE_LEVEL: u32 = 5;
@@ -40,6 +43,8 @@ pub struct Page {
     pub handled: Handled,
     /// The stanzas to its client.
     pub backlog: Excerpt,
+    /// Its IQs to other occupants.
+    pub questions: questions::News,
 }
 
 /// All that one node gives another of a session.
@@ -51,6 +56,8 @@ pub struct Parcel {
     pub handled: Handled,
     /// The stanzas to its client.
     pub backlog: Excerpt,
+    /// Its IQs to other occupants.
+    pub questions: Questions,
 }
 
 /// What seldom changes in a session.
@@ -99,8 +106,8 @@ impl Parcel {
 }
 
 impl From<Parcel> for Page {
-    fn from(Parcel { cover, handled, backlog }: Parcel) -> Page {
-        Page { cover: Some(cover), handled, backlog }
+    fn from(Parcel { cover, handled, backlog, mut questions }: Parcel) -> Page {
+        Page { cover: Some(cover), handled, backlog, questions: questions.news(true) }
     }
 }
 
@@ -120,15 +127,18 @@ impl Journal {
         for (session, page) in batch.pages {
             match (page, self.parcels.get_mut(&session)) {
                 (None, _) => drop(self.parcels.remove(&session)),
-                (Some(Page { cover, handled, backlog }), Some(parcel)) => {
+                (Some(Page { cover, handled, backlog, questions }), Some(parcel)) => {
+                    parcel.questions.fold(questions);
                     parcel.handled = handled;
                     parcel.backlog.fold(backlog);
                     if let Some(cover) = cover {
                         parcel.cover = cover;
                     }
                 }
-                (Some(Page { cover, handled, backlog }), None) => {
-                    self.parcels.extend(cover.map(|cover| (session, Parcel { cover, handled, backlog })));
+                (Some(Page { cover, handled, backlog, questions: news }), None) => {
+                    let mut questions = Questions::default();
+                    questions.fold(news);
+                    self.parcels.extend(cover.map(|cover| (session, Parcel { cover, handled, backlog, questions })));
                 }
             }
         }
@@ -165,7 +175,7 @@ mod tests {
 
     fn page(cover: Option<Cover>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<Page> {
         let backlog = Excerpt { before, end, stanzas: stanzas.iter().copied().cloned().collect(), ..Excerpt::default() };
-        Some(Page { cover, handled: Handled { count: end, early: vec![before] }, backlog })
+        Some(Page { cover, handled: Handled { count: end, early: vec![before] }, backlog, questions: [].into() })
     }
 
     #[test]
@@ -182,6 +192,13 @@ mod tests {
         let cover = Cover { shards: [(1, Some(20)), (2, Some(7))].into(), ..cover() };
         assert_eq!(journal.parcel(5).map(Page::from), page(Some(cover), 1, 3, &[&two, &copy]));
         assert_eq!(journal.parcel(6), None);
+    }
+
+    #[test]
+    fn questions_and_their_ends_travel_in_pages() {
+        let questions = [(1, None), (2, Some(StanzaWriter::new(StanzaName::Iq).finish()))].into();
+        let batch = Batch { pages: vec![(5, page(None, 0, 0, &[]).map(|page| Page { questions, ..page }))], ..Batch::default() };
+        assert_eq!(decode(&encode(&batch)), Ok(batch));
     }
 
     #[test]

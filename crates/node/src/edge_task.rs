@@ -14,7 +14,6 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, Output};
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::delivery::{Attend, ToEdge, ToHome};
-use conclave_muc::Letter;
 use conclave_raft::{Leader, LeaderWatch, Node};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
@@ -73,14 +72,15 @@ pub struct Shared {
     /// Takes stanzas that go back to their senders, because a session could not take them.
     pub bounces: mpsc::Sender<Bounce>,
     /// Takes the letters of rooms to accounts.
-    pub letters: mpsc::Sender<Letter>,
+    pub letters: mpsc::Sender<letters::Posted>,
     /// The figures of this node.
     pub metrics: Arc<Metrics>,
 }
 
 /// What a request holds until it is answered.
+#[derive(Default)]
 struct Waiting {
-    _turn: Turn,
+    turn: Turn,
     done: Option<oneshot::Sender<Option<Verdict>>>,
 }
 
@@ -126,8 +126,11 @@ impl EdgeTask {
                     }
                     None => return,
                 },
-                leader = changed(&mut self.leader) => self.note_leader(leader),
-                Ok(()) = me.changed() => self.driver.note_me(*me.borrow_and_update(), ticks::now()),
+                leader = changed(&mut self.leader) => self.at_one_moment(&journal, |task| task.note_leader(leader)),
+                Ok(()) = me.changed() => {
+                    let me = *me.borrow_and_update();
+                    self.at_one_moment(&journal, |task| task.driver.note_me(me, ticks::now()));
+                }
                 () = &mut alarm, if deadline.is_some() => self.at_one_moment(&journal, EdgeTask::wake),
             }
             self.carry_out();
@@ -152,7 +155,7 @@ impl EdgeTask {
 
     fn ask(&mut self, asked: PendingRequest) {
         let PendingRequest { request, turn, done } = asked;
-        self.waiting.insert((request.session.id, request.number), Waiting { _turn: turn, done });
+        self.waiting.insert((request.session.id, request.number), Waiting { turn, done });
         self.driver.ask(request, ticks::now());
     }
 
@@ -202,19 +205,7 @@ impl EdgeTask {
                 Output::Open { link, node, attend } => self.streams.open(link, self.attend(node, attend)),
                 Output::Say { link, word } => self.streams.say(link, word),
                 Output::Close(link) => self.streams.close(link),
-                Output::Answered { session, number, verdict } => {
-                    match &verdict {
-                        None => self.shared.metrics.refused.count(Refused::NoHome),
-                        Some(Verdict::Letters(all)) => {
-                            all.iter().for_each(|letter| letters::post(&self.shared.letters, letter.clone()))
-                        }
-                        Some(_) => {}
-                    }
-                    if let Some(Waiting { done: Some(done), .. }) = self.waiting.remove(&(session, number)) {
-                        // The connection may be gone already.
-                        let _ = done.send(verdict);
-                    }
-                }
+                Output::Answered { session, number, verdict } => self.answered((session, number), verdict),
                 Output::Bounce(bounce) => {
                     if self.shared.bounces.try_send(bounce).is_err() {
                         debug!(shard = self.shard, "too many stanzas go back at once; this sender is not told");
@@ -229,6 +220,17 @@ impl EdgeTask {
                 }
             }
         }
+    }
+
+    fn answered(&mut self, request: (u64, u64), verdict: Option<Verdict>) {
+        let Waiting { turn, done } = self.waiting.remove(&request).unwrap_or_default();
+        match &verdict {
+            None => self.shared.metrics.refused.count(Refused::NoHome),
+            Some(Verdict::Letters(all)) => letters::post_all(&self.shared.letters, all, request, turn),
+            Some(_) => {}
+        }
+        // The connection may be gone already.
+        let _ = done.map(|done| done.send(verdict));
     }
 
     fn attend(&self, node: u32, attend: Attend) -> Opening {

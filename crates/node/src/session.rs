@@ -90,8 +90,12 @@ impl OpenSession {
         resource: &str,
         shutdown: &CancellationToken,
     ) -> Result<OpenSession, JidError> {
-        let requests = Requests::new(hub.clone(), hub.sessions.begin(account, resource)?, BTreeSet::new());
-        Ok(OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone() })
+        Ok(OpenSession::of(hub, hub.sessions.begin(account, resource)?, shutdown))
+    }
+
+    fn of(hub: &Arc<Hub>, handle: Arc<SessionHandle>, shutdown: &CancellationToken) -> OpenSession {
+        let requests = Requests::new(hub.clone(), handle, BTreeSet::new());
+        OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone() }
     }
 
     /// Whether the cluster has the feature level at which sessions move between nodes.
@@ -108,7 +112,8 @@ impl OpenSession {
         let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
         let account = hub.shard_of(&jid.to_bare());
         let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
-        handle.keep(&hub.journal, Cover { jid, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() }, tally);
+        let cover = Cover { jid, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() };
+        handle.keep(&hub.journal, cover, Default::default(), tally);
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }
 

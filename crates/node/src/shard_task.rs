@@ -19,7 +19,6 @@ use conclave_cluster::home::Reading;
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, Output, ReplicaDriver};
 use conclave_cluster::wire::delivery::ToHome;
-use conclave_muc::Letter;
 use conclave_raft::{Applied, Group, Leader, Leadership, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
@@ -70,7 +69,7 @@ pub struct Shared {
     /// Takes the stanzas between users that did not arrive.
     pub bounces: mpsc::Sender<Bounce>,
     /// Takes the letters of rooms to accounts.
-    pub letters: mpsc::Sender<Letter>,
+    pub letters: mpsc::Sender<crate::letters::Posted>,
     /// Takes the deleted accounts that a shard has cleared.
     pub cleared: mpsc::Sender<Cleared>,
     /// The settings that homes go by.

@@ -1,7 +1,7 @@
 //! The sessions of a node, as an edge sends to them.
 
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Encoded, Session};
+use conclave_xmpp::{BareJid, Encoded, Session, Stanza};
 
 /// The sessions of this node. The owner of their connections implements this.
 pub trait Sessions {
@@ -25,6 +25,12 @@ pub trait Sessions {
 
     /// Notes that a session has taken or lost a seat in a room. The edge may say the same twice.
     fn seated(&self, _session: &Self::Handle, _room: &BareJid, _sits: bool) {}
+
+    /// Notes that the home has passed on an IQ of a session to another occupant.
+    fn asked(&self, _session: &Self::Handle, _number: u64, _iq: &Stanza) {}
+
+    /// Notes that the session has been sent all that it gets in answer to such an IQ.
+    fn settled(&self, _session: &Self::Handle, _number: u64) {}
 
     /// Ends a session because a newer one holds its full JID.
     fn replaced(&self, session: &Self::Handle);

@@ -22,7 +22,6 @@ struct Question {
     number: u64,
     /// The attachment of the session that asked.
     at: Attachment,
-    has_moved: bool,
 }
 
 /// A question that is over.
@@ -32,8 +31,6 @@ pub struct Settled {
     pub asker: Session,
     /// The attachment of that session.
     pub at: Attachment,
-    /// Whether that session has gone to another node since it asked.
-    pub has_moved: bool,
     /// The number of that session's request.
     pub number: u64,
     /// The answer for that session, if there is one.
@@ -45,19 +42,21 @@ impl Questions {
     /// the oldest question, if that is given up for this one.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
         let open = self.open.entry(room.clone()).or_default().entry(iq.asked.jid.clone()).or_default();
-        if open.iter().any(|question| question.number == number && question.iq.asker.id == iq.asker.id) {
+        if let Some(same) = open.iter_mut().find(|question| question.number == number && question.iq.asker.id == iq.asker.id) {
+            // The client may have resumed its session at another node.
+            same.at = at;
             return (false, None);
         }
         let oldest = if open.len() >= OPEN_MAX { open.pop_front() } else { None };
-        open.push_back(Question { iq, number, at, has_moved: false });
+        open.push_back(Question { iq, number, at });
         (true, oldest.map(unanswered))
     }
 
     /// Takes the answer of the session that was asked. Returns `None` if no question waits for it.
     pub fn answered(&mut self, room: &BareJid, asked: &Session, id: &str) -> Option<Settled> {
         let is_it = |question: &Question| question.iq.asked.id == asked.id && question.iq.id == id;
-        let Question { iq, number, at, has_moved } = self.take(room, &asked.jid, is_it).into_iter().next()?;
-        Some(Settled { asker: iq.asker, at, has_moved, number, reply: None })
+        let Question { iq, number, at } = self.take(room, &asked.jid, is_it).into_iter().next()?;
+        Some(Settled { asker: iq.asker, at, number, reply: None })
     }
 
     /// Gives up the questions to all sessions for which `is_there` is true. Their edge has a new stream, and the questions may be
@@ -65,14 +64,6 @@ impl Questions {
     pub fn reconnected(&mut self, is_there: impl Fn(&BareJid, &Session) -> bool) -> Vec<Settled> {
         let rooms: Vec<BareJid> = self.open.keys().cloned().collect();
         rooms.iter().flat_map(|room| self.settle(room, |asked| is_there(room, asked))).collect()
-    }
-
-    /// A session has gone to another node. The answers to its questions follow it. The questions to it are given up, because they
-    /// may be lost at its former node.
-    pub fn moved(&mut self, session: &Session, to: Attachment) -> Vec<Settled> {
-        let all = self.open.values_mut().flat_map(BTreeMap::values_mut).flatten();
-        all.filter(|question| question.iq.asker == *session).for_each(|question| (question.at, question.has_moved) = (to, true));
-        self.reconnected(|_, asked| asked == session)
     }
 
     /// A room has changed. Gives up the questions to sessions that are not there any more, or have lost their connection.
@@ -104,8 +95,8 @@ impl Questions {
 }
 
 fn unanswered(question: Question) -> Settled {
-    let Question { iq, number, at, has_moved } = question;
-    Settled { asker: iq.asker, at, has_moved, number, reply: iq.unanswered }
+    let Question { iq, number, at } = question;
+    Settled { asker: iq.asker, at, number, reply: iq.unanswered }
 }
 
 #[cfg(test)]
@@ -128,8 +119,7 @@ mod tests {
     fn every_question_is_answered_once() {
         let mut questions = Questions::default();
         let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
-        let given_up =
-            |number: usize| unanswered(Question { iq: question(number), number: number as u64, at: AT, has_moved: false });
+        let given_up = |number: usize| unanswered(Question { iq: question(number), number: number as u64, at: AT });
         assert!((0..OPEN_MAX).all(|number| questions.ask(&room, question(number), number as u64, AT) == (true, None)));
         assert_eq!(questions.answered(&room, &asked, "1").unwrap().number, 1);
         assert_eq!(questions.answered(&room, &asked, "1"), None);

@@ -49,8 +49,8 @@ impl Home {
         let answer = Answer { session: session.id, number: request.number, verdict: Verdict::Missed };
         let soft = Soft { answers: vec![(answer, at)], catching_up: Some((session.clone(), resume.after)), ..Soft::default() };
         self.barrier.push(soft, self.ahead.proposed());
-        // The new node drops what it gets before the answer, so the errors for lost questions come after it.
-        let settled = self.questions.moved(session, at);
+        // Questions to the session may be lost at its former node.
+        let settled = self.questions.reconnected(|_, asked| asked == session);
         self.settle(settled, out);
     }
 

@@ -56,13 +56,14 @@ impl Stanzas {
     }
 }
 
-fn encode_page(session: u64, Page { cover, handled, backlog }: &Page, stanzas: &mut Stanzas) -> proto::Page {
+fn encode_page(session: u64, Page { cover, handled, backlog, questions }: &Page, stanzas: &mut Stanzas) -> proto::Page {
     let place = |stanza: &Outgoing| {
         let (Outgoing::Stanza(Encoded { rest: bytes, .. }) | Outgoing::Whole(bytes) | Outgoing::Copy(bytes)) = stanza;
         stanzas.place(bytes, || encode_stanza(stanza))
     };
     let numbered = backlog.stanzas.iter().map(place).collect();
     let held = backlog.held.iter().map(|held| stanzas.place(&held.rest, || encode_stanza(&Outgoing::Stanza(held.clone()))));
+    let rest_of = |error: &Option<Encoded>| error.as_ref().map(|error| error.rest.clone()).unwrap_or_default();
     proto::Page {
         session,
         cover: cover.as_ref().map(encode_cover),
@@ -74,6 +75,7 @@ fn encode_page(session: u64, Page { cover, handled, backlog }: &Page, stanzas: &
         stanzas: numbered,
         is_held_over: backlog.is_held_over,
         held: held.collect(),
+        questions: questions.iter().map(|(number, error)| (*number, rest_of(error))).collect(),
     }
 }
 
@@ -94,7 +96,9 @@ fn decode_page(page: proto::Page, stanzas: &[Outgoing]) -> Decoded<Option<Page>>
         held: page.held.iter().map(held).collect::<Decoded<_>>()?,
     };
     let handled = Handled { count: page.handled, early: page.handled_early };
-    Ok(Some(Page { cover: page.cover.map(|cover| decode_cover(*cover)).transpose()?, handled, backlog }))
+    let error = |rest: Bytes| (!rest.is_empty()).then_some(Encoded { name: StanzaName::Iq, rest });
+    let questions = page.questions.into_iter().map(|(number, rest)| (number, error(rest))).collect();
+    Ok(Some(Page { cover: page.cover.map(|cover| decode_cover(*cover)).transpose()?, handled, backlog, questions }))
 }
 
 fn encode_cover(cover: &Cover) -> Box<proto::Cover> {

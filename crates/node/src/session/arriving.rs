@@ -13,7 +13,9 @@ use std::time::Duration;
 
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::{Ask, Resume, WhichSessions};
+use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::journal::{Cover, Parcel, numbers};
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Jid};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -87,7 +89,7 @@ pub async fn arrive(
         departing::let_go(hub, &former);
     }
     let parcel = hub.peers.fetch(&session, (node, moves.ok_or(NotResumed::Lost)?), client.map(|client| client.has)).await?;
-    let Some(Parcel { mut cover, handled, backlog }) = parcel else {
+    let Some(Parcel { mut cover, handled, backlog, questions }) = parcel else {
         // The holder has nothing of a session that has just gone on to a third node.
         let has_moved = locate(hub, &session.jid.to_bare(), session.id).await?.is_some_and(|now| now.moves != moves);
         return Err(if has_moved { NotResumed::NotNow } else { NotResumed::Lost });
@@ -105,7 +107,7 @@ pub async fn arrive(
     if !planted::is(Bug::DeafAfterMove) {
         hub.sessions.put(&handle);
     }
-    handle.keep(&hub.journal, cover.clone(), tally.clone());
+    handle.keep(&hub.journal, cover.clone(), questions.untold(), tally.clone());
     let requests = Requests::new(hub.clone(), handle.clone(), cover.shards.keys().copied().collect());
     let session = OpenSession { requests, outflow: Default::default(), shutdown: shutdown.clone() };
     let moved = tokio::select! {
@@ -153,6 +155,8 @@ async fn move_here(hub: &Hub, handle: &Arc<SessionHandle>, cover: &Cover, client
         return Err(NotResumed::Lost);
     }
     let _moment = hub.journal.moment();
+    let errors = handle.change_questions(Questions::give_up).unwrap_or_default();
+    errors.into_iter().for_each(|error| handle.push(None, Outgoing::Stanza(error)));
     handle.outbound().end_arrival();
     handle.change_cover(|cover| cover.shards.values_mut().for_each(|after| *after = None));
     Ok(())

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, JidError, Session};
+use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza};
 
 use crate::metrics::Metrics;
 use crate::session::handle::{End, SessionHandle};
@@ -172,6 +172,14 @@ impl conclave_cluster::Sessions for ShardSessions {
 
     fn seated(&self, session: &Arc<SessionHandle>, room: &BareJid, sits: bool) {
         session.rooms().note(room, sits);
+    }
+
+    fn asked(&self, session: &Arc<SessionHandle>, number: u64, iq: &Stanza) {
+        session.change_questions(|questions| questions.ask(number, iq));
+    }
+
+    fn settled(&self, session: &Arc<SessionHandle>, number: u64) {
+        session.change_questions(|questions| questions.settle(number));
     }
 
     fn replaced(&self, session: &Arc<SessionHandle>) {

@@ -147,7 +147,7 @@ fn edges(
     (sessions, keeper): (Arc<SessionTable>, Keeper),
     replicas: Arc<Replicas>,
     metrics: Arc<Metrics>,
-    (letters, bounces, bounced): (mpsc::Sender<conclave_muc::Letter>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
+    (letters, bounces, bounced): (mpsc::Sender<letters::Posted>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
 ) -> Arc<Hub> {
     let shards = cluster.meta().borrow().shards();
     let missed = watch::Sender::new(BTreeSet::new());
