@@ -127,6 +127,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
+        name: "probe-overtaken",
+        what: "The answer to a probe says \"available\" after the occupant has left.",
+        proofs: &[Proof::Test { promise: "I14", command: "--test order a_probe" }],
+    },
+    Planted {
         name: "pulse-trusted",
         what: "Leaders and followers trust a pulse a hundred times too long.",
         proofs: &[
@@ -174,6 +179,11 @@ pub const PLANTED: &[Planted] = &[
             promises: &["I1", "I3"],
             complaint: Some("A node must not go on with less than it acknowledged"),
         }],
+    },
+    Planted {
+        name: "untaken-after-resume",
+        what: "A message that a resumed session has got also goes the way of those that nobody took.",
+        proofs: &[Proof::Test { promise: "I17", command: "--test resumed one_way" }],
     },
     Planted {
         name: "whisper-astray",

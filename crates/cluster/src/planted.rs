@@ -55,6 +55,10 @@ pub enum Bug {
     RepeatsForgotten,
     /// The home takes requests from a node that has their session no more.
     FormerNodeHeard,
+    /// The answer to a presence probe leaves after the next entry, which may take that presence back.
+    ProbeOvertaken,
+    /// A resumption does not clear the note that a session has left messages untaken.
+    UntakenAfterResume,
 }
 
 /// All bugs, by name.
@@ -80,6 +84,8 @@ pub const BUGS: &[(&str, Bug)] = &[
     ("snapshot-without-repeats", Bug::SnapshotWithoutRepeats),
     ("repeats-forgotten", Bug::RepeatsForgotten),
     ("former-node-heard", Bug::FormerNodeHeard),
+    ("probe-overtaken", Bug::ProbeOvertaken),
+    ("untaken-after-resume", Bug::UntakenAfterResume),
 ];
 
 /// Every Nth frame is lost.

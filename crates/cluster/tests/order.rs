@@ -259,3 +259,19 @@ fn an_entry_that_cannot_be_read_is_never_skipped() {
     let mut bench = Bench::new();
     assert!(bench.replica.committed(2, b"\xff", 0, &mut Vec::new()).is_err());
 }
+
+#[test]
+fn a_probe_leaves_no_ghost() {
+    bench::finds("probe-overtaken", || {
+        let mut bench = Bench::new();
+        for (who, stanza) in [("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))] {
+            bench.ask(who, stanza);
+        }
+        bench.commit_all();
+        let mut sent = bench.ask("ann", Element::new("presence", ns::CLIENT).with("to", "r@c/Bob").with("type", "probe"));
+        sent.extend(bench.leave("bob"));
+        sent.extend(bench.commit_all());
+        let is_there: Vec<bool> = sent.iter().map(|presence| !presence.contains("unavailable")).collect();
+        assert!(is_there.starts_with(&[true, false]) && is_there.ends_with(&[false]), "{sent:?}");
+    });
+}

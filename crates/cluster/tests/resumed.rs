@@ -171,6 +171,25 @@ fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
 }
 
 #[test]
+fn a_message_to_a_session_without_a_node_goes_one_way() {
+    bench::finds("untaken-after-resume", || {
+        for is_resumed in [false, true] {
+            let mut bench = with_a_session_whose_node_has_restarted();
+            let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
+            let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
+            bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+            if is_resumed {
+                bench.put("bob", Ask::Resume(Resume { moves: 1, after, of_account: true, shards: 2 }));
+            }
+            bench.commit_all();
+            bench.replica.tick(5000, bench.context.now, &mut out);
+            let returned = out.iter().filter(|output| matches!(output, Output::Bounce(_))).count();
+            assert_eq!(returned, usize::from(!is_resumed));
+        }
+    });
+}
+
+#[test]
 fn an_administrator_ends_a_session_that_waits_for_its_client() {
     let mut bench = with_a_session_whose_node_has_restarted();
     bench.put("node", Ask::EndSessions(vec![session("bob")]));

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use conclave_muc::{Effect, Letter};
+use conclave_muc::{Effect, Letter, What};
 use conclave_xmpp::{Attachment, BareJid, Session};
 
 use crate::delivery::answer::Answer;
@@ -34,6 +34,13 @@ pub struct Soft {
     pub catching_up: Option<(Session, u64)>,
 }
 
+impl Soft {
+    fn shows_presence(&self) -> bool {
+        let mut effects = self.room.iter().flat_map(|(_, effects)| effects);
+        effects.any(|effect| matches!(effect, Effect::Send { what: What::Presence(_), .. }))
+    }
+}
+
 /// The queue of everything that waits for a proof.
 #[derive(Debug, Default)]
 pub struct Barrier {
@@ -56,7 +63,8 @@ struct Waiting {
 impl Barrier {
     /// Puts an item at the end of the queue. `proposed` is the number of proposals so far.
     pub fn push(&mut self, soft: Soft, proposed: u64) {
-        self.waiting.push_back(Waiting { after: proposed, barrier: self.next.max(1), soft });
+        let after = proposed + u64::from(planted::is(Bug::ProbeOvertaken) && soft.shows_presence());
+        self.waiting.push_back(Waiting { after, barrier: self.next.max(1), soft });
         self.next = self.next.max(1);
     }
 

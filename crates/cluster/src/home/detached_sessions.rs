@@ -7,6 +7,7 @@ use super::undelivered::UNCERTAIN_MS;
 use super::{Home, Output};
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
+use crate::planted::{self, Bug};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
@@ -42,6 +43,7 @@ impl Home {
                 }
                 // A newer session has taken the resource.
                 None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
+                Some(_) if planted::is(Bug::UntakenAfterResume) => {}
                 Some(_) | None => continue,
             }
             let since = self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS);

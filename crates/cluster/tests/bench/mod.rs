@@ -178,6 +178,19 @@ impl Bench {
     }
 }
 
+/// A story passes, and fails with the bug that it is there to find. The bug is in the whole process meanwhile, so it must be one
+/// that no other test of the file meets.
+pub fn finds(_bug: &str, story: fn()) {
+    story();
+    #[cfg(feature = "planted")]
+    {
+        assert!(conclave_cluster::planted::plant(_bug), "there is no bug {_bug}");
+        let played = std::panic::catch_unwind(story);
+        conclave_cluster::planted::plant("");
+        assert!(played.is_err(), "{_bug} is not found");
+    }
+}
+
 pub fn open() -> Element {
     submit(Element::new("x", ns::DATA))
 }
