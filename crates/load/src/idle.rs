@@ -1,13 +1,21 @@
 //! The memory that an idle session costs.
 
+use std::time::Duration;
+
+use tokio::time::sleep;
+
 use crate::Result;
 use crate::client::Client;
 use crate::cluster::Clusters;
 
-const SESSIONS: usize = 3000;
+/// So many that the megabytes by which a state store grows at once do not matter.
+const SESSIONS: usize = 15_000;
 
 /// These come first, and do not count. They cause costs that all sessions share, such as the first checkpoints.
 const EARLIER: usize = 2000;
+
+/// Each group has made its checkpoint after this time.
+const QUIET: Duration = Duration::from_secs(12);
 
 /// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their keeper.
 pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
@@ -21,9 +29,11 @@ pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
             }
             clients.push(client);
             if number == EARLIER {
+                sleep(QUIET).await;
                 before = cluster.processes().resident()?;
             }
         }
+        sleep(QUIET).await;
         let after = cluster.processes().resident()?;
         let per_session = (after as f64 - before as f64) / SESSIONS as f64;
         println!(
