@@ -221,7 +221,7 @@ impl Shard {
         let known = self.rooms.remove(jid).or_else(|| self.graves.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone()));
         self.dirty.room(jid, &room);
-        let (listed, occupants) = (room.listed_occupants(), room.occupant_count());
+        let occupants = room.occupant_count();
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = (!is_talk).then(|| room.seated());
         let effects = match &entry.change {
@@ -233,7 +233,9 @@ impl Shard {
             _ => room.apply_and_archive(entry, &mut folded.archived),
         };
         self.dirty.reaffiliated(&room);
-        self.directory.note(jid, listed, room.listed_occupants());
+        if !is_talk {
+            self.directory.note(jid, room.listing());
+        }
         self.occupants = self.occupants + room.occupant_count() - occupants;
         self.note_seats(jid, &effects);
         let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
@@ -355,7 +357,7 @@ impl Shard {
 
     /// Derives from the rooms who sits where, and which of them are listed, because that is not stored.
     pub(crate) fn seat_all(&mut self) {
-        self.directory = Directory::of(self.rooms.iter().filter_map(|(jid, room)| Some((jid, room.listed_occupants()?))));
+        self.directory = Directory::of(self.rooms.values().filter_map(Room::listing));
         self.occupants = self.rooms.values().map(Room::occupant_count).sum();
         for (jid, room) in &self.rooms {
             let mut seats = Seats::default();

@@ -91,7 +91,7 @@ fn public_rooms_are_read_as_the_home_told_them() {
     let details = ListingDetails { description: "d".into(), lang: "en".into(), occupants: 0, open: true, non_anonymous: true };
     let old = Listing { jid: bare("a@c"), name: "A".into(), details: None };
     let rooms = vec![old.clone(), Listing { details: Some(details), ..old }];
-    let page = RoomPage { rooms: rooms.clone(), index: 3, count: 8 };
+    let page = RoomPage { rooms: rooms.iter().cloned().map(Into::into).collect(), index: 3, count: 8 };
     for verdict in [Verdict::Listings(rooms), Verdict::RoomPage(page)] {
         let answers = vec![Answer { session: 7, number: 1, verdict }];
         let frame = EncodedFrame { answers, ..EncodedFrame::default() };

@@ -23,6 +23,7 @@ fn stanzas() -> impl Strategy<Value = Element> {
     let leave = Element::new("presence", ns::CLIENT).with("to", "r@c/A").with("type", "unavailable");
     let mut all = vec![join("A"), join("A"), join("B"), open(), open(), leave];
     all.extend(["0", "1"].map(|value| configure("muc#roomconfig_publicroom", value)));
+    all.extend(["Garden", ""].map(|name| configure("muc#roomconfig_roomname", name)));
     for (jid, affiliation) in [("x@h", "member"), ("x@h", "outcast"), ("x@h", "none"), ("y@h", "admin"), ("bob@h", "outcast")] {
         let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation);
         let query = Element::new("query", ns::MUC_ADMIN).with_child(item);

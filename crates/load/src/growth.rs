@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::Result;
 use crate::client::{Client, entering, of_owner};
 use crate::cluster::Clusters;
+use crate::figures::Figures;
 use crate::room::address;
 
 /// How often a thing is done for one figure.
@@ -28,7 +29,7 @@ pub enum Thing {
     Shards,
     /// A change of one account with its checkpoint, among 10,000 and among 1,000,000; in this process
     Accounts,
-    /// A page of the list of rooms, among 300, 3,000 and 30,000
+    /// A page of the list of rooms, among 300 and among 30,000, in turns
     Rooms,
     /// A change of one affiliation, among 200 and among 20,000
     Affiliations,
@@ -87,35 +88,49 @@ fn accounts() -> Result<()> {
 }
 
 async fn rooms(clusters: &Clusters) -> Result<()> {
+    const ROUNDS: usize = 9;
+    let mut services = Vec::new();
+    for size in [300, 30_000] {
+        let cluster = clusters.start_with(1, &[("CONCLAVE_ROOMS_MAX", "100000")]).await?;
+        let mut client = Client::bind(cluster.nodes[0].c2s, 0).await?;
+        make_rooms(&mut client, size).await?;
+        services.push((size, cluster, client, Vec::new()));
+    }
+    sleep(QUIET).await;
+    for _ in 0..ROUNDS {
+        for (size, cluster, client, costs) in &mut services {
+            let pages = async {
+                for number in 0..TIMES {
+                    let after = address(&format!("r{:05}", number * (*size - 100) / TIMES));
+                    client.exchange(&page_after(&format!("<after>{after}</after>")), &format!("<count>{size}</count>")).await?;
+                }
+                Ok(TIMES)
+            };
+            costs.push(cluster.processes().spent_on(pages).await?);
+        }
+    }
+    for (size, cluster, _, costs) in services {
+        println!("{size} rooms, a page of 100: {}", Figures::new(costs, "us"));
+        cluster.kill();
+    }
+    Ok(())
+}
+
+async fn make_rooms(client: &mut Client, rooms: usize) -> Result<()> {
     /// So many rooms are made at once.
     const AT_ONCE: usize = 20;
-    let cluster = clusters.start_with(1, &[("CONCLAVE_ROOMS_MAX", "100000")]).await?;
-    let (mut client, mut made) = (Client::bind(cluster.nodes[0].c2s, 0).await?, 0);
     let field = |name: &str| format!("<field var='muc#roomconfig_{name}'><value>1</value></field>");
     let listed = format!("<x xmlns='jabber:x:data' type='submit'>{}{}</x>", field("persistentroom"), field("publicroom"));
     let make = |number: usize| {
         let room = address(&format!("r{number:05}"));
         format!("{}{}<presence type='unavailable' to='{room}/n0'/>", entering(&room, 0, 0), of_owner(&room, &listed))
     };
-    for size in [300, 3_000, 30_000] {
-        while made < size {
-            client.mouth.write_all((made..made + AT_ONCE).map(make).collect::<String>().as_bytes()).await?;
-            for _ in 0..AT_ONCE {
-                client.ear.until("type='unavailable'").await?;
-            }
-            made += AT_ONCE;
+    for made in (0..rooms).step_by(AT_ONCE) {
+        client.mouth.write_all((made..made + AT_ONCE).map(make).collect::<String>().as_bytes()).await?;
+        for _ in 0..AT_ONCE {
+            client.ear.until("type='unavailable'").await?;
         }
-        sleep(QUIET).await;
-        let pages = async {
-            for number in 0..TIMES {
-                let after = address(&format!("r{:05}", number * (size - 100) / TIMES));
-                client.exchange(&page_after(&format!("<after>{after}</after>")), &format!("<count>{size}</count>")).await?;
-            }
-            Ok(TIMES)
-        };
-        println!("{size} rooms: {:.0} us for a page of 100", cluster.processes().spent_on(pages).await?);
     }
-    cluster.kill();
     Ok(())
 }
 

@@ -98,10 +98,11 @@ pub fn list(stanza: &Stanza, query: &RoomQuery, page: &RoomPage) -> Option<Encod
     let has_set = asked.child("set", ns::RSM).is_some() || page.rooms.len() < page.count;
     let set = has_set.then(|| {
         let ends = page.rooms.first().zip(page.rooms.last()).map(|(first, last)| (query.order.key(first), query.order.key(last)));
-        let ends = ends.as_ref().map(|(first, last)| (first.as_str(), last.as_str()));
+        let ends = ends.as_ref().map(|(first, last)| (&**first, &**last));
         result_set::set(ends, page.index, page.count)
     });
-    let payload = Element::new(name, asked.namespace()).with_children(page.rooms.iter().map(item)).with_children(set);
+    let payload =
+        Element::new(name, asked.namespace()).with_children(page.rooms.iter().map(|room| item(room))).with_children(set);
     Some(iq.result(Some(&payload)))
 }
 

@@ -3,6 +3,10 @@
 //! The rooms are in many shards. Each shard answers [`RoomQuery::of_one_shard`] with a page of its own, and [`RoomQuery::join`]
 //! makes one page of them.
 
+use std::borrow::Cow;
+use std::cmp::{Ordering, Reverse};
+use std::sync::Arc;
+
 use conclave_xmpp::result_set::{PageRequest, Place};
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError};
 
@@ -71,7 +75,7 @@ pub enum RoomOrder {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RoomPage {
     /// The rooms, in order.
-    pub rooms: Vec<Listing>,
+    pub rooms: Vec<Arc<Listing>>,
     /// The number of rooms before them that the query finds.
     pub index: usize,
     /// The number of all rooms that the query finds.
@@ -81,22 +85,16 @@ pub struct RoomPage {
 impl Room {
     /// The room's entry in the list of rooms, if the room is public and has been configured.
     pub fn listing(&self) -> Option<Listing> {
-        let (occupants, existing) = self.listed_occupants().zip(self.existing.as_deref())?;
+        let existing = self.existing.as_deref().filter(|existing| existing.config.public && existing.locked.is_none())?;
         let config = &existing.config;
         let details = ListingDetails {
             description: config.description.clone(),
             lang: config.lang.clone(),
-            occupants,
+            occupants: u32::try_from(existing.occupants.size()).unwrap_or(u32::MAX),
             open: config.is_open_to_all(),
             non_anonymous: config.non_anonymous,
         };
         Some(Listing { jid: self.jid().clone(), name: self.name_of(existing), details: Some(details) })
-    }
-
-    /// The number of occupants, if the list of rooms has the room.
-    pub fn listed_occupants(&self) -> Option<u32> {
-        let existing = self.existing.as_deref().filter(|existing| existing.config.public && existing.locked.is_none())?;
-        Some(u32::try_from(existing.occupants.size()).unwrap_or(u32::MAX))
     }
 }
 
@@ -107,8 +105,9 @@ const PAGE_ROOMS_MAX: usize = 100;
 /// knows in which shards they are. Pages that are asked for by `after` and `before` cost the same wherever they are.
 const INDEX_MAX: usize = 2000;
 
-/// A shard is asked for twice its share of a page, and for so many rooms more.
-const SHARE_MARGIN: usize = 8;
+/// A shard is asked for its share of a page, and for so many standard deviations more. With 16 shards, that is too little for
+/// three pages in a thousand.
+const SHARE_DEVIATIONS: usize = 4;
 
 /// The page of rooms that a client asks for.
 pub(crate) fn page_asked(set: Option<&Element>) -> Result<PageRequest, StanzaError> {
@@ -131,11 +130,18 @@ impl RoomQuery {
 
     /// The page that the query finds among these rooms, which may have any order.
     pub fn page_of(&self, rooms: Vec<Listing>) -> RoomPage {
-        let found = rooms.into_iter().filter(|room| self.finds(room));
-        let mut found: Vec<(String, Listing)> = found.map(|room| (self.order.key(&room), room)).collect();
-        found.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        let (range, count) = (self.page.range(&found, |(key, _)| key), found.len());
-        RoomPage { index: range.start, count, rooms: found.drain(range).map(|(_, room)| room).collect() }
+        self.sort_and_cut(rooms.into_iter().filter(|room| self.finds(room)).map(Arc::new).collect())
+    }
+
+    fn sort_and_cut(&self, mut found: Vec<Arc<Listing>>) -> RoomPage {
+        found.sort_by(|one, other| self.order.compare(one, other));
+        self.cut(&found)
+    }
+
+    /// The page among all rooms that the query finds, which are in its order.
+    pub(crate) fn cut(&self, found: &[Arc<Listing>]) -> RoomPage {
+        let range = self.page.range(found, |room| self.order.key(room));
+        RoomPage { index: range.start, count: found.len(), rooms: found[range].to_vec() }
     }
 
     /// The query for one shard. Its page has all rooms of the shard that may be on the page of the whole service.
@@ -152,36 +158,34 @@ impl RoomQuery {
     /// rooms evenly, so [`RoomQuery::has_enough`] nearly always.
     pub fn of_a_share(&self, shards: usize) -> RoomQuery {
         let mut query = self.of_one_shard();
-        query.page.max = query.page.max.min(2 * query.page.max / shards.max(1) + SHARE_MARGIN);
+        let share = query.page.max.div_ceil(shards.max(1));
+        query.page.max = query.page.max.min(share + SHARE_DEVIATIONS * share.isqrt() + 1);
         query
     }
 
-    /// Whether no shard has left out a room that may be on the page of the whole service.
-    pub fn has_enough(&self, pages: &[RoomPage]) -> bool {
-        let wanted = self.of_one_shard().page.max;
+    /// Whether no shard has left out a room that belongs on the page that is `joined` of theirs.
+    pub fn has_enough(&self, pages: &[RoomPage], joined: &RoomPage) -> bool {
         let is_forwards = matches!(self.page.place, Place::Index(_) | Place::After(_));
-        let keys = |page: &RoomPage| page.rooms.iter().map(|room| self.order.key(room)).collect::<Vec<_>>();
-        let all: Vec<String> = pages.iter().flat_map(keys).collect();
+        let is_full = joined.rooms.len() == self.page.max;
         // All rooms that a shard has left out lie beyond the furthest one that it has named.
         pages.iter().all(|page| {
-            let (has_more, furthest) = match is_forwards {
-                true => (page.index + page.rooms.len() < page.count, page.rooms.last()),
-                false => (page.index > 0, page.rooms.first()),
+            let (has_more, ends) = match is_forwards {
+                true => (page.index + page.rooms.len() < page.count, joined.rooms.last().zip(page.rooms.last())),
+                false => (page.index > 0, page.rooms.first().zip(joined.rooms.first())),
             };
-            let Some(furthest) = furthest.filter(|_| has_more).map(|room| self.order.key(room)) else { return true };
-            let is_nearer = |key: &&String| if is_forwards { **key <= furthest } else { **key >= furthest };
-            all.iter().filter(is_nearer).take(wanted).count() == wanted
+            let reaches = is_full && ends.is_some_and(|(earlier, later)| self.order.compare(earlier, later).is_le());
+            !has_more || reaches || page.rooms.len() >= self.of_one_shard().page.max
         })
     }
 
     /// Makes one page of those that all shards have answered.
-    pub fn join(&self, pages: Vec<RoomPage>) -> RoomPage {
+    pub fn join(&self, pages: &[RoomPage]) -> RoomPage {
         let (before, count) = (pages.iter().map(|page| page.index).sum::<usize>(), pages.iter().map(|page| page.count).sum());
-        let page = self.page_of(pages.into_iter().flat_map(|page| page.rooms).collect());
+        let page = self.sort_and_cut(pages.iter().flat_map(|page| &page.rooms).cloned().collect());
         RoomPage { index: before + page.index, count, ..page }
     }
 
-    fn finds(&self, room: &Listing) -> bool {
+    pub(crate) fn finds(&self, room: &Listing) -> bool {
         if self.words.is_empty() {
             return true;
         }
@@ -195,16 +199,24 @@ impl RoomQuery {
 
 impl RoomOrder {
     /// The text by which the rooms are sorted. Pages begin and end at such texts, so each room has its own.
-    pub(crate) fn key(self, room: &Listing) -> String {
-        self.key_of(&room.jid, room.details.as_ref().map_or(0, |details| details.occupants))
+    pub(crate) fn key(self, room: &Listing) -> Cow<'_, str> {
+        match self {
+            RoomOrder::Address => room.jid.as_str().into(),
+            // Ten digits have room for every number, and higher numbers of occupants give lower texts.
+            RoomOrder::Occupants => format!("{:010} {}", u32::MAX - room.occupants(), room.jid).into(),
+        }
     }
 
-    pub(crate) fn key_of(self, room: &BareJid, occupants: u32) -> String {
-        match self {
-            RoomOrder::Address => room.to_string(),
-            // Ten digits have room for every number, and higher numbers of occupants give lower texts.
-            RoomOrder::Occupants => format!("{:010} {room}", u32::MAX - occupants),
-        }
+    /// Compares two rooms as their keys do.
+    pub(crate) fn compare(self, one: &Listing, other: &Listing) -> Ordering {
+        let rank = |room: &Listing| Reverse(if self == RoomOrder::Occupants { room.occupants() } else { 0 });
+        rank(one).cmp(&rank(other)).then_with(|| one.jid.as_str().cmp(other.jid.as_str()))
+    }
+}
+
+impl Listing {
+    fn occupants(&self) -> u32 {
+        self.details.as_ref().map_or(0, |details| details.occupants)
     }
 }
 
@@ -224,7 +236,7 @@ mod tests {
         let names = ["a", "b", "c", "d", "e", "f", "g"];
         let rooms: Vec<Listing> = names.iter().zip([3, 0, 9, 3, 1, 0, 3]).map(|(name, number)| room(name, number)).collect();
         for order in [RoomOrder::Address, RoomOrder::Occupants] {
-            let third = order.key(&rooms[2]);
+            let third = order.key(&rooms[2]).into_owned();
             let places = [
                 Place::Index(0),
                 Place::Index(3),
@@ -239,7 +251,27 @@ mod tests {
                     let rooms = rooms.iter().enumerate().filter(|(number, _)| number * number % 3 == shard).map(|(_, room)| room);
                     query.of_one_shard().page_of(rooms.cloned().collect())
                 };
-                assert_eq!(query.join((0..3).map(of_shard).collect()), query.page_of(rooms.clone()), "{query:?}");
+                assert_eq!(query.join(&[0, 1, 2].map(of_shard)), query.page_of(rooms.clone()), "{query:?}");
+            }
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn shares_that_are_enough_make_the_right_page(
+            shards in proptest::collection::vec(0..8usize, 0..120), crowded in 1..9usize, at in 0..120usize, max in 0..60usize,
+        ) {
+            let rooms: Vec<Listing> = (0..shards.len()).map(|number| room(&format!("r{number:03}"), 1)).collect();
+            let key = format!("r{at:03}@c");
+            for place in [Place::Index(at), Place::After(key.clone()), Place::Before(key), Place::Last] {
+                let query = RoomQuery::all(PageRequest { place, max });
+                let of_shard = |shard: usize| {
+                    let rooms = rooms.iter().zip(&shards).filter(|(_, its)| *its % crowded == shard);
+                    query.of_a_share(8).page_of(rooms.map(|(room, _)| room.clone()).collect())
+                };
+                let pages: Vec<RoomPage> = (0..8).map(of_shard).collect();
+                let joined = query.join(&pages);
+                proptest::prop_assert!(!query.has_enough(&pages, &joined) || joined == query.page_of(rooms.clone()), "{query:?}");
             }
         }
     }
@@ -257,8 +289,8 @@ mod tests {
                     query.of_a_share(8).page_of(rooms.map(|(_, room)| room.clone()).collect())
                 };
                 let pages: Vec<RoomPage> = (0..8).map(of_shard).collect();
-                assert_eq!(query.has_enough(&pages), is_enough, "{query:?}");
-                assert_eq!(query.join(pages) == query.page_of(rooms.clone()), is_enough, "{query:?}");
+                assert_eq!(query.has_enough(&pages, &query.join(&pages)), is_enough, "{query:?}");
+                assert_eq!(query.join(&pages) == query.page_of(rooms.clone()), is_enough, "{query:?}");
             }
         }
     }

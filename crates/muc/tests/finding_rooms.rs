@@ -33,8 +33,8 @@ fn ask(payload: &str) -> String {
     let answer = match discovery::reply(&stanza, &contacts, "4d1ce") {
         Reply::Now(answer) => answer,
         Reply::Rooms(query) => {
-            let shards = rooms().chunks(2).map(|rooms| query.of_one_shard().page_of(rooms.to_vec())).collect();
-            discovery::list(&stanza, &query, &query.join(shards))
+            let shards: Vec<_> = rooms().chunks(2).map(|rooms| query.of_one_shard().page_of(rooms.to_vec())).collect();
+            discovery::list(&stanza, &query, &query.join(&shards))
         }
     };
     let answer = format!("{:?}", answer.unwrap()).replace(" xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'", "");

@@ -209,7 +209,8 @@ impl Hub {
     /// The page that a client wants of the public rooms of all shards; or the shards that cannot be reached.
     pub async fn room_page(&self, query: &RoomQuery) -> Result<RoomPage, Vec<u16>> {
         let shares = self.pages(&query.of_a_share(self.map.shards().into())).await?;
-        Ok(query.join(if query.has_enough(&shares) { shares } else { self.pages(&query.of_one_shard()).await? }))
+        let page = query.join(&shares);
+        Ok(if query.has_enough(&shares, &page) { page } else { query.join(&self.pages(&query.of_one_shard()).await?) })
     }
 
     async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {

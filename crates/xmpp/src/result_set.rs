@@ -1,5 +1,6 @@
 //! Result sets (XEP-0059): long lists in pages.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use crate::{Condition, Element, ErrorKind, StanzaError, ns};
@@ -51,13 +52,13 @@ impl PageRequest {
     }
 
     /// The part of `list` that is on the page. `list` is sorted by `key`.
-    pub fn range<T>(&self, list: &[T], key: impl Fn(&T) -> &str) -> Range<usize> {
+    pub fn range<T>(&self, list: &[T], key: impl Fn(&T) -> Cow<'_, str>) -> Range<usize> {
         let forwards = |start: usize| start.min(list.len())..start.saturating_add(self.max).min(list.len());
         let backwards = |end: usize| end.saturating_sub(self.max)..end;
         match &self.place {
             Place::Index(index) => forwards(*index),
-            Place::After(after) => forwards(list.partition_point(|item| key(item) <= after.as_str())),
-            Place::Before(before) => backwards(list.partition_point(|item| key(item) < before.as_str())),
+            Place::After(after) => forwards(list.partition_point(|item| *key(item) <= **after)),
+            Place::Before(before) => backwards(list.partition_point(|item| *key(item) < **before)),
             Place::Last => backwards(list.len()),
         }
     }
@@ -70,7 +71,7 @@ pub fn page<'a, T>(
     request: Option<&Element>,
     max: usize,
 ) -> Result<Page<'a, T>, StanzaError> {
-    let range = PageRequest::read(request, max)?.range(list, &key);
+    let range = PageRequest::read(request, max)?.range(list, |item| key(item).into());
     let items = &list[range.clone()];
     // A list that does not fit says so by its set, so that a client can ask for the rest.
     let has_set = request.is_some() || items.len() < list.len();

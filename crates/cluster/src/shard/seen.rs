@@ -16,7 +16,7 @@ impl Shard {
 
     /// The page of the public rooms that a query finds.
     pub fn room_page(&self, query: &RoomQuery) -> RoomPage {
-        self.directory.page(query, |jid| self.rooms.get(jid)?.listing())
+        self.directory.page(query)
     }
 
     /// One room, or all rooms, as administrators see them.

@@ -27,11 +27,19 @@ pub(super) fn decode(listing: proto::Listing) -> Listing {
 }
 
 pub(super) fn encode_page(page: &RoomPage) -> proto::RoomPage {
-    proto::RoomPage { rooms: page.rooms.iter().map(encode).collect(), index: page.index as u64, count: page.count as u64 }
+    proto::RoomPage {
+        rooms: page.rooms.iter().map(|room| encode(room)).collect(),
+        index: page.index as u64,
+        count: page.count as u64,
+    }
 }
 
 pub(super) fn decode_page(page: proto::RoomPage) -> RoomPage {
-    RoomPage { rooms: page.rooms.into_iter().map(decode).collect(), index: size(page.index), count: size(page.count) }
+    RoomPage {
+        rooms: page.rooms.into_iter().map(|room| decode(room).into()).collect(),
+        index: size(page.index),
+        count: size(page.count),
+    }
 }
 
 pub(super) fn encode_query(query: &RoomQuery) -> proto::RoomQuery {
