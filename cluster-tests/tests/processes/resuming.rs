@@ -264,7 +264,7 @@ async fn invites_and_is_killed(is_delivered: bool) {
     let name = names.find(|name| train.cluster.home_of_account(last, name) == last).unwrap();
     train.cluster.add_account(last, &name);
     let mut guest = Client::must_open(&train.cluster.door(last), &name, "r").await;
-    train.cluster.cut(former, if is_delivered { keeper } else { last }, Passage::closed());
+    train.cluster.cut(former, if is_delivered { keeper } else { last }, Passage::held());
     let invitation = format!("<x xmlns='{}'><invite to='{}'/></x>", ns::MUC_USER, guest.jid());
     let is_invitation = |stanza: &Element| stanza.child("x", ns::MUC_USER).is_some();
     train.phone.send(&format!("<message id='come' to='{ROOM}@{SERVICE}'>{invitation}</message>")).await;
