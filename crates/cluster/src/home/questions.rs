@@ -54,7 +54,10 @@ impl Questions {
 
     /// Takes the answer of the session that was asked. Returns `None` if no question waits for it.
     pub fn answered(&mut self, room: &BareJid, asked: &Session, id: &str) -> Option<Settled> {
-        let is_it = |question: &Question| question.iq.asked.id == asked.id && question.iq.id == id;
+        // A client may use an id twice. Each answer is for the oldest of those questions.
+        let mut is_first = true;
+        let is_it =
+            |question: &Question| question.iq.asked.id == asked.id && question.iq.id == id && std::mem::take(&mut is_first);
         let Question { iq, number, at } = self.take(room, &asked.jid, is_it).into_iter().next()?;
         Some(Settled { asker: iq.asker, at, number, reply: None })
     }
@@ -79,7 +82,7 @@ impl Questions {
     }
 
     /// Takes out the questions to a session for which `is_so` is true.
-    fn take(&mut self, room: &BareJid, asked: &FullJid, is_so: impl Fn(&Question) -> bool) -> Vec<Question> {
+    fn take(&mut self, room: &BareJid, asked: &FullJid, is_so: impl FnMut(&Question) -> bool) -> Vec<Question> {
         let Some(of_room) = self.open.get_mut(room) else { return Vec::new() };
         let Some(open) = of_room.get_mut(asked) else { return Vec::new() };
         let (taken, left) = std::mem::take(open).into_iter().partition::<VecDeque<_>, _>(is_so);
@@ -133,6 +136,15 @@ mod tests {
         assert!(!left.contains(&given_up(1)), "what was answered is not answered again");
         assert_eq!(questions.changed(&room, |_| false), []);
         assert!(questions.open.is_empty());
+    }
+
+    #[test]
+    fn two_questions_with_one_id_have_an_answer_each() {
+        let mut questions = Questions::default();
+        let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
+        (1..=2).for_each(|number| drop(questions.ask(&room, question(7), number, AT)));
+        let answered = [(); 3].map(|()| questions.answered(&room, &asked, "7").map(|settled| settled.number));
+        assert_eq!(answered, [Some(1), Some(2), None]);
     }
 
     #[test]
