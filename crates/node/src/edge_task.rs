@@ -226,7 +226,7 @@ impl EdgeTask {
         let Waiting { turn, done } = self.waiting.remove(&request).unwrap_or_default();
         match &verdict {
             None => self.shared.metrics.refused.count(Refused::NoHome),
-            Some(Verdict::Letters(all)) => letters::post_all(&self.shared.letters, all, request, turn),
+            Some(Verdict::Letters(all)) => letters::post_all(&self.shared, all, request, turn),
             Some(_) => {}
         }
         // The connection may be gone already.

@@ -4,14 +4,16 @@ use std::sync::{Arc, Weak};
 
 use conclave_cluster::delivery::request::Ask;
 use conclave_cluster::journal::numbers;
-use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_muc::Letter;
-use conclave_xmpp::{BareJid, Message, Stanza};
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{BareJid, Jid, Message, Stanza};
 use tokio::sync::{Semaphore, mpsc};
 use tracing::{debug, warn};
 
+use crate::edge_task::Shared;
 use crate::hub::Hub;
 use crate::session::asking_as::ask_once_as;
+use crate::session::table::SessionTable;
 use crate::session::tally::Turn;
 
 /// A letter on its way.
@@ -19,33 +21,35 @@ use crate::session::tally::Turn;
 pub struct Posted {
     letter: Letter,
     /// See [`numbers::of_letter`]; `None` if no request repeats the letter.
-    ids: Option<[u64; 2]>,
-    /// The stanza that led to the letter is not handled before the letter is delivered (XEP-0198).
+    id: Option<u64>,
+    /// The stanza that led to the letter is not handled before the letter is delivered, or its sender is told (XEP-0198).
     _turn: Option<Arc<Turn>>,
 }
 
 /// Hands a letter that no request waits for to [`deliver`].
 pub(crate) fn post(queue: &mpsc::Sender<Posted>, letter: Letter) {
-    put(queue, Posted { letter, ids: None, _turn: None });
-}
-
-/// Hands the letters that answer a request of a session to [`deliver`].
-pub(crate) fn post_all(queue: &mpsc::Sender<Posted>, letters: &[Letter], (session, number): (u64, u64), turn: Turn) {
-    let turn = Arc::new(turn);
-    for (place, letter) in letters.iter().cloned().enumerate() {
-        put(queue, Posted { letter, ids: Some(numbers::of_letter(session, number, place)), _turn: Some(turn.clone()) });
+    if let Err(refused) = queue.try_send(Posted { letter, id: None, _turn: None }) {
+        warn!(room = %refused.into_inner().letter.room, "too many letters of rooms are under way at once; one is lost");
     }
 }
 
-fn put(queue: &mpsc::Sender<Posted>, posted: Posted) {
-    if let Err(refused) = queue.try_send(posted) {
-        warn!(room = %refused.into_inner().letter.room, "too many invitations are under way at once; one is lost");
+/// Hands the letters that answer a request of a session to [`deliver`]. The session hears of those for which there is no room.
+pub(crate) fn post_all(edge: &Shared, letters: &[Letter], (session, number): (u64, u64), turn: Turn) {
+    let turn = Arc::new(turn);
+    for (place, letter) in letters.iter().cloned().enumerate() {
+        let posted = Posted { letter, id: Some(numbers::of_letter(session, number, place)), _turn: Some(turn.clone()) };
+        if let Err(refused) = edge.letters.try_send(posted) {
+            let Letter { room, undelivered, .. } = refused.into_inner().letter;
+            warn!(%room, "too many letters of rooms are under way at once; one is not delivered");
+            undelivered.inspect(|undelivered| _ = tell_here(&edge.sessions, &room, undelivered));
+        }
     }
 }
 
 /// Delivers letters until the node ends.
 pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
-    let under_way = Arc::new(Semaphore::new(UNANSWERED_MAX));
+    // As many as may wait, so that letters to a shard without a home hold up no others.
+    let under_way = Arc::new(Semaphore::new(letters.max_capacity()));
     while let Some(letter) = letters.recv().await {
         // The semaphore is never closed.
         let permit = under_way.clone().acquire_owned().await.ok();
@@ -58,15 +62,22 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
 }
 
 /// Delivers a letter. If nobody takes it, delivers the message that says so.
-async fn carry(hub: &Arc<Hub>, Posted { letter, ids, _turn }: Posted) {
+async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     let Letter { room, message, undelivered } = letter;
-    let [first, second] = ids.unwrap_or_else(|| [hub.sessions.next_id(), hub.sessions.next_id()]);
-    if is_taken(hub, &room, first, message).await {
+    if is_taken(hub, &room, id.unwrap_or_else(|| hub.sessions.next_id()), message).await {
         return;
     }
-    if let Some(undelivered) = undelivered {
-        is_taken(hub, &room, second, undelivered).await;
+    if let Some(undelivered) = undelivered.filter(|undelivered| !tell_here(&hub.sessions, &room, undelivered)) {
+        is_taken(hub, &room, hub.sessions.next_id(), undelivered).await;
     }
+}
+
+/// Gives a message to its session without a shard, which may be out of reach. Returns whether that session is on this node.
+fn tell_here(sessions: &SessionTable, room: &BareJid, message: &Message) -> bool {
+    let Some(to) = message.head.to.as_ref().and_then(Jid::to_full) else { return false };
+    let handle = sessions.of(&to.to_bare()).into_iter().rfind(|handle| handle.session.jid == to && !handle.is_ended());
+    let stanza = Outgoing::Stanza(Stanza::Message(message.clone()).relayed_from(room.as_str()));
+    handle.map(|handle| handle.push(None, stanza)).is_some()
 }
 
 /// Sends a message in the name of a room. Returns whether a session gets it, as far as that is known.

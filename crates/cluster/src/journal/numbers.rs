@@ -36,13 +36,11 @@ pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     floor(before) + u64::from(u16::from_be_bytes([hash[0], hash[1] & !1]))
 }
 
-/// The ids of the two sessions that carry the Nth letter of a request, and the message that nobody took it. They are the same at
-/// each node, so the shard of the receiver recognises a repeat.
-pub fn of_letter(session: u64, number: u64, place: usize) -> [u64; 2] {
-    [0, 1].map(|which| {
-        let hash = Sha256::digest([session, number, place as u64, which].map(u64::to_be_bytes).as_flattened());
-        hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))
-    })
+/// The id of the session that carries the Nth letter of a request. It is the same at each node, so the shard of the receiver
+/// recognises a repeat.
+pub fn of_letter(session: u64, number: u64, place: usize) -> u64 {
+    let hash = Sha256::digest([session, number, place as u64].map(u64::to_be_bytes).as_flattened());
+    hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))
 }
 
 #[cfg(test)]
