@@ -45,6 +45,11 @@ impl Client {
         Ok(Client { connection: self.connection.resume(address, "password", deadline(LIMIT)).await?, passed: Vec::new() })
     }
 
+    /// Counts stanzas that have never come.
+    pub fn miscount(&mut self, more: usize) {
+        self.connection.miscount(more);
+    }
+
     pub fn jid(&self) -> &str {
         self.connection.jid().as_str()
     }

@@ -1,6 +1,6 @@
 //! I17: a session goes on at another node, whether its former node lives, is drained, is cut off or is killed.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cluster_tests::arena::passage::Passage;
 use cluster_tests::traffic::client::{SERVICE, error_of, groupchat, is_error, is_groupchat, is_presence_of, is_unavailable};
@@ -253,6 +253,21 @@ async fn a_question_has_one_answer_although_its_session_moves() {
     }
     assert_eq!(ids(&answers), ["answered", "open"]);
     assert!(!is_error(&answers[0]) && error_of(&answers[1]).starts_with("wait"), "{answers:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_moves_all_the_time_is_slowed_down_and_one_that_miscounts_is_ended() {
+    let mut train = Train::start(&[]).await;
+    let began = Instant::now();
+    for round in 1..=22 {
+        train.resume_at(train.nodes[round % 3]).await;
+    }
+    assert!(began.elapsed() >= Duration::from_secs(2), "20 moves are free, and then one a second");
+    train.goes_on().await;
+    train.phone.miscount(5);
+    let refusal = train.phone.resume(&train.cluster.door(train.nodes[0])).await.err().unwrap().to_string();
+    assert!(refusal.contains("handled-count-too-high"), "{refusal}");
+    train.desk.until("its end", |stanza| is_presence_of(stanza, ROOM, "Phone") && is_unavailable(stanza)).await;
 }
 
 /// The node of the phone dies when it has lost its way to one other node. Without the home of the guest it has not delivered the

@@ -221,6 +221,14 @@ impl Backlog {
         self.proven == u64::MAX
     }
 
+    /// How many stanzas are written, if `h` is more, and no former node can have written the others.
+    pub fn falls_short_of(&self, h: u32) -> Option<u64> {
+        match counted(h, self.before, self.written) {
+            Err(Miscount::High(sent)) if self.is_proven() => Some(sent),
+            _ => None,
+        }
+    }
+
     /// The stanzas that are not written yet.
     pub fn waiting(&self) -> Amount {
         Amount { stanzas: (self.end() - self.written) as usize, bytes: self.waiting_bytes }

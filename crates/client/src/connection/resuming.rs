@@ -66,6 +66,11 @@ impl Connection {
         next.write("", deadline).await.map(|()| next)
     }
 
+    /// Counts stanzas that have never come, as a faulty client does.
+    pub fn miscount(&mut self, more: usize) {
+        self.counts.iter_mut().for_each(|counts| counts.received += more);
+    }
+
     /// Ends the connection without ending the stream.
     pub async fn break_off(&mut self) {
         // It may be broken already.

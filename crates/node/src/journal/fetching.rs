@@ -17,6 +17,7 @@ use tonic::Status;
 use super::keeper::{Keeper, SETTLING_MAX};
 use super::wire::keeper_client::KeeperClient;
 use super::{MESSAGE_BYTES_MAX, wire};
+use crate::session::arriving::NotResumed;
 
 /// How long a node may take to answer. The parcel of a long queue has some megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -40,6 +41,8 @@ enum Given {
     Parcel(u64, Box<Parcel>),
     Nothing,
     Refused,
+    /// The holder has sent only so many stanzas.
+    TooHigh(u64),
 }
 
 impl Peers {
@@ -65,7 +68,7 @@ impl Peers {
         session: &Session,
         (holder, moves): (u32, u32),
         has: Option<u32>,
-    ) -> Result<Option<Parcel>, Unreachable> {
+    ) -> Result<Option<Parcel>, NotResumed> {
         let wanted = wire::Wanted { session: Some(session.into()), node: holder, moves, has };
         let living: Vec<u32> = self.meta.borrow().incarnations().nodes().collect();
         let keepers = join_all(living.iter().filter(|node| **node != holder).map(|node| self.ask(*node, &wanted)));
@@ -78,6 +81,7 @@ impl Peers {
         let (of_holder, kept) = match early {
             Some(Ok(Given::Parcel(_, parcel))) => return Ok(Some(*parcel)),
             Some(Ok(Given::Refused)) => return Ok(None),
+            Some(Ok(Given::TooHigh(sent))) => return Err(NotResumed::TooHigh(sent)),
             Some(given) => (given, newest(keepers.await)),
             None => match newest(keepers.await) {
                 Ok(Some(parcel)) => return Ok(Some(parcel)),
@@ -86,8 +90,9 @@ impl Peers {
         };
         match (of_holder, kept) {
             (Ok(Given::Parcel(_, parcel)), _) => Ok(Some(*parcel)),
-            (Err(Unreachable), Ok(None)) if living.contains(&holder) => Err(Unreachable),
-            (_, kept) => kept,
+            (Ok(Given::TooHigh(sent)), _) => Err(NotResumed::TooHigh(sent)),
+            (Err(Unreachable), Ok(None)) if living.contains(&holder) => Err(NotResumed::NotNow),
+            (_, kept) => Ok(kept?),
         }
     }
 
@@ -100,6 +105,9 @@ impl Peers {
             }
         };
         let given = timeout(ANSWER_MAX, asked).await.ok().and_then(Result::ok).ok_or(Unreachable)?;
+        if let Some(sent) = given.sent {
+            return Ok(Given::TooHigh(sent));
+        }
         let Some(batch) = given.parcel else { return Ok(if given.is_refused { Given::Refused } else { Given::Nothing }) };
         let mut journal = Journal::default();
         journal.fold(decode(&batch).map_err(|_| Unreachable)?);
@@ -112,7 +120,7 @@ impl Peers {
 fn newest(answers: Vec<Result<Given, Unreachable>>) -> Result<Option<Parcel>, Unreachable> {
     let parcels = answers.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().filter_map(|given| match given {
         Given::Parcel(number, parcel) => Some((number, parcel)),
-        Given::Nothing | Given::Refused => None,
+        Given::Nothing | Given::Refused | Given::TooHigh(_) => None,
     });
     Ok(parcels.max_by_key(|(number, _)| *number).map(|(_, parcel)| *parcel))
 }

@@ -94,6 +94,10 @@ impl Keeper {
                 Some((held.journal.number(), parcel))
             });
         } else if let Some(handle) = hub.sessions.find(&session).filter(|handle| handle.moves() == Some(wanted.moves)) {
+            if let Some(sent) = wanted.has.and_then(|has| handle.outbound().with(|backlog| backlog.falls_short_of(has))) {
+                handle.end(End::Replaced);
+                return Ok(wire::Given { parcel: None, is_refused: true, sent: Some(sent) });
+            }
             found = handle.give(wanted.has, SETTLING_MAX).await.map(|parcel| (0, parcel));
             is_refused = found.is_none() && handle.why_ended() != Some(End::Moved);
         }
@@ -102,7 +106,7 @@ impl Keeper {
             pages: vec![(session.id, Some(parcel.into()))],
             ..Batch::default()
         };
-        Ok(wire::Given { parcel: found.map(|found| encode(&batch(found))), is_refused })
+        Ok(wire::Given { parcel: found.map(|found| encode(&batch(found))), is_refused, sent: None })
     }
 
     fn fold(&self, node: u32, told: &wire::Told, stream: &mut Telling) -> Result<wire::Nothing, Status> {

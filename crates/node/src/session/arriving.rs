@@ -56,6 +56,8 @@ pub enum NotResumed {
     Lost,
     /// A node or a home does not answer, or another node was quicker. The client may try again.
     NotNow,
+    /// The client has counted more than the stanzas that it was sent, which are so many. The session has ended.
+    TooHigh(u64),
 }
 
 impl From<Unreachable> for NotResumed {

@@ -151,6 +151,7 @@ impl Connection {
                 return Ok(());
             }
             Err(Unclaimed::NotNow) => return self.cut(),
+            Err(Unclaimed::TooHigh(sent)) => return Err(count_too_high(has, sent)),
         };
         // The client sends again all that the count does not cover, so it has to cover all that was begun.
         let (tally, handle) = (parked.ticket.tally.clone(), parked.session.handle().clone());

@@ -30,6 +30,8 @@ pub(crate) enum Unclaimed {
     Gone(Option<u64>),
     /// The session may go on, but not here and now. `<failed/>` would make the client throw its state away.
     NotNow,
+    /// The client has counted more than the stanzas that another node has sent it, which are so many.
+    TooHigh(u64),
 }
 
 /// A session on its way to a connection. It is parked if that connection is gone.
@@ -100,6 +102,7 @@ impl Parking {
                 Ok(Some(arrived)) => return Ok(self.hold(arrived, place)),
                 Ok(None) => return here.map(|parked| parked.at(place)).ok_or_else(gone),
                 Err(NotResumed::Lost) => return Err(gone()),
+                Err(NotResumed::TooHigh(sent)) => return Err(Unclaimed::TooHigh(sent)),
                 Err(NotResumed::NotNow) if !claim.given_up.is_cancelled() && !self.shutdown.is_cancelled() => {
                     sleep(AGAIN_AFTER).await
                 }
