@@ -89,28 +89,34 @@ fn accounts() -> Result<()> {
 
 async fn rooms(clusters: &Clusters) -> Result<()> {
     const ROUNDS: usize = 9;
+    const USUAL: usize = 300;
     let mut services = Vec::new();
-    for size in [300, 30_000] {
+    for size in [USUAL, 30_000] {
         let cluster = clusters.start_with(1, &[("CONCLAVE_ROOMS_MAX", "100000")]).await?;
         let mut client = Client::bind(cluster.nodes[0].c2s, 0).await?;
         make_rooms(&mut client, size).await?;
-        services.push((size, cluster, client, Vec::new()));
+        services.push((size, cluster, client, [Vec::new(), Vec::new()]));
     }
     sleep(QUIET).await;
     for _ in 0..ROUNDS {
         for (size, cluster, client, costs) in &mut services {
-            let pages = async {
-                for number in 0..TIMES {
-                    let after = address(&format!("r{:05}", number * (*size - 100) / TIMES));
-                    client.exchange(&page_after(&format!("<after>{after}</after>")), &format!("<count>{size}</count>")).await?;
-                }
-                Ok(TIMES)
-            };
-            costs.push(cluster.processes().spent_on(pages).await?);
+            // The first rooms stay in the processor's caches, as all rooms of the small service do.
+            for (among, costs) in [USUAL, *size].into_iter().zip(costs) {
+                let pages = async {
+                    for number in 0..TIMES {
+                        let after = format!("<after>{}</after>", address(&format!("r{:05}", number * (among - 100) / TIMES)));
+                        client.exchange(&page_after(&after), &format!("<count>{size}</count>")).await?;
+                    }
+                    Ok(TIMES)
+                };
+                costs.push(cluster.processes().spent_on(pages).await?);
+            }
         }
     }
     for (size, cluster, _, costs) in services {
-        println!("{size} rooms, a page of 100: {}", Figures::new(costs, "us"));
+        for (among, costs) in [&format!("the first {USUAL}"), "all"].into_iter().zip(costs) {
+            println!("{size} rooms, a page of 100 among {among}: {}", Figures::new(costs, "us"));
+        }
         cluster.kill();
     }
     Ok(())
