@@ -29,6 +29,13 @@ struct Train {
 
 impl Train {
     async fn start(settings: &[(&str, &str)]) -> Train {
+        let mut train = Train::without_resumption(settings).await;
+        train.phone.enable().await;
+        drop((train.desk.passed(), train.phone.passed()));
+        train
+    }
+
+    async fn without_resumption(settings: &[(&str, &str)]) -> Train {
         let cluster = three(
             &[settings, &[("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0"), ("CONCLAVE_ROOM_MESSAGES_PER_SECOND", "0")]].concat(),
         );
@@ -40,8 +47,6 @@ impl Train {
         let mut phone = Client::must_open(&cluster.door(home), "user", "phone").await;
         phone.enter(ROOM, "Phone").await;
         desk.until("the phone", |stanza| is_presence_of(stanza, ROOM, "Phone")).await;
-        phone.enable().await;
-        drop((desk.passed(), phone.passed()));
         Train { cluster, nodes, desk, phone }
     }
 
@@ -253,6 +258,21 @@ async fn a_question_has_one_answer_although_its_session_moves() {
     }
     assert_eq!(ids(&answers), ["answered", "open"]);
     assert!(!is_error(&answers[0]) && error_of(&answers[1]).starts_with("wait"), "{answers:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_question_that_is_older_than_the_resumption_has_an_answer_after_a_kill() {
+    let mut train = Train::without_resumption(&[]).await;
+    train.question("early").await;
+    // The phone has this when its node has heard that the question is passed on.
+    train.phone.ask(&format!("{ROOM}@{SERVICE}/Phone"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+    train.phone.enable().await;
+    drop((train.desk.passed(), train.phone.passed()));
+    train.cluster.kill(train.nodes[0]);
+    train.resume_at(train.nodes[2]).await;
+    let heard = train.goes_on().await;
+    assert_eq!(ids(&heard), ["early"]);
+    assert!(error_of(&heard[0]).starts_with("wait"), "{heard:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -39,7 +39,7 @@ use crate::edge::Bounce;
 use crate::home::ahead::Ahead;
 use crate::home::answered::Answered;
 use crate::home::barrier::{Barrier, Soft};
-use crate::home::questions::{Questions, Settled};
+use crate::home::questions::{RelayedIqs, Settled};
 use crate::incarnation::Incarnation;
 use crate::journal;
 use crate::meta::lives::Lives;
@@ -108,7 +108,7 @@ pub struct Home {
     barrier: Barrier,
     pace: RoomPace,
     voice_pace: VoicePace,
-    questions: Questions,
+    questions: RelayedIqs,
     /// Questions to archives that are not answered yet: the id of the session, and the number of its request.
     reading: BTreeSet<(u64, u64)>,
     grace: Grace,
@@ -159,7 +159,7 @@ impl Home {
             barrier: Barrier::default(),
             pace: RoomPace::default(),
             voice_pace: VoicePace::default(),
-            questions: Questions::default(),
+            questions: RelayedIqs::default(),
             reading: BTreeSet::new(),
             grace: Grace::default(),
             detached_sessions: VecDeque::new(),

@@ -113,7 +113,7 @@ impl OpenSession {
         let account = hub.shard_of(&jid.to_bare());
         let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
         let cover = Cover { jid, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() };
-        handle.keep(&hub.journal, cover, Default::default(), tally);
+        handle.keep(&hub.journal, cover, tally);
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }
 

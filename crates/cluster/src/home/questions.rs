@@ -11,7 +11,7 @@ const OPEN_MAX: usize = 64;
 
 /// The open questions, by room and by the session that was asked. Rooms and sessions without questions have no entry.
 #[derive(Debug, Default)]
-pub struct Questions {
+pub struct RelayedIqs {
     open: BTreeMap<BareJid, BTreeMap<FullJid, VecDeque<Question>>>,
 }
 
@@ -37,7 +37,7 @@ pub struct Settled {
     pub reply: Option<Encoded>,
 }
 
-impl Questions {
+impl RelayedIqs {
     /// Notes a question. Returns whether it is new, because a repeat of an open question must not be asked again. Also returns
     /// the oldest question, if that is given up for this one.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn every_question_is_answered_once() {
-        let mut questions = Questions::default();
+        let mut questions = RelayedIqs::default();
         let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
         let given_up = |number: usize| unanswered(Question { iq: question(number), number: number as u64, at: AT });
         assert!((0..OPEN_MAX).all(|number| questions.ask(&room, question(number), number as u64, AT) == (true, None)));
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn two_questions_with_one_id_have_an_answer_each() {
-        let mut questions = Questions::default();
+        let mut questions = RelayedIqs::default();
         let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
         (1..=2).for_each(|number| drop(questions.ask(&room, question(7), number, AT)));
         let answered = [(); 3].map(|()| questions.answered(&room, &asked, "7").map(|settled| settled.number));
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_new_connection_settles_what_the_old_one_may_have_lost() {
-        let mut questions = Questions::default();
+        let mut questions = RelayedIqs::default();
         let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
         questions.ask(&room, question(3), 3, AT);
         assert_eq!(questions.reconnected(|_, _| false), []);

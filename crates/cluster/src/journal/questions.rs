@@ -17,18 +17,16 @@ pub struct Questions {
 }
 
 impl Questions {
-    /// The same questions at a node whose keeper has heard of none.
-    pub fn untold(mut self) -> Questions {
-        self.untold = self.news(true);
-        self
-    }
-
     /// The home has passed on an IQ.
     pub fn ask(&mut self, number: u64, iq: &Stanza) {
         if let Some(error) = iq.error_reply(&StanzaError::wait("your session has gone to another server meanwhile; ask again")) {
-            self.untold.insert(number, Some(error.clone()));
-            self.open.insert(number, error);
+            self.note(number, error);
         }
+    }
+
+    fn note(&mut self, number: u64, error: Encoded) {
+        self.untold.insert(number, Some(error.clone()));
+        self.open.insert(number, error);
     }
 
     /// The session has been sent the answer.
@@ -52,13 +50,13 @@ impl Questions {
         if is_whole { self.open.iter().map(|(number, error)| (*number, Some(error.clone()))).collect() } else { untold }
     }
 
-    /// Takes the changes that another node tells.
+    /// Takes the changes that another node tells. They are news for this node's keeper, if the session comes here.
     pub fn fold(&mut self, news: News) {
         for (number, error) in news {
             match error {
-                Some(error) => self.open.insert(number, error),
-                None => self.open.remove(&number),
-            };
+                Some(error) => self.note(number, error),
+                None => self.settle(number),
+            }
         }
     }
 }
@@ -78,7 +76,7 @@ mod tests {
         keeper.fold(news);
         asker.settle(3);
         keeper.fold(asker.news(false));
-        assert_eq!(keeper.news(true), asker.news(true));
+        assert_eq!(keeper.clone().news(false), asker.news(true));
         let errors: Vec<String> = asker.give_up().iter().map(|error| format!("{error:?}")).collect();
         assert!(matches!(&errors[..], [two, four] if two.contains("q2") && four.contains("q4")), "{errors:?}");
         keeper.fold(asker.news(false));

@@ -27,7 +27,6 @@ impl Bench {
         handle.keep(
             &journal,
             Cover { jid, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
-            Default::default(),
             tally.clone(),
         );
         Bench { journal, table, handle, tally, kept: journal::Journal::default() }

@@ -105,11 +105,12 @@ pub async fn arrive(
     }
     let (handle, tally) = (hub.sessions.make(session), Arc::new(Tally::of(handled)));
     handle.outbound().begin_arrival(backlog);
+    *handle.questions() = questions;
     handle.next_number.store(numbers::of_node(cover.moves), Ordering::Relaxed);
     if !planted::is(Bug::DeafAfterMove) {
         hub.sessions.put(&handle);
     }
-    handle.keep(&hub.journal, cover.clone(), questions.untold(), tally.clone());
+    handle.keep(&hub.journal, cover.clone(), tally.clone());
     let requests = Requests::new(hub.clone(), handle.clone(), cover.shards.keys().copied().collect());
     let session = OpenSession { requests, outflow: Default::default(), shutdown: shutdown.clone() };
     let moved = tokio::select! {
@@ -157,7 +158,7 @@ async fn move_here(hub: &Hub, handle: &Arc<SessionHandle>, cover: &Cover, client
         return Err(NotResumed::Lost);
     }
     let _moment = hub.journal.moment();
-    let errors = handle.change_questions(Questions::give_up).unwrap_or_default();
+    let errors = handle.change_questions(Questions::give_up);
     errors.into_iter().for_each(|error| handle.push(None, Outgoing::Stanza(error)));
     handle.outbound().end_arrival();
     handle.change_cover(|cover| cover.shards.values_mut().for_each(|after| *after = None));

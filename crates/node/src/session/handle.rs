@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bytes::Bytes;
 use conclave_accounts::rooms::RoomsOfSession;
+use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::Session;
 use conclave_xmpp::backlog::{Amount, Outgoing};
@@ -27,6 +28,8 @@ pub struct SessionHandle {
     pub unanswered: Arc<Semaphore>,
     standing: Mutex<Standing>,
     rooms: Mutex<RoomsOfSession>,
+    /// Noted for every session, because its client may enable resumption while one is open.
+    questions: Mutex<Questions>,
     outbound: Outbound,
     /// Only if the session is in the journal of this node.
     pub(super) kept: OnceLock<Box<Kept>>,
@@ -75,6 +78,7 @@ impl SessionHandle {
             unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),
             standing: Mutex::default(),
             rooms: Mutex::default(),
+            questions: Mutex::default(),
             outbound,
             kept: OnceLock::new(),
             end: OnceLock::new(),
@@ -98,6 +102,11 @@ impl SessionHandle {
     /// The rooms in which it sits, as the edges of all shards have heard.
     pub(super) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
         self.rooms.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Its IQs to other occupants that wait for their answers.
+    pub(super) fn questions(&self) -> MutexGuard<'_, Questions> {
+        self.questions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The queue's own end.

@@ -28,7 +28,6 @@ pub(super) struct Kept {
 struct State {
     cover: Cover,
     is_cover_told: bool,
-    questions: Questions,
     /// The session has left the journal.
     is_over: bool,
 }
@@ -43,9 +42,9 @@ pub(crate) struct Mark {
 
 impl SessionHandle {
     /// Puts the session into the journal.
-    pub(crate) fn keep(self: &Arc<Self>, journal: &Arc<Journal>, cover: Cover, questions: Questions, tally: Arc<Tally>) {
+    pub(crate) fn keep(self: &Arc<Self>, journal: &Arc<Journal>, cover: Cover, tally: Arc<Tally>) {
         let _moment = journal.moment();
-        let state = Mutex::new(State { cover, is_cover_told: false, questions, is_over: false });
+        let state = Mutex::new(State { cover, is_cover_told: false, is_over: false });
         // A stream enables stream management once.
         let _ = tally.kept.set(Arc::downgrade(self));
         if self.kept.set(Box::new(Kept { journal: journal.clone(), tally, is_touched: AtomicBool::new(false), state })).is_ok() {
@@ -90,11 +89,11 @@ impl SessionHandle {
         self.touch();
     }
 
-    /// Changes the open questions of a session that is in the journal.
-    pub(super) fn change_questions<T>(self: &Arc<Self>, change: impl FnOnce(&mut Questions) -> T) -> Option<T> {
-        let changed = change(&mut self.kept.get()?.state().questions);
+    /// Changes the open questions.
+    pub(super) fn change_questions<T>(self: &Arc<Self>, change: impl FnOnce(&mut Questions) -> T) -> T {
+        let changed = change(&mut self.questions());
         self.touch_lightly();
-        Some(changed)
+        changed
     }
 
     /// Something has changed, and the client waits until the keeper has it.
@@ -136,7 +135,7 @@ impl SessionHandle {
             backlog.held.clear();
         }
         let mark = Mark { handle: self.clone(), stanzas: backlog.end, handled: handled.count };
-        Some((Page { cover, handled, backlog, questions: state.questions.news(is_whole) }, mark))
+        Some((Page { cover, handled, backlog, questions: self.questions().news(is_whole) }, mark))
     }
 
     /// The session for another node, whose client `has` so many stanzas. The present connection writes nothing any more, because
@@ -149,10 +148,8 @@ impl SessionHandle {
         self.outbound().give();
         let _ = timeout(settling_max, kept.tally.settles()).await;
         let _still = kept.journal.standstill();
-        let (cover, questions) = {
-            let state = Some(kept.state()).filter(|state| !state.is_over && !self.is_ended())?;
-            (state.cover.clone(), state.questions.clone())
-        };
+        let cover = Some(kept.state()).filter(|state| !state.is_over && !self.is_ended())?.cover.clone();
+        let questions = self.questions().clone();
         let backlog = self.outbound().with(|backlog| backlog.whole());
         let parcel = Parcel { cover, handled: kept.tally.page(), backlog, questions };
         Some(parcel.at(|shard| kept.journal.position(shard)))
