@@ -41,10 +41,10 @@ impl Group {
         LeaderWatch::new(self.0.clone())
     }
 
-    /// Hands leadership to `to`, or to the replica that is furthest. A target that does not take it within half a second is given up for the next. Who
-    /// leads now.
-    pub fn transfer(&self, to: Option<NodeId>) -> Later<'_, Result<NodeId, Refusal>> {
-        Box::pin(async move { consensus::transfer(&self.0, to).await })
+    /// Hands leadership to `to`, or to the replica that is furthest. A target that does not take it within half a second is given up for the next. Those
+    /// in `barred` are not asked. Who leads now.
+    pub fn transfer(&self, to: Option<NodeId>, barred: Vec<NodeId>) -> Later<'_, Result<NodeId, Refusal>> {
+        Box::pin(async move { consensus::transfer(&self.0, to, barred).await })
     }
 
     /// Has `node` learn without a vote. It must have been started there.

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, NodeState};
-use conclave_raft::{Group, Leader, Status};
+use conclave_raft::{Group, Leader, NodeId, Status};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::{debug, info};
@@ -79,7 +79,8 @@ pub(super) async fn hand_over(inner: &Arc<Inner>) {
     let mut transfers = JoinSet::new();
     for (group, shard) in groups.filter_map(|(group, shard)| Some((inner.raft.group(group)?, shard))) {
         let (Leader::Us(_), Some(to)) = (group.leader().now(), successor(inner, &meta, &group, shard)) else { continue };
-        transfers.spawn(async move { group.transfer(Some(raft_id(to))).await });
+        let barred = draining(&meta);
+        transfers.spawn(async move { group.transfer(Some(raft_id(to)), barred).await });
     }
     while let Some(transferred) = transfers.join_next().await {
         if let Ok(Err(error)) = transferred {
@@ -94,7 +95,7 @@ async fn transfer(inner: &Inner, group: &Group, to: u32) {
     if !matches!(group.leader().now(), Leader::Us(_)) {
         return;
     }
-    match group.transfer(Some(raft_id(to))).await {
+    match group.transfer(Some(raft_id(to)), draining(&inner.meta())).await {
         Ok(leader) => info!(group = %group.id(), %leader, "leadership was handed over"),
         Err(error) => debug!(group = %group.id(), %error, "leadership was not handed over"),
     }
@@ -130,6 +131,11 @@ fn may_lead(meta: &Meta, node: u32) -> bool {
 
 fn is_draining(meta: &Meta, node: u32) -> bool {
     meta.nodes().get(&node).is_some_and(|entry| entry.draining || entry.state == NodeState::Leaving)
+}
+
+/// The nodes that must not stand in for a successor that is slow. They would hand over again, and the group would pause twice.
+fn draining(meta: &Meta) -> Vec<NodeId> {
+    meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
 }
 
 #[cfg(test)]

@@ -111,7 +111,7 @@ async fn hand_over_if_us(replica: &Arc<Replica>, leaving: NodeId) -> Result<(), 
     if leaving != replica.node || replica.heard_leader() != Some(replica.node) || members(replica).0.len() == 1 {
         return Ok(());
     }
-    let leader = transfer::transfer(replica, None).await?;
+    let leader = transfer::transfer(replica, None, Vec::new()).await?;
     Err(Refusal::NotLeader { leader: Some(leader) }.into())
 }
 

@@ -14,27 +14,28 @@ use crate::{NodeId, Refusal};
 /// A target that does not lead by then is given up for the next one. A healthy one takes 8 to 64 ms.
 const TARGET_MAX: Duration = Duration::from_millis(500);
 
-/// Hands over to `to`, or to whoever is furthest when it is `None` or does not take it. Who leads now. Goes on to its end when nobody waits for it.
-pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>) -> Result<NodeId, Refusal> {
-    let task = tokio::spawn(hand_over(replica.clone(), to));
+/// Hands over to `to`, or to whoever is furthest when it is `None` or does not take it, but never to one of `barred`. Who leads now. Goes
+/// on to its end when nobody waits for it.
+pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
+    let task = tokio::spawn(hand_over(replica.clone(), to, barred));
     task.await.unwrap_or_else(|_| Err(Refusal::Stopped("it was stopped".to_owned())))
 }
 
-async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>) -> Result<NodeId, Refusal> {
+async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
     let heard = replica.heard_leader();
     if heard != Some(replica.node) {
         return Err(Refusal::NotLeader { leader: heard });
     }
     let office = replica.vote();
     let _guard = Leaving::begin(&replica);
-    for target in targets(&replica, to) {
+    for target in targets(&replica, to).into_iter().filter(|target| !barred.contains(target)) {
         if replica.raft.trigger().transfer_leader(target.0).await.is_err() {
             return Err(Refusal::Stopped(replica.failure().unwrap_or_default()));
         }
         if let Ok(leader) = tokio::time::timeout(TARGET_MAX, other_leads(&replica)).await {
             return Ok(leader);
         }
-        tracing::warn!(group = %replica.group, %target, "leadership was not taken within {} ms; trying another node", TARGET_MAX.as_millis());
+        tracing::warn!(group = %replica.group, %target, "leadership was not taken within {} ms", TARGET_MAX.as_millis());
     }
     resign(&replica, office).await;
     Err(Refusal::Membership("no other node took the leadership: they are out of reach or too far behind".to_owned()))

@@ -196,12 +196,19 @@ fn leaders_hand_over_under_load() {
 }
 
 #[test]
-fn a_transfer_to_a_silent_node_finds_another() {
+fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
     let mut cluster = Cluster::start(Plan { groups: 1, ..Plan::default() });
     let clients = Clients::start(&cluster, Load::default());
     clients.await_commits(20);
     let silent = 1 + cluster.leader(1) % 3;
     cluster.node(silent).pause();
+    // A busy machine may have an election within the half second, so one refusal is enough.
+    within(CATCH_UP_LIMIT, "a refusal", || {
+        let leader = cluster.leader_now(1)?;
+        let answer = cluster.ask(leader, &format!("transfer 1 {silent} {}", 6 - leader - silent));
+        answer.contains("no other node took").then_some(())
+    });
+    clients.await_each_group();
     // Who is found has half a second, like the silent one; on a slow disk it may take a few times.
     within(CATCH_UP_LIMIT, "another leader", || {
         let leader = cluster.leader_now(1)?;

@@ -92,9 +92,10 @@ async fn of_group(group: &Group, map: &Shared, command: &str, words: &[&str]) ->
         ("promote", [node]) => Ok(done(group.promote(node_id(node)?).await)),
         ("replace", [old, new]) => Ok(done(group.replace(node_id(old)?, node_id(new)?).await)),
         ("remove", [node]) => Ok(done(group.remove(node_id(node)?).await)),
-        ("transfer", [node]) => {
+        ("transfer", [node, barred @ ..]) => {
             let to = if *node == "any" { None } else { Some(node_id(node)?) };
-            Ok(match group.transfer(to).await {
+            let barred = barred.iter().map(|node| node_id(node)).collect::<Result<_, _>>()?;
+            Ok(match group.transfer(to, barred).await {
                 Ok(node) => format!("ok {node}"),
                 Err(refusal) => refused(&refusal),
             })
