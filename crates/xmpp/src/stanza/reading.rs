@@ -1,0 +1,159 @@
+//! From an element of a client's stream to a stanza, or to the error that answers it.
+
+use std::borrow::Cow;
+
+use compact_str::CompactString;
+
+use super::{Head, ID_BYTES_MAX, Iq, IqKind, LANG_BYTES_MAX, Message, MessageKind, Presence, PresenceKind, Stanza, error_stanza};
+use crate::element::Element;
+use crate::encoded::{Encoded, StanzaName};
+use crate::jid::Jid;
+use crate::ns;
+use crate::stanza_error::{Condition, StanzaError};
+
+/// An element that came where a stanza belongs and is none that can be handled.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum StanzaFault {
+    /// No stanza at all: the stream ends with `unsupported-stanza-type` (RFC 6120 §4.9.3.24).
+    Unsupported,
+    /// A stanza with a fault. The answer is ready to be sent to its sender; errors and results get none.
+    Faulty(Option<Encoded>),
+}
+
+impl Stanza {
+    /// Reads an element of a client's stream.
+    pub fn from_element(element: Element) -> Result<Stanza, StanzaFault> {
+        let Some(name) = stanza_name(&element) else {
+            return Err(StanzaFault::Unsupported);
+        };
+        match Stanza::read(name, &element) {
+            Ok(build) => Ok(build.with_payloads(element.into_children().collect())),
+            Err(error) => Err(StanzaFault::Faulty(faulty_reply(name, &element, error))),
+        }
+    }
+
+    fn read(name: StanzaName, element: &Element) -> Result<Stanza, StanzaError> {
+        let to = read_jid(element, "to")?;
+        let is_rewritten =
+            |text: &&str| text.split_once('/').map(|(_, resource)| resource) != to.as_ref().and_then(Jid::resource);
+        let head = Head {
+            to_written: element.attribute("to").filter(is_rewritten).map(Into::into),
+            to: to.clone(),
+            from: read_jid(element, "from")?,
+            id: bounded("id", element.attribute("id"), ID_BYTES_MAX)?,
+            lang: bounded("xml:lang", element.lang(), LANG_BYTES_MAX)?,
+        };
+        let kind = element.attribute("type");
+        Ok(match name {
+            StanzaName::Message => Stanza::Message(Message { head, kind: message_kind(kind), payloads: Vec::new() }),
+            StanzaName::Presence => Stanza::Presence(Presence { head, kind: presence_kind(kind)?, payloads: Vec::new() }),
+            StanzaName::Iq => Stanza::Iq(Iq { kind: iq_kind(kind, &head, element)?, head, payloads: Vec::new() }),
+        })
+    }
+
+    fn with_payloads(mut self, elements: Vec<Element>) -> Stanza {
+        match &mut self {
+            Stanza::Message(Message { payloads, .. })
+            | Stanza::Presence(Presence { payloads, .. })
+            | Stanza::Iq(Iq { payloads, .. }) => *payloads = elements,
+        }
+        self
+    }
+}
+
+fn stanza_name(element: &Element) -> Option<StanzaName> {
+    if element.namespace() != ns::CLIENT {
+        return None;
+    }
+    match element.name() {
+        "message" => Some(StanzaName::Message),
+        "presence" => Some(StanzaName::Presence),
+        "iq" => Some(StanzaName::Iq),
+        _ => None,
+    }
+}
+
+fn read_jid(element: &Element, attribute: &str) -> Result<Option<Jid>, StanzaError> {
+    let malformed = |e: crate::JidError| StanzaError::new(Condition::JidMalformed).text(format!("{attribute}: {e}"));
+    element.attribute(attribute).map(Jid::parse).transpose().map_err(malformed)
+}
+
+fn bounded(name: &str, value: Option<&str>, max: usize) -> Result<Option<CompactString>, StanzaError> {
+    match value {
+        Some(value) if value.len() > max => Err(bad_request(format!("{name} has at most {max} bytes"))),
+        value => Ok(value.map(Into::into)),
+    }
+}
+
+fn message_kind(kind: Option<&str>) -> MessageKind {
+    match kind {
+        Some("chat") => MessageKind::Chat,
+        Some("groupchat") => MessageKind::Groupchat,
+        Some("headline") => MessageKind::Headline,
+        Some("error") => MessageKind::Error,
+        _ => MessageKind::Normal,
+    }
+}
+
+fn presence_kind(kind: Option<&str>) -> Result<PresenceKind, StanzaError> {
+    Ok(match kind {
+        None => PresenceKind::Available,
+        Some("unavailable") => PresenceKind::Unavailable,
+        Some("probe") => PresenceKind::Probe,
+        Some("subscribe") => PresenceKind::Subscribe,
+        Some("subscribed") => PresenceKind::Subscribed,
+        Some("unsubscribe") => PresenceKind::Unsubscribe,
+        Some("unsubscribed") => PresenceKind::Unsubscribed,
+        Some("error") => PresenceKind::Error,
+        Some(other) => return Err(bad_request(format!("\"{other}\" is no type of presence"))),
+    })
+}
+
+fn iq_kind(kind: Option<&str>, head: &Head, element: &Element) -> Result<IqKind, StanzaError> {
+    if head.id.is_none() {
+        return Err(bad_request("an IQ needs an id"));
+    }
+    let kind = match kind {
+        Some("get") => IqKind::Get,
+        Some("set") => IqKind::Set,
+        Some("result") => IqKind::Result,
+        Some("error") => IqKind::Error,
+        _ => return Err(bad_request("an IQ is of type get, set, result or error")),
+    };
+    match kind {
+        IqKind::Get | IqKind::Set if element.children().count() != 1 => {
+            Err(bad_request("an IQ request has exactly one child element"))
+        }
+        _ => Ok(kind),
+    }
+}
+
+fn bad_request(text: impl Into<String>) -> StanzaError {
+    StanzaError::new(Condition::BadRequest).text(text)
+}
+
+fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Option<Encoded> {
+    let kind = element.attribute("type");
+    if kind == Some("error") || (name == StanzaName::Iq && kind == Some("result")) {
+        return None;
+    }
+    let children: Vec<Element> = element.children().cloned().collect();
+    let to = element.attribute("to");
+    let bare = to.and_then(|to| Jid::parse(to.split('/').next().unwrap_or(to)).ok());
+    let error = match &bare {
+        Some(bare) => error.by(bare.as_str()),
+        None => error,
+    };
+    let id = element.attribute("id").filter(|id| id.len() <= ID_BYTES_MAX);
+    let from = to.map(|to| as_far_as_prepared(to, bare.as_ref()));
+    Some(error_stanza(name, from.as_deref(), id, &children, &error))
+}
+
+/// The address that a faulty stanza names, prepared as other stanzas have it. What cannot be prepared stays as it was written.
+fn as_far_as_prepared<'a>(written: &'a str, bare: Option<&Jid>) -> Cow<'a, str> {
+    match (Jid::parse(written), bare, written.split_once('/')) {
+        (Ok(whole), ..) => whole.as_str().to_owned().into(),
+        (Err(_), Some(bare), Some((_, resource))) => format!("{bare}/{resource}").into(),
+        _ => written.into(),
+    }
+}
