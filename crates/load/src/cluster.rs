@@ -30,6 +30,9 @@ const CALM_MAX: Duration = Duration::from_secs(120);
 /// How long the nodes may take to end before they are killed.
 const END_MAX: Duration = Duration::from_secs(15);
 
+/// After this time without work each group has made its checkpoint.
+pub const QUIET: Duration = Duration::from_secs(12);
+
 /// Starts clusters of one program.
 pub struct Clusters {
     program: PathBuf,

@@ -1,7 +1,6 @@
 //! What a thing costs at the usual size and at a large one.
 
 use std::hint::black_box;
-use std::time::Duration;
 
 use clap::ValueEnum;
 use conclave_accounts::AccountChange;
@@ -13,15 +12,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::Result;
 use crate::client::{Client, entering, of_owner};
-use crate::cluster::Clusters;
+use crate::cluster::{Clusters, QUIET};
 use crate::figures::Figures;
 use crate::room::address;
 
 /// How often a thing is done for one figure.
 const TIMES: usize = 2000;
-
-/// The checkpoints of what was made before are over after this time, and a cluster is watched doing nothing for as long.
-const QUIET: Duration = Duration::from_secs(12);
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Thing {

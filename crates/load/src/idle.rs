@@ -1,21 +1,16 @@
 //! The memory that an idle session costs.
 
-use std::time::Duration;
-
 use tokio::time::sleep;
 
 use crate::Result;
 use crate::client::Client;
-use crate::cluster::Clusters;
+use crate::cluster::{Clusters, QUIET};
 
 /// So many that the megabytes by which a state store grows at once do not matter.
 const SESSIONS: usize = 15_000;
 
 /// These come first, and do not count. They cause costs that all sessions share, such as the first checkpoints.
 const EARLIER: usize = 2000;
-
-/// Each group has made its checkpoint after this time.
-const QUIET: Duration = Duration::from_secs(12);
 
 /// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their keeper.
 pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
