@@ -287,6 +287,8 @@ async fn a_client_that_moves_all_the_time_is_slowed_down_and_one_that_miscounts_
     train.phone.miscount(5);
     let refusal = train.phone.resume(&train.cluster.door(train.nodes[0])).await.err().unwrap().to_string();
     assert!(refusal.contains("handled-count-too-high"), "{refusal}");
+    let error = train.phone.until("the end of its stream", |stanza| stanza.is("error", ns::STREAM)).await;
+    assert!(error.to_string().contains("a wrong count"), "{error}");
     train.desk.until("its end", |stanza| is_presence_of(stanza, ROOM, "Phone") && is_unavailable(stanza)).await;
 }
 

@@ -95,7 +95,7 @@ impl Keeper {
             });
         } else if let Some(handle) = hub.sessions.find(&session).filter(|handle| handle.moves() == Some(wanted.moves)) {
             if let Some(sent) = wanted.has.and_then(|has| handle.outbound().with(|backlog| backlog.falls_short_of(has))) {
-                handle.end(End::Replaced);
+                handle.end(End::Miscounted);
                 return Ok(wire::Given { parcel: None, is_refused: true, sent: Some(sent) });
             }
             found = handle.give(wanted.has, SETTLING_MAX).await.map(|parcel| (0, parcel));

@@ -53,6 +53,8 @@ pub struct Standing {
 pub enum End {
     /// Another session has bound its full JID (RFC 6120 §7.7.2.2).
     Replaced,
+    /// Another connection has tried to resume it with a count that is too high (XEP-0198 §4).
+    Miscounted,
     /// Its client does not read.
     SlowReader,
     /// Its account is deleted.

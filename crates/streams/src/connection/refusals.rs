@@ -14,6 +14,9 @@ use tokio_util::sync::CancellationToken;
 pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
     match handle.ended().await {
         End::Replaced => stream_error(StreamCondition::Conflict, "this resource was bound by another connection"),
+        End::Miscounted => {
+            stream_error(StreamCondition::Conflict, "another connection tried to resume this session with a wrong count")
+        }
         End::SlowReader => stream_error(StreamCondition::PolicyViolation, "you do not read what you are sent; connect again"),
         End::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account is deleted"),
         End::ByAdministrator => stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session"),
@@ -25,7 +28,7 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
 /// Why the server or the node ended a session; `None` if it was the client or the network.
 pub(crate) fn why_ended(handle: &SessionHandle, is_stopping: bool) -> Option<SessionEnd> {
     match handle.why_ended() {
-        Some(End::Replaced) => Some(SessionEnd::Replaced),
+        Some(End::Replaced | End::Miscounted) => Some(SessionEnd::Replaced),
         Some(End::SlowReader) => Some(SessionEnd::SlowReader),
         Some(End::AccountDeleted) => Some(SessionEnd::AccountDeleted),
         Some(End::ByAdministrator) => Some(SessionEnd::Ended),
