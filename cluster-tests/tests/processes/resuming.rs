@@ -76,6 +76,15 @@ impl Train {
         self.desk.until("the question", |stanza| stanza.child("q", "urn:example").is_some()).await
     }
 
+    /// A client at a node, of a new account whose home is the node of the desk.
+    async fn guest(&self, node: u32) -> Client {
+        let last = self.nodes[2];
+        let mut names = (0..).map(|number| format!("guest{number}"));
+        let name = names.find(|name| self.cluster.home_of_account(last, name) == last).unwrap();
+        self.cluster.add_account(node, &name);
+        Client::must_open(&self.cluster.door(node), &name, "r").await
+    }
+
     fn await_death(&self, node: u32) {
         let is_dead = |line: &NodeLine| line.node == node && matches!(line.stands, NodeStands::Drained | NodeStands::Down);
         self.cluster.await_status(self.nodes[2], "the end of the node", |status| status.nodes.iter().any(is_dead));
@@ -276,6 +285,19 @@ async fn a_question_that_is_older_than_the_resumption_has_an_answer_after_a_kill
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_that_no_count_covers_has_an_answer_although_its_session_moves() {
+    let train = Train::start(&[("CONCLAVE_NODE_SILENT_MS", "60000")]).await;
+    let [home, next, last] = train.nodes;
+    let mut guest = train.guest(next).await;
+    guest.enter(ROOM, "Guest").await;
+    train.cluster.cut(next, home, Passage::held());
+    guest.say(ROOM, "early").await;
+    guest.enable().await;
+    let mut guest = guest.resume(&train.cluster.door(last)).await.unwrap();
+    guest.until_within(LOST_AFTER, "the message or its error", |stanza| stanza.attribute("id") == Some("early")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_moves_all_the_time_is_slowed_down_and_one_that_miscounts_is_ended() {
     let mut train = Train::start(&[]).await;
     let began = Instant::now();
@@ -297,10 +319,7 @@ async fn a_client_that_moves_all_the_time_is_slowed_down_and_one_that_miscounts_
 async fn invites_and_is_killed(is_delivered: bool) {
     let mut train = Train::start(&[]).await;
     let [former, keeper, last] = train.nodes;
-    let mut names = (0..).map(|number| format!("guest{number}"));
-    let name = names.find(|name| train.cluster.home_of_account(last, name) == last).unwrap();
-    train.cluster.add_account(last, &name);
-    let mut guest = Client::must_open(&train.cluster.door(last), &name, "r").await;
+    let mut guest = train.guest(last).await;
     train.cluster.cut(former, if is_delivered { keeper } else { last }, Passage::held());
     let invitation = format!("<x xmlns='{}'><invite to='{}'/></x>", ns::MUC_USER, guest.jid());
     let is_invitation = |stanza: &Element| stanza.child("x", ns::MUC_USER).is_some();

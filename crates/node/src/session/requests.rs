@@ -127,9 +127,14 @@ impl Requests {
         if self.handle.rooms().admit(room, self.entering.len(), max).is_ok() {
             return Ok(());
         }
-        // A room may yet refuse the session, or let it leave. All permits are free when all earlier requests are answered.
-        drop(self.handle.unanswered.acquire_many(UNANSWERED_MAX as u32).await);
+        // A room may yet refuse the session, or let it leave.
+        self.all_answered().await;
         self.handle.rooms().admit(room, 0, max)
+    }
+
+    /// Waits until the homes have answered all stanzas so far, or the edges have given them up.
+    pub async fn all_answered(&self) {
+        drop(self.handle.unanswered.acquire_many(UNANSWERED_MAX as u32).await);
     }
 
     /// Sends a stanza to a user of this service. The home's answer comes as a stanza, if at all.

@@ -74,6 +74,8 @@ impl Connection {
     pub(super) async fn manage(&mut self, step: Managing) -> Result<(), StreamError> {
         match (step, &mut self.session, &mut self.managed) {
             (Managing::Enable { seconds }, Some(session), _) => {
+                // The client does not count its earlier stanzas, so it would not send them again at another node.
+                session.requests.all_answered().await;
                 let tally = Arc::<Tally>::default();
                 session.outflow.begin_counting(session.requests.handle().outbound());
                 let (token, ticket) = Box::pin(self.terms.parking.issue(session, seconds, tally.clone())).await.unzip();
