@@ -154,6 +154,17 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(10);
 
     #[test]
+    fn nodes_that_are_drained_or_leave_do_not_stand_in() {
+        let mut meta = Meta::default();
+        for (node, state, draining) in
+            [(1, NodeState::Member, true), (2, NodeState::Member, false), (3, NodeState::Leaving, false)]
+        {
+            meta.apply(&MetaChange::Node(node, NodeEntry { state, draining, ..NodeEntry::invited(String::new()) }));
+        }
+        assert_eq!(draining(&meta), [NodeId(1), NodeId(3)]);
+    }
+
+    #[test]
     fn the_homes_of_all_shards_are_reckoned_once_for_all_who_ask() {
         let mut meta = Meta::default();
         for node in 1..=3 {

@@ -26,9 +26,13 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
     if heard != Some(replica.node) {
         return Err(Refusal::NotLeader { leader: heard });
     }
+    let allowed: Vec<NodeId> = targets(&replica, to).into_iter().filter(|target| !barred.contains(target)).collect();
+    if allowed.is_empty() {
+        return Err(Refusal::Membership("no other node may take the leadership".to_owned()));
+    }
     let office = replica.vote();
     let _guard = Leaving::begin(&replica);
-    for target in targets(&replica, to).into_iter().filter(|target| !barred.contains(target)) {
+    for target in allowed {
         if replica.raft.trigger().transfer_leader(target.0).await.is_err() {
             return Err(Refusal::Stopped(replica.failure().unwrap_or_default()));
         }
