@@ -71,7 +71,7 @@ reasons! {
         Lost = "lost",
         /// The client broke the rules of the protocol, or sent more than it may.
         Error = "error",
-        /// Another connection bound the same resource.
+        /// Another connection bound the same resource, or tried to resume the session with too high a count.
         Replaced = "replaced",
         /// The client did not read.
         SlowReader = "slow_reader",
