@@ -261,6 +261,8 @@ async fn a_question_has_one_answer_although_its_session_moves() {
         }
         let marked = question.attribute("id").unwrap();
         train.desk.send(&format!("<iq type='result' id='{marked}' to='{ROOM}@{SERVICE}/Phone'/>")).await;
+        // A later message may overtake the answer, which is not logged. The answer to a later ping does not.
+        train.desk.ask(&format!("{ROOM}@{SERVICE}/Desk"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
         train.desk.say(ROOM, "done").await;
         train.phone.hear("done").await;
         answers.extend(train.phone.passed());
