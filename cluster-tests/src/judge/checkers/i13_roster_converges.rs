@@ -86,7 +86,10 @@ fn is_inside(stay: &Stay<'_>, at: u64) -> bool {
 /// The nicks that the session has been shown, without those that it was shown to go. Its own nick is included.
 fn view<'s>(stay: &'s Stay<'_>, until: u64) -> BTreeSet<&'s str> {
     let mut nicks = BTreeSet::new();
-    for (_, presence) in stay.presences().take_while(|(line, _)| line.at <= until) {
+    let mut shown: Vec<_> = stay.presences().take_while(|(line, _)| line.at <= until).map(|(_, presence)| presence).collect();
+    // A change of nick is two presences. Until the second one comes, the list is that before the change.
+    shown.pop_if(|last| last.is_rename());
+    for presence in shown {
         match presence.nick.as_deref() {
             Some(nick) if presence.unavailable => drop(nicks.remove(nick)),
             Some(nick) => drop(nicks.insert(nick)),
@@ -192,6 +195,19 @@ mod tests {
         let late = |knows| format!("{BOTH}A sees bob\nA misses bob\n{whole}\n@ {knows}\nA sees bob\n@ 20\n- phase looking");
         assert_eq!(breach(&late(14)), r#"A sees {"ada"} in r@s, where {"ada", "bob"} are"#);
         assert_eq!(judged(&late(12)), Verdict::Pass { checked: 4 });
+    }
+
+    #[test]
+    fn half_a_change_of_nick_is_right_for_as_long_as_the_old_nick_would_be() {
+        let said = "B invoke s2\n= say 2 s2 rob B\nB received 2 s2";
+        let own = "B misses bob - 303,110\nB sees rob - 110";
+        let half = |at| {
+            format!(
+                "{BOTH}A sees bob\n@ {at}\n= rename B bob rob\n{own}\n{said}\nA misses bob - 303\n@ 20\n- phase looking\nA sees rob"
+            )
+        };
+        assert_eq!(judged(&half(19)), Verdict::Pass { checked: 2 });
+        assert_eq!(breach(&half(9)), r#"A sees {"ada", "bob"} in r@s, where {"ada", "rob"} are"#);
     }
 
     #[test]
