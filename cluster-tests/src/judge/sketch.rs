@@ -204,7 +204,7 @@ fn json<T: serde::de::DeserializeOwned>(word: &str) -> T {
     serde_json::from_value(serde_json::Value::from(word)).expect("one of its words")
 }
 
-/// `[void] [via=NODE] [by=JID] DEED ARGUMENTS`.
+/// `[void] [via=NODE] [by=JID] [session=ID] DEED ARGUMENTS`.
 fn entry(index: u64, at: u64, words: &[&str]) -> Entry {
     let options: Vec<&str> = words.iter().copied().take_while(|word| *word == "void" || word.contains('=')).collect();
     let words = &words[options.len()..];
@@ -220,7 +220,7 @@ fn entry(index: u64, at: u64, words: &[&str]) -> Entry {
         left: Vec::new(),
         room: (!is_of_node).then(|| ROOM.to_owned()),
         by: option("by").map(str::to_owned).or(by),
-        origin: None,
+        origin: option("session").map(|session| (session.parse().expect("an id"), index)),
         via: Some((option("via").map_or(1, |node| node.parse().expect("a node")), 1)),
         deed,
     }

@@ -177,3 +177,19 @@ impl Seat<'_> {
         self.until.is_none_or(|(entry, _)| entry.index > index)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::judge::sketch::run;
+
+    #[test]
+    fn entering_by_another_nick_ends_a_stay_only_if_another_session_has_the_jid() {
+        for (session, end) in [(1, None), (2, Some(Gone::Left))] {
+            let run = run(&format!("= create A ada\n= session=1 join B bob\n= session={session} join B rob"));
+            let seating = Seating::of(&run.journal.iter().collect::<Vec<_>>());
+            assert_eq!(seating.end_of("B", 0).map(|(_, how)| how), end);
+            assert_eq!(seating.crowd_at(u64::MAX), ["ada", "rob"].into());
+        }
+    }
+}

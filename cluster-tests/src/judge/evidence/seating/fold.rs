@@ -86,9 +86,11 @@ impl<'a> Room<'a> {
             self.clear(entry);
             self.found.made.push(entry.index);
         }
-        // The same JID may have been bound again while it still sits under another nick.
+        let session = entry.origin.map(|(session, _)| session);
+        // The JID may sit under another nick. Either its session enters again (§17.3), or the JID was bound again.
         if let Some(other) = self.nick_of(jid).filter(|other| other != nick) {
-            self.vacate(entry, other, jid, Gone::Left);
+            let is_same = session.is_some() && self.sitting(other, jid).is_some_and(|sitting| sitting.session == session);
+            self.vacate(entry, other, jid, if is_same { Gone::Renamed } else { Gone::Left });
         }
         let replaced = replaces.as_deref();
         for gone in replaced.into_iter().chain([jid.as_str()]) {
@@ -99,7 +101,6 @@ impl<'a> Room<'a> {
         }
         let role = if *creates && role.is_empty() { "moderator" } else { role };
         let seat = self.take(entry, jid, nick, role);
-        let session = entry.origin.map(|(session, _)| session);
         let sitting = Sitting { jid, session, via: entry.via, detached: None, seat };
         let occupant = self.occupants.entry(nick).or_insert_with(|| Occupant { bare: bare(jid), role, sessions: Vec::new() });
         occupant.sessions.push(sitting);
