@@ -50,7 +50,7 @@ pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Insta
 
 /// XEP-0198 §5.
 pub(super) fn resumed_elsewhere() -> StreamError {
-    stream_error(StreamCondition::Conflict, "this session was resumed by another connection")
+    stream_error(StreamCondition::Conflict, "another connection has asked to resume this session")
 }
 
 /// RFC 6120 §4.9.3.4.
