@@ -41,8 +41,8 @@ impl Group {
         LeaderWatch::new(self.0.clone())
     }
 
-    /// Hands leadership to `to`, or to the replica that is furthest. A target that does not take it within half a second is given up for the next. Those
-    /// in `barred` are not asked. Who leads now.
+    /// Hands the leadership to another voter, and returns the new leader. The leader asks `to` first, and then the others by the length of their logs.
+    /// Each voter has half a second to take over. The leader never asks a voter in `barred`.
     pub fn transfer(&self, to: Option<NodeId>, barred: Vec<NodeId>) -> Later<'_, Result<NodeId, Refusal>> {
         Box::pin(async move { consensus::transfer(&self.0, to, barred).await })
     }

@@ -14,8 +14,7 @@ use crate::{NodeId, Refusal};
 /// A target that does not lead by then is given up for the next one. A healthy one takes 8 to 64 ms.
 const TARGET_MAX: Duration = Duration::from_millis(500);
 
-/// Hands over to `to`, or to whoever is furthest when it is `None` or does not take it, but never to one of `barred`. Who leads now. Goes
-/// on to its end when nobody waits for it.
+/// Carries out [`Group::transfer`](crate::Group::transfer) in a task of its own. So the hand-over ends even if the caller stops waiting.
 pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
     let task = tokio::spawn(hand_over(replica.clone(), to, barred));
     task.await.unwrap_or_else(|_| Err(Refusal::Stopped("it was stopped".to_owned())))
