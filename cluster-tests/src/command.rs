@@ -68,7 +68,7 @@ struct RunArguments {
     /// How long faults come and go, in seconds.
     #[arg(long, default_value_t = SAFETY.as_secs())]
     seconds: u64,
-    /// The name of a bug to plant. The program must have been built with the feature `planted`.
+    /// The name of a bug to plant. Only a debug build of `conclave-under-test` can have one.
     #[arg(long)]
     planted: Option<String>,
     #[command(flatten)]

@@ -32,12 +32,12 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "checkpoint-ahead",
         what: "A checkpoint does not wait until the archive is on disk.",
-        proofs: &[Proof::Test { promise: "I8", command: "--test processes the_archive_is_on_disk" }],
+        proofs: &[Proof::Test { promise: "I8", command: "--test slow the_archive_is_on_disk" }],
     },
     Planted {
         name: "deaf-after-move",
         what: "The edges learn of a session that arrives only after its seats have moved.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test processes moves_while" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test slow moves_while" }],
     },
     Planted {
         name: "detach-endless",
@@ -71,7 +71,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "former-node-heard",
         what: "A home takes requests from a node that has their session no more.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test processes is_not_ended" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test slow is_not_ended" }],
     },
     Planted {
         name: "frame-dropped",
@@ -91,12 +91,12 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "heir-unkept",
         what: "The journal of an heir lacks the sessions that wait there.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test processes survives_a_drain" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test slow survives_a_drain" }],
     },
     Planted {
         name: "held-unkept",
         what: "The journal lacks the presences that are held back for a client that sleeps.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test processes survives_a_kill" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test slow survives_a_kill" }],
     },
     Planted {
         name: "home-clung-to",
@@ -129,7 +129,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "probe-overtaken",
         what: "The answer to a probe says \"available\" after the occupant has left.",
-        proofs: &[Proof::Test { promise: "I14", command: "--test order a_probe" }],
+        proofs: &[Proof::Test { promise: "I14", command: "--test quick a_probe" }],
     },
     Planted {
         name: "pulse-trusted",
@@ -147,7 +147,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "repeats-forgotten",
         what: "A busy shard forgets a request before its client may repeat it at another node.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test planted repeats_forgotten" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test slow repeats_forgotten" }],
     },
     Planted {
         name: "retraction-unwiped",
@@ -183,7 +183,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "untaken-after-resume",
         what: "A message that a resumed session has got also goes the way of those that nobody took.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test resumed one_way" }],
+        proofs: &[Proof::Test { promise: "I17", command: "--test quick one_way" }],
     },
     Planted {
         name: "whisper-astray",

@@ -1,14 +1,15 @@
-//! Records what nodes of a released version have stored, for `crates/server/tests/released.rs`.
+//! Records what nodes of a released version have stored, for `crates/server/tests/slow/released.rs`.
 
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use conclave_testkit::fixtures::pack;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::runtime::Runtime;
 
-use super::building::workspace;
+use super::building::{succeed, workspace};
 use crate::arena::awaiting::{START_LIMIT, within};
 use crate::traffic::client::{Client, SERVICE, is_subject};
 
@@ -17,29 +18,25 @@ const ARCHIVES: &str = "crates/server/tests/released";
 /// The room that the test looks for.
 const ROOM: &str = "library";
 
-/// `conclave dev` writes these files again at every start.
-const WRITTEN_AGAIN: [&str; 2] = ["nodes.json", "conclave.toml"];
+/// A PNG of one pixel, in base64.
+const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42mM4Y2wMAAMBATP6P6i/AAAAAElFTkSuQmCC";
 
 /// All nodes have ended within this time.
 const END_MAX: Duration = Duration::from_secs(60);
 
-/// Makes an archive of one node and one of three nodes.
+/// Packs the directories of one node and of three nodes, and a backup of each.
 pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
-    [1, 3].into_iter().try_for_each(|nodes| {
-        let archive = workspace().join(ARCHIVES).join(format!("{commit}-nodes{nodes}"));
-        let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
-        fill(program, nodes, dir.path())?;
-        if archive.exists() {
-            fs::remove_dir_all(&archive).map_err(|error| format!("{}: {error}", archive.display()))?;
-        }
-        keep(dir.path(), &archive).map_err(|error| format!("{}: {error}", archive.display()))
-    })
+    let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
+    [1, 3].into_iter().try_for_each(|nodes| fill(program, nodes, &dir.path().join(format!("nodes{nodes}"))))?;
+    pack(dir.path(), &workspace().join(ARCHIVES), commit).map_err(|error| error.to_string())
 }
 
 /// Lets `conclave dev` store what `released/README.md` lists.
 fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     let mut command = Command::new(program);
     command.args(["dev", "--port", "0", "--nodes", &nodes.to_string(), "--dir"]).arg(dir);
+    // The archived message must not expire.
+    command.env("CONCLAVE_ARCHIVE_DAYS", "0");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut dev = command.spawn().map_err(|error| format!("{}: {error}", program.display()))?;
     let door = within(START_LIMIT, "the addresses of the nodes", || {
@@ -49,7 +46,8 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     });
     let furnished = door.and_then(|door| {
         Runtime::new().map_err(|error| error.to_string())?.block_on(furnish(&door));
-        Ok(())
+        let mut backup = Command::new(program);
+        succeed(backup.args(["backup", "create"]).arg(dir.with_extension("backup")).arg("--dir").arg(dir.join("node1")))
     });
     let ended = end(&mut dev);
     furnished.and(ended)
@@ -89,29 +87,9 @@ async fn furnish(door: &str) {
     owner.hear("book").await;
     owner.send(&format!("<message type='groupchat' to='{room}'><subject>Silence</subject></message>")).await;
     owner.until("the subject", is_subject).await;
+    let photo = format!("<PHOTO><TYPE>image/png</TYPE><BINVAL>{PICTURE}</BINVAL></PHOTO>");
+    owner.ask(&room, "set", &format!("<vCard xmlns='vcard-temp'>{photo}</vCard>")).await;
+    owner.ask("user@localhost", "set", &format!("<vCard xmlns='vcard-temp'><FN>Ada of the Library</FN>{photo}</vCard>")).await;
     owner.close().await;
     member.close().await;
-}
-
-/// Copies what nodes open again. The zeros at the end of a segment of the log are left out, and the test puts them back.
-fn keep(from: &Path, to: &Path) -> std::io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let (entry, kind) = {
-            let entry = entry?;
-            let kind = entry.file_type()?;
-            (entry, kind)
-        };
-        let (path, copy) = (entry.path(), to.join(entry.file_name()));
-        if kind.is_dir() {
-            keep(&path, &copy)?;
-        } else if kind.is_file() && !WRITTEN_AGAIN.iter().any(|name| entry.file_name() == *name) {
-            fs::create_dir_all(to)?;
-            let mut bytes = fs::read(&path)?;
-            if path.extension().is_some_and(|extension| extension == "segment") {
-                bytes.truncate(bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
-            }
-            fs::write(copy, bytes)?;
-        }
-    }
-    Ok(())
 }

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The commit of the newest released version. Its feature level is 4. Clusters of that version must be able to upgrade to the present one.
-pub const NEWEST: &str = "f96fe42";
+/// The commit of the newest released version. Clusters of that version must be able to upgrade to the present one.
+pub const NEWEST: &str = "835eb63";
 
 /// Everything of a released version is below this directory of the workspace.
 const BUILT: &str = "target/released";

@@ -1,9 +1,11 @@
-//! Records the logs of a released version, for `crates/cluster/tests/released_log.rs`.
+//! Records the logs of a released version, for `crates/cluster/tests/quick/released_log.rs`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
+
+use conclave_testkit::fixtures::{files_in, pack};
 
 use super::building::{cargo_in, source, succeed, workspace};
 use crate::arena::faults::Class;
@@ -13,9 +15,23 @@ use crate::arena::{Arena, Ground};
 use crate::judge::journal::reading::proposals;
 use crate::traffic::Profile;
 
-/// Where the test has its logs, and the test itself.
-const LOGS: &str = "crates/cluster/tests/released";
-const TEST: &str = "crates/cluster/tests/released_log.rs";
+/// Where the test has its archives.
+const ARCHIVES: &str = "crates/cluster/tests/released";
+
+/// A program for the source of the release. It writes the release's feature level and its digests into the directory that it is
+/// given.
+const DIGEST_PROGRAM: &str = concat!(
+    include_str!("../../../crates/cluster/tests/quick/released_log/digest.rs"),
+    r#"
+fn main() -> std::io::Result<()> {
+    std::env::set_current_dir(std::env::args_os().nth(1).unwrap_or_default())?;
+    for log in ["scenarios", "killed"] {
+        std::fs::write(format!("{log}.digest"), digest(&std::fs::read(format!("{log}.entries"))?))?;
+    }
+    std::fs::write("level", conclave_cluster::meta::FEATURE_LEVEL.to_string())
+}
+"#
+);
 
 /// How long nodes may take to end.
 const END_MAX: Duration = Duration::from_secs(30);
@@ -29,16 +45,18 @@ const TROUBLED: Duration = Duration::from_secs(6);
 /// Any seed would do.
 const SEED: u64 = 1;
 
-/// Makes the logs of the version of this commit, and lets its own code compute their digests.
+/// Packs the logs of the version of this commit, the digests that its own code computes of them, and its `proto/` files.
 pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
-    let logs = workspace().join(LOGS);
-    let write = |name: String, entries: Vec<u8>| {
-        let path = logs.join(name).with_extension("entries");
-        fs::write(&path, entries).map_err(|error| format!("{}: {error}", path.display()))
-    };
-    write(commit.to_owned(), of_scenarios(program)?)?;
-    write(format!("{commit}-killed"), of_killed_homes(program)?)?;
-    digest(commit)
+    let (source, dir) = (source(commit)?, tempfile::tempdir().map_err(|error| error.to_string())?);
+    write(&dir.path().join("scenarios.entries"), &of_scenarios(program)?)?;
+    write(&dir.path().join("killed.entries"), &of_killed_homes(program)?)?;
+    write(&source.join("crates/cluster/src/bin/digest.rs"), DIGEST_PROGRAM.as_bytes())?;
+    succeed(cargo_in(&source).args(["run", "--locked", "--package", "conclave-cluster", "--bin", "digest"]).arg(dir.path()))?;
+    for proto in files_in(&source.join("proto")) {
+        let bytes = fs::read(&proto).map_err(|error| format!("{}: {error}", proto.display()))?;
+        write(&dir.path().join("proto").join(proto.file_name().unwrap_or_default()), &bytes)?;
+    }
+    pack(dir.path(), &workspace().join(ARCHIVES), commit).map_err(|error| error.to_string())
 }
 
 /// All shards of a single node on which the scenarios play.
@@ -58,7 +76,7 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
 fn of_killed_homes(program: &Path) -> Result<Vec<u8>, String> {
     let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
     let faults = vec![Class::KillHome, Class::Freeze];
-    let order = Order { traffic: Profile::Mixed, faults, nodes: 3, safety: TROUBLED, is_of_released: true, ..Order::of(SEED) };
+    let order = Order { traffic: Profile::Mixed, faults, nodes: 3, safety: TROUBLED, ..Order::of(SEED) };
     let mut entries = Vec::new();
     run(&order, &Programs::only(program), dir.path(), |arena| {
         entries = entries_of(arena)?;
@@ -82,17 +100,7 @@ fn encode(shard: u16, entries: &BTreeMap<u64, Vec<u8>>) -> Vec<u8> {
     entries.iter().flat_map(entry).collect()
 }
 
-/// Plays the present test in the source of the released version, which writes the digests of its own fold.
-fn digest(commit: &str) -> Result<(), String> {
-    let (source, here) = (source(commit)?, workspace());
-    let copy = |from: &Path, to: &Path| {
-        fs::copy(from, to).map(drop).map_err(|error| format!("{} to {}: {error}", from.display(), to.display()))
-    };
-    let names = [commit.to_owned(), format!("{commit}-killed")];
-    let file = |root: &Path, name: &str, kind: &str| root.join(LOGS).join(name).with_extension(kind);
-    copy(&here.join(TEST), &source.join(TEST))?;
-    names.iter().try_for_each(|name| copy(&file(&here, name, "entries"), &file(&source, name, "entries")))?;
-    let test = ["test", "--locked", "--package", "conclave-cluster", "--test", "released_log"];
-    succeed(cargo_in(&source).args(test).env("UPDATE_EXPECT", "1"))?;
-    names.iter().try_for_each(|name| copy(&file(&source, name, "digest"), &file(&here, name, "digest")))
+fn write(path: &Path, bytes: &[u8]) -> Result<(), String> {
+    let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, bytes));
+    written.map_err(|error| format!("{}: {error}", path.display()))
 }

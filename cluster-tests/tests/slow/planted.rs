@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 
 use cluster_tests::judge::verdict::Verdict;
 use cluster_tests::judge::{Judgement, Outcome, judge};
@@ -14,17 +13,15 @@ use cluster_tests::traffic::simulated::{Story, play};
 use conclave_cluster::shard::repeats::Repeats;
 use conclave_muc::Origin;
 use conclave_node::planted;
+use conclave_testkit::in_own_process;
 use conclave_xmpp::{FullJid, Session, Timestamp};
-
-/// A planted bug is in the whole process. A test that plants one holds this lock, and the others wait.
-static GARDEN: Mutex<()> = Mutex::new(());
 
 macro_rules! bugs {
     ($($test:ident: $name:literal)*) => {
         $(
             #[test]
             fn $test() {
-                found($name);
+                in_own_process(|| found($name));
             }
         )*
 
@@ -87,7 +84,6 @@ fn pulse_trusted() {
 /// No run logs a hundred thousand entries while a client is away.
 #[test]
 fn repeats_forgotten() {
-    let _only_one = GARDEN.lock().unwrap_or_else(PoisonError::into_inner);
     let is_remembered = || {
         let mut repeats = Repeats::default();
         for (id, index, seconds) in [(1, 1, 1), (2, 1_000_000, 30)] {
@@ -97,7 +93,7 @@ fn repeats_forgotten() {
         }
         repeats.find(1, 1).is_some()
     };
-    assert_eq!((with("repeats-forgotten", is_remembered), is_remembered()), (false, true));
+    in_own_process(|| assert_eq!((with("repeats-forgotten", is_remembered), is_remembered()), (false, true)));
 }
 
 /// How many seeds of runs are tried. The same seed can end in two ways: sometimes the bug leaves too few nodes to judge anything.
@@ -154,7 +150,6 @@ fn chaos(arguments: &[&str]) -> Found {
 
 /// Checks the proofs that run in the simulation.
 fn found(name: &str) {
-    let _only_one = GARDEN.lock().unwrap_or_else(PoisonError::into_inner);
     let known = Planted::named(name).expect("it is in the table");
     for proof in known.proofs {
         match proof {
@@ -199,6 +194,7 @@ fn judge_finds(name: &str, profile: Profile, first: u64, promise: &str) {
     assert!(whole.outcome == Outcome::Pass, "without the bug:\n{whole}");
 }
 
+/// A planted bug is process-wide, so a test that calls this runs in its own process.
 fn with<T>(name: &str, act: impl FnOnce() -> T) -> T {
     planted::plant(name).expect("it can be planted");
     let done = act();

@@ -16,9 +16,9 @@ pub mod home;
 pub mod incarnation;
 pub mod journal;
 pub mod meta;
-#[cfg(not(feature = "planted"))]
+#[cfg(not(debug_assertions))]
 mod planted;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub mod planted;
 pub mod replica;
 pub mod shard;

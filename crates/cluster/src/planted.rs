@@ -1,10 +1,9 @@
-//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Without the feature `planted` there are
-//! none.
+//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Release builds have none.
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 use conclave_muc::{Affiliation, Change, change::Item};
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 use crate::{
     home::Output,
     replica::Replica,
@@ -37,7 +36,7 @@ pub enum Bug {
     /// An edge whose stream to the home ends does not look for the next home.
     HomeClungTo,
     /// Replicas that are not the home do not fold bans. So the next home does not know them.
-    #[cfg(feature = "planted")]
+    #[cfg(debug_assertions)]
     BanUnseen,
     /// The grace of a detached session never ends.
     DetachEndless,
@@ -62,7 +61,7 @@ pub enum Bug {
 }
 
 /// All bugs, by name.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub const BUGS: &[(&str, Bug)] = &[
     ("acknowledge-before-commit", Bug::AcknowledgeBeforeCommit),
     ("epoch-check-off", Bug::EpochCheckOff),
@@ -89,27 +88,27 @@ pub const BUGS: &[(&str, Bug)] = &[
 ];
 
 /// Every Nth frame is lost.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 const FRAME_LOST_EVERY: usize = 97;
 
-/// Whether this bug is planted. Without the feature this is always false, and the compiler drops the code of the bugs.
-#[cfg(not(feature = "planted"))]
+/// Whether this bug is planted. In a release build this is always false, and the compiler drops the code of the bugs.
+#[cfg(not(debug_assertions))]
 pub(crate) const fn is(_: Bug) -> bool {
     false
 }
 
 /// Whether the edge must lose this frame.
-#[cfg(not(feature = "planted"))]
+#[cfg(not(debug_assertions))]
 pub(crate) const fn loses_frame() -> bool {
     is(Bug::FrameDropped)
 }
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub use switch::plant;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub(crate) use switch::{is, loses_frame};
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 mod switch {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -141,7 +140,7 @@ mod switch {
 }
 
 /// Folds the newest proposals as if they were committed.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<Output>) {
     if !is(Bug::AcknowledgeBeforeCommit) || replica.serves().is_none() {
         return;
@@ -159,7 +158,7 @@ pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<Out
 }
 
 /// The entry as a replica folds it. With this bug, replicas that are not the home leave out bans.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub(crate) fn as_folded(mut entry: ShardEntry, is_home: bool) -> ShardEntry {
     if is(Bug::BanUnseen)
         && !is_home

@@ -108,7 +108,7 @@ impl Replica {
             return Ok(());
         }
         let entry = log::decode(bytes)?;
-        #[cfg(feature = "planted")]
+        #[cfg(debug_assertions)]
         let entry = planted::as_folded(entry, self.home.is_some());
         let mut folded = self.shard.fold(index, &entry);
         match self.home {
@@ -235,7 +235,7 @@ impl Replica {
         if let Some(home) = &mut self.home {
             home.request(&self.shard, from, request, context, out);
         }
-        #[cfg(feature = "planted")]
+        #[cfg(debug_assertions)]
         planted::acknowledge_before_commit(self, out);
     }
 

@@ -28,9 +28,9 @@ pub mod letter;
 pub mod listing;
 pub mod occupant;
 mod percent;
-#[cfg(not(feature = "planted"))]
+#[cfg(not(debug_assertions))]
 mod planted;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub mod planted;
 pub mod refusal;
 mod render;

@@ -1,4 +1,4 @@
-//! Bugs that can be switched on, one at a time, to prove that the tests find them. They exist only with the feature `planted`.
+//! Bugs that can be switched on, one at a time, to prove that the tests find them. Release builds have none.
 
 /// The bugs of this crate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -12,22 +12,22 @@ pub enum Bug {
 }
 
 /// All bugs, by name.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub const BUGS: &[(&str, Bug)] =
     &[("whisper-astray", Bug::WhisperAstray), ("retraction-unwiped", Bug::RetractionUnwiped), ("expire-stale", Bug::ExpireStale)];
 
-/// Whether this bug is switched on. Without the feature it never is, and the compiler removes the code.
-#[cfg(not(feature = "planted"))]
+/// Whether this bug is switched on. In a release build it never is, and the compiler removes the code.
+#[cfg(not(debug_assertions))]
 pub(crate) const fn is(_: Bug) -> bool {
     false
 }
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub(crate) use switch::is;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub use switch::plant;
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 mod switch {
     use std::sync::atomic::{AtomicUsize, Ordering};
 

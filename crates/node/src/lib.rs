@@ -25,9 +25,9 @@ pub mod membership;
 pub mod metrics;
 pub mod node;
 pub mod outbound;
-#[cfg(not(feature = "planted"))]
+#[cfg(not(debug_assertions))]
 mod planted;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub mod planted;
 pub mod seed;
 pub mod session;

@@ -1,12 +1,11 @@
-//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Without the feature `planted` there are
-//! none.
+//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Release builds have none.
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 mod switch;
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub(crate) use switch::is;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub use switch::{NoSuchBug, VARIABLE, names, plant, plant_by_environment, weed};
 
 /// A bug that can be planted in this crate.
@@ -31,7 +30,7 @@ pub(crate) enum Bug {
 }
 
 /// All bugs, by name.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 const BUGS: &[(&str, Bug)] = &[
     ("acknowledged-unkept", Bug::AcknowledgedUnkept),
     ("written-unkept", Bug::WrittenUnkept),
@@ -43,8 +42,8 @@ const BUGS: &[(&str, Bug)] = &[
     ("checkpoint-ahead", Bug::CheckpointAhead),
 ];
 
-/// Whether this bug is planted. Without the feature this is always false, and the compiler drops the code of the bugs.
-#[cfg(not(feature = "planted"))]
+/// Whether this bug is planted. In a release build this is always false, and the compiler drops the code of the bugs.
+#[cfg(not(debug_assertions))]
 pub(crate) const fn is(_: Bug) -> bool {
     false
 }

@@ -7,9 +7,9 @@
 
 pub mod error;
 pub mod frame;
-#[cfg(not(feature = "planted"))]
+#[cfg(not(debug_assertions))]
 mod planted;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub mod planted;
 pub mod segment;
 

@@ -1,5 +1,4 @@
-//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Without the feature `planted` there are
-//! none.
+//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Release builds have none.
 
 /// A bug that can be planted in this crate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -9,21 +8,21 @@ pub enum Bug {
 }
 
 /// All bugs, by name.
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub const BUGS: &[(&str, Bug)] = &[("sync-skipped", Bug::SyncSkipped)];
 
-/// Whether this bug is planted. Without the feature this is always false, and the compiler drops the code of the bugs.
-#[cfg(not(feature = "planted"))]
+/// Whether this bug is planted. In a release build this is always false, and the compiler drops the code of the bugs.
+#[cfg(not(debug_assertions))]
 pub(crate) const fn is(_: Bug) -> bool {
     false
 }
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub(crate) use switch::is;
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 pub use switch::plant;
 
-#[cfg(feature = "planted")]
+#[cfg(debug_assertions)]
 mod switch {
     use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -20,11 +20,6 @@ use crate::{
 
 /// All of `main`.
 pub fn main() -> ExitCode {
-    #[cfg(feature = "planted")]
-    if let Err(error) = conclave_node::planted::plant_by_environment() {
-        complain(&error);
-        return ExitCode::FAILURE;
-    }
     let done = match Arguments::parse().command {
         Command::Serve(serve) => serve_node(&serve),
         Command::Dev { dev, log } => {

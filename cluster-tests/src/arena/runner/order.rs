@@ -23,8 +23,6 @@ pub struct Order {
     pub safety: Duration,
     /// The bug that is planted in the program, if the program was built for that.
     pub planted: Option<String>,
-    /// Whether all nodes have a released program.
-    pub is_of_released: bool,
 }
 
 /// How long faults come and go, unless an order says otherwise. Several faults fit in, and one meets what another has left
@@ -69,7 +67,7 @@ impl Order {
         let round = usize::try_from(seed / classes.len() as u64).unwrap_or_default();
         let traffic = profiles[(turn(profiles.len()) + round) % profiles.len()];
         let nodes = nodes_for(&faults);
-        Order { seed, traffic, faults, nodes, upgrades: 0, safety: SAFETY, planted: None, is_of_released: false }
+        Order { seed, traffic, faults, nodes, upgrades: 0, safety: SAFETY, planted: None }
     }
 }
 
@@ -79,9 +77,9 @@ impl Order {
         self.upgrades > 0 || self.faults.iter().any(|class| class.needs_two_versions())
     }
 
-    /// Whether some people resume their sessions. A cluster that a released program has founded lacks the feature level.
+    /// Whether some people resume their sessions. A cluster that a released program has founded may lack the feature level.
     pub fn resumes(&self) -> bool {
-        !self.needs_two_versions() && !self.is_of_released
+        !self.needs_two_versions()
     }
 
     /// The promises that the run must put to the test. The traffic tests some of them under all faults, and a class of faults

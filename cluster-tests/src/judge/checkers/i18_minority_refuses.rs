@@ -124,6 +124,11 @@ mod tests {
 
     /// The sessions of a sketch are on node 1, which is alone from 1 s to 20 s.
     fn judged(text: &str) -> Verdict {
+        judged_with_resumption_at(1, text)
+    }
+
+    /// As `judged`, but the session is on `node` from the line `resumed` on.
+    fn judged_with_resumption_at(node: u32, text: &str) -> Verdict {
         let cut = "@ 1\n- fault 1 partition begun 2\n- fault 1 partition felt 2\n@ 2\n";
         let mut run = run(&format!("= create A ada\nA joined\n{cut}{text}\n@ 20\n- fault 1 partition ended 2\n"));
         for line in &mut run.history.lines {
@@ -131,6 +136,8 @@ mod tests {
                 fault.detail = "[2, 3] | [1]; the home of r@s is node 2".to_owned();
             }
         }
+        let resumed = run.history.lines.iter_mut().skip_while(|line| !matches!(line.event, Event::Resumed { .. }));
+        resumed.filter(|line| line.session == "A").for_each(|line| line.node = node);
         check(&Evidence::of(&run))
     }
 
@@ -151,6 +158,17 @@ mod tests {
         assert_eq!(breach("A invoke s1\nA ok s1 1"), "say is done through node 1, which reaches no majority");
         let told = breach("A enter e1 ada\nA refused e1 auth forbidden");
         assert_eq!(told, "enter is refused with auth forbidden through node 1, which reaches no majority");
+    }
+
+    #[test]
+    fn only_an_answer_at_another_node_exempts_a_request() {
+        let answered = "A invoke s1\n@ 3\nA resumed 2 done\nA ok s1 1";
+        assert!(matches!(judged_with_resumption_at(2, answered), Verdict::Untested(_)));
+        let done = ["say is done through node 1, which reaches no majority"];
+        assert_eq!(judged_with_resumption_at(1, answered).breaches(), done);
+        assert_eq!(judged_with_resumption_at(2, "A invoke s1\nA ok s1 1\n@ 3\nA resumed 2 done").breaches(), done);
+        let unanswered = judged_with_resumption_at(2, "A invoke s1\n@ 3\nA resumed 2 done");
+        assert_eq!(unanswered.breaches(), ["say through node 1 has no answer within 7 s"]);
     }
 
     #[test]

@@ -125,7 +125,7 @@ impl Trial {
 impl Failure {
     /// The command that plays this seed again, and no other.
     pub fn command(&self) -> String {
-        format!("CONCLAVE_SEED={} cargo test -p cluster-tests --test simulation {}", self.seed, self.trial)
+        format!("CONCLAVE_SEED={} cargo test --workspace --test quick simulation::{}", self.seed, self.trial)
     }
 }
 

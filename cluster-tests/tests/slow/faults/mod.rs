@@ -1,8 +1,6 @@
 //! Each class of faults once, over a small cluster of real processes. The fault begins, has an effect and is taken back, and then
 //! the cluster is whole.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 mod clients;
 
 use std::time::Duration;
@@ -25,22 +23,18 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// These classes move all replicas of a node, which takes long. They are tested only with `CONCLAVE_EVERY_FAULT`.
 const LONG: [Class; 4] = [Class::OldBackup, Class::Grow, Class::Shrink, Class::GrowWhileCut];
 
+/// `CONCLAVE_FAULTS` narrows the test to the classes that it names, separated by commas.
 #[test]
 fn every_class_is_felt_and_taken_back() {
+    if let Ok(names) = std::env::var("CONCLAVE_FAULTS") {
+        let class = |name: &str| Class::named(name).unwrap_or_else(|| panic!("there is no class {name}"));
+        return run(&names.split(',').map(class).collect::<Vec<_>>());
+    }
     let every = std::env::var_os("CONCLAVE_EVERY_FAULT").is_some();
     let two = released().is_some();
     let is_possible = |class: &Class| class.nodes_min() <= 3 && (two || !class.needs_two_versions());
     let is_meant = |class: &Class| is_possible(class) && (every || !LONG.contains(class));
     run(&Class::ALL.into_iter().filter(is_meant).collect::<Vec<_>>());
-}
-
-/// Tests the classes that `CONCLAVE_FAULTS` names, separated by commas.
-#[test]
-fn those_that_are_named() {
-    let Ok(names) = std::env::var("CONCLAVE_FAULTS") else { return };
-    let class = |name: &str| Class::named(name).unwrap_or_else(|| panic!("there is no class {name}"));
-    let classes: Vec<Class> = names.split(',').map(class).collect();
-    run(&classes);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use cluster_tests::{Client, Cluster};
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
-use crate::three;
+use super::three;
 
 /// Long enough for a node to count as dead, which takes 5 s, and for its occupants to lose their seats afterwards.
 const CUT_FOR: Duration = Duration::from_secs(12);

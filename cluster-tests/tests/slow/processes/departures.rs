@@ -4,7 +4,7 @@ use cluster_tests::Client;
 use cluster_tests::traffic::client::{SERVICE, codes, is_presence_of, is_unavailable};
 use conclave_xmpp::ns;
 
-use crate::three;
+use super::three;
 
 const ROOM: &str = "departures";
 

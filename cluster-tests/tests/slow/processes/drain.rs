@@ -8,8 +8,8 @@ use cluster_tests::{Client, Cluster, Event, History, Line};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::Element;
 
-use crate::talk::{HISTORY_MAX, Talking};
-use crate::three;
+use super::talk::{HISTORY_MAX, Talking};
+use super::three;
 
 const ROOM: &str = "moving";
 const TALK: &str = "drained";

@@ -7,7 +7,7 @@ use cluster_tests::traffic::client::{SERVICE, codes, is_error, is_presence_of, i
 use cluster_tests::{Client, Cluster};
 use conclave_xmpp::{Element, ns};
 
-use crate::three;
+use super::three;
 
 const ROOM: &str = "edges";
 

@@ -9,7 +9,7 @@ use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::PROGRAM;
+use super::PROGRAM;
 
 const ROOM: &str = "growing";
 

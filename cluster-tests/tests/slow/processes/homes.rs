@@ -12,7 +12,7 @@ use conclave_scansion::{Act, Hook, Options, Reason, Script, Targets, play};
 use conclave_xmpp::Jid;
 use tokio::sync::watch;
 
-use crate::{more_scenarios, spec, three};
+use super::{more_scenarios, spec, three};
 
 /// How long a frozen home sleeps: long enough to be replaced, short enough to wake up while the scenario still runs.
 const FROZEN: Duration = Duration::from_secs(3);

@@ -5,7 +5,7 @@ use cluster_tests::arena::awaiting::awaited_while;
 use cluster_tests::judge::journal::{Deed, Entry, reading};
 use cluster_tests::traffic::client::SERVICE;
 
-use crate::three;
+use super::three;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_logs_of_all_nodes_tell_what_was_said() {

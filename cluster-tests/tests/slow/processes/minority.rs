@@ -10,7 +10,7 @@ use cluster_tests::{Client, Cluster};
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
-use crate::three;
+use super::three;
 
 const ROOM: &str = "minority";
 

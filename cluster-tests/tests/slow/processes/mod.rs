@@ -1,7 +1,5 @@
 //! Clusters of real processes, whose nodes are killed, frozen and started again while clients talk.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 mod cuts;
 mod departures;
 mod drain;

@@ -4,7 +4,7 @@ use cluster_tests::Client;
 use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_error, is_groupchat, is_presence_of, is_unavailable};
 use conclave_xmpp::{Element, ns};
 
-use crate::three;
+use super::three;
 
 /// How many times each race is run. The simulation runs each of them hundreds of times.
 const ROUNDS: usize = 5;

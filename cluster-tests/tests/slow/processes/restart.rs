@@ -5,7 +5,7 @@ use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_error, is_pres
 use cluster_tests::{Client, Cluster};
 use conclave_xmpp::{Element, ns};
 
-use crate::{PROGRAM, three};
+use super::{PROGRAM, three};
 
 const ROOM: &str = "lasting";
 const TEMPORARY: &str = "passing";

@@ -11,7 +11,7 @@ use conclave_xmpp::{Element, ns};
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::block_in_place;
 
-use crate::three;
+use super::three;
 
 const ROOM: &str = "train";
 

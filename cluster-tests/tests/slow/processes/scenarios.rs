@@ -6,7 +6,7 @@ use cluster_tests::Cluster;
 use cluster_tests::arena::awaiting::LIMIT;
 use conclave_scansion::{Options, Targets, files, play_file};
 
-use crate::{PROGRAM, more_scenarios, spec};
+use super::{PROGRAM, more_scenarios, spec};
 use cluster_tests::arena::runner::upgrade::scenarios::CONTACTS;
 
 /// Plays every scenario once for each way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.

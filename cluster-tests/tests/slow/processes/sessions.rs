@@ -8,7 +8,7 @@ use cluster_tests::{Client, Cluster};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::{Element, ns};
 
-use crate::three;
+use super::three;
 
 /// For steps that must not wait until a silent node counts as dead. The limit is wide because machines can be slow.
 const AT_ONCE: Duration = LIMIT;

@@ -7,7 +7,7 @@ use cluster_tests::{Client, Cluster};
 use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use tokio::time::Instant;
 
-use crate::three;
+use super::three;
 
 /// From the command until the last home obeys it.
 const HEARD_WITHIN: Duration = Duration::from_secs(5);

@@ -10,7 +10,7 @@ use cluster_tests::traffic::client::{SERVICE, is_groupchat, is_subject};
 use cluster_tests::{Client, Cluster};
 use conclave_xmpp::ns;
 
-use crate::three;
+use super::three;
 
 const ROOM: &str = "carried";
 

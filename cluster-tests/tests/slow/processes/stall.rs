@@ -6,7 +6,7 @@ use cluster_tests::traffic::client::SERVICE;
 use cluster_tests::{Client, Cluster};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::three;
+use super::three;
 
 const ROOM: &str = "stall";
 

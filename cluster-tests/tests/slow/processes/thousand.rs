@@ -3,8 +3,8 @@
 use cluster_tests::Cluster;
 use cluster_tests::traffic::client::SERVICE;
 
-use crate::talk::{HISTORY_MAX, Talking};
-use crate::three;
+use super::talk::{HISTORY_MAX, Talking};
+use super::three;
 
 const ROOM: &str = "thousand";
 

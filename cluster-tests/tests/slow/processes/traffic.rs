@@ -11,8 +11,8 @@ use cluster_tests::traffic::{Manner, Profile, Traffic};
 use cluster_tests::{Act, Answer, CHECKERS, Client, Cluster, Committed, Event, History, Line, Recorder, Verdict};
 use tokio::sync::watch;
 
-use crate::talk::HISTORY_MAX;
-use crate::{number, three};
+use super::talk::HISTORY_MAX;
+use super::{number, three};
 
 /// How long each profile plays.
 const PLAY: Duration = Duration::from_millis(700);

@@ -16,8 +16,8 @@ use cluster_tests::dice::Dice;
 use cluster_tests::judge::history::{Event, Stage};
 use conclave_scansion::{Options, Script, Targets, play};
 
-use crate::homes::room_of;
-use crate::{PROGRAM, more_scenarios, number, spec};
+use super::homes::room_of;
+use super::{PROGRAM, more_scenarios, number, spec};
 
 /// The clients are on two of these nodes. The faults hit the third, and the nodes that take its place.
 const NODES: u32 = 3;

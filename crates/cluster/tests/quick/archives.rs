@@ -1,9 +1,5 @@
 //! The archives of rooms at their home: when they begin, and how questions fit into the order of the log.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -11,7 +7,7 @@ use conclave_cluster::home::HomeSettings;
 use conclave_cluster::replica::driver::{Leader, Moment, Output, ReplicaDriver};
 use conclave_xmpp::{Element, Timestamp, ns};
 
-use bench::*;
+use crate::bench::*;
 
 #[test]
 fn each_room_has_an_archive_of_its_own() {

@@ -1,9 +1,5 @@
 //! Every kind of entry survives its encoding, and a request that cannot be read gets an answer.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod samples;
-
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Ask, Request, Resume, Search, WhichSessions};
@@ -16,7 +12,7 @@ use conclave_muc::{ClockTime, Listing, ListingDetails, Origin, RoomOrder, RoomPa
 use conclave_xmpp::result_set::{PageRequest, Place};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Stanza, Timestamp};
 
-use samples::{bare, changes, changes_of_level_3, changes_of_level_4, session};
+use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, session};
 
 fn entry(change: ShardChange) -> ShardEntry {
     ShardEntry {

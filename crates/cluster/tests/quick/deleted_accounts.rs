@@ -1,10 +1,6 @@
 //! A deleted account leaves nothing in any room for the next account of its name.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
-use bench::{Bench, join, open, say};
+use crate::bench::{Bench, join, open, say};
 use conclave_cluster::meta::DeletedAccount;
 use conclave_xmpp::{BareJid, Timestamp};
 

@@ -1,9 +1,5 @@
 //! What a shard keeps beside its rooms in order to be quick says the same as the rooms themselves.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -13,7 +9,7 @@ use conclave_xmpp::result_set::{PageRequest, Place};
 use conclave_xmpp::{Element, ns};
 use proptest::prelude::*;
 
-use bench::{Bench, HERE, configure, join, open};
+use crate::bench::{Bench, HERE, configure, join, open};
 
 const ROOMS: [&str; 3] = ["p@c", "q@c", "r@c"];
 const PEOPLE: [&str; 2] = ["ann", "bob"];

@@ -1,15 +1,11 @@
 //! Bans and losses of voice that end by themselves: the home ends them, whichever home that is by then.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_cluster::Replica;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_xmpp::{Element, Timestamp, ns};
 
-use bench::{Bench, configure, join, open, say};
+use crate::bench::{Bench, configure, join, open, say};
 
 /// The beginning of the bench's time, in milliseconds.
 const BEGIN: u64 = 1_000_000;

@@ -1,13 +1,10 @@
 //! What is left of destroyed persistent rooms: it is stored, but counts as no room, and goes when its time is over.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_cluster::Shard;
 use conclave_xmpp::{Element, ns};
 
-use bench::{Bench, join, open, say};
+use crate::bench;
+use crate::bench::{Bench, join, open, say};
 
 const MONTH_MS: u64 = 31 * 24 * 3_600_000;
 

@@ -1,16 +1,13 @@
 //! Letters of a room to accounts leave when the change that they belong to is committed, and are written again if the home dies.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_cluster::delivery::request::{Ask, Request};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
 use conclave_cluster::home::Output;
 use conclave_cluster::wire::delivery::ToEdge;
 use conclave_xmpp::{Element, Stanza, ns};
 
-use bench::{Bench, HERE, configure, join, open, session};
+use crate::bench;
+use crate::bench::{Bench, HERE, configure, join, open, session};
 
 fn invite(to: &str) -> Element {
     let invite = Element::new("invite", ns::MUC_USER).with("to", to);

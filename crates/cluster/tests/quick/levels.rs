@@ -1,12 +1,6 @@
 //! In a cluster of an earlier feature level, nodes write only fields and kinds that programs of that level know. Replicas with
 //! such programs would drop other fields, and then differ from the others.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-mod samples;
-mod wire;
-
 use conclave_accounts::{AccountRequest, Secret};
 use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -15,9 +9,9 @@ use conclave_cluster::wire::meta::encode_entry;
 use conclave_muc::{ClockTime, Origin};
 use conclave_xmpp::{Attachment, Credentials, Timestamp};
 
-use bench::{Bench, join, open, say};
-use samples::{bare, changes, session};
-use wire::Released;
+use crate::bench::{Bench, join, open, say};
+use crate::samples::{bare, changes, session};
+use crate::wire::Released;
 
 const NONE: Vec<String> = Vec::new();
 
@@ -25,7 +19,7 @@ const NONE: Vec<String> = Vec::new();
 fn entries_of_an_earlier_level_have_no_field_that_came_later() {
     let presence = Some("p".into());
     let origin = Origin { session: session(), attachment: Attachment(5), number: 12, floor: 11, iq: Some("i".into()), presence };
-    for (level, released) in Released::all() {
+    for &(level, ref released) in Released::all() {
         for change in changes() {
             let change = ShardChange::Room { room: bare("r@c"), origin: Some(origin.clone()), change };
             let entry = ShardEntry {
@@ -47,7 +41,7 @@ fn entries_of_an_earlier_level_have_no_field_that_came_later() {
 /// Replicas must keep the same bytes. So the records that follow from old entries may not have new fields.
 #[test]
 fn records_of_a_room_that_an_earlier_level_made_have_no_field_that_came_later() {
-    for (level, released) in Released::all() {
+    for &(level, ref released) in Released::all() {
         let mut bench = Bench::at_level(level);
         let asked = [("ann", join("Ann")), ("ann", say("before")), ("ann", open()), ("bob", join("Bob")), ("bob", say("hi"))];
         for (who, stanza) in asked {
@@ -131,15 +125,15 @@ fn unknown_to_meta(level: u32, released: &Released) -> Vec<String> {
 
 #[test]
 fn meta_writes_nothing_that_programs_of_the_cluster_s_level_do_not_know() {
-    for (level, released) in Released::all() {
-        assert_eq!(unknown_to_meta(level, &released), NONE, "level {level}");
+    for &(level, ref released) in Released::all() {
+        assert_eq!(unknown_to_meta(level, released), NONE, "level {level}");
     }
 }
 
 /// This shows that the checks can fail.
 #[test]
 fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
-    let [(_, level_1), (_, level_2), ..] = Released::all();
+    let [(_, level_1), (_, level_2), ..] = Released::all() else { panic!("levels 1 and 2 are released") };
     let change = ShardChange::Room { room: bare("r@c"), origin: None, change: changes().remove(0) };
     let entry = ShardEntry {
         time: Timestamp(5),
@@ -154,7 +148,7 @@ fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
     };
     let unknown = level_1.unknown(".conclave.log.v1.Entry", &encode(&entry, 2));
     assert_eq!(unknown, [".conclave.log.v1.Seat has no field 4", ".conclave.log.v1.Creation has no field 3"]);
-    let unknown = unknown_to_meta(3, &level_2);
+    let unknown = unknown_to_meta(3, level_2);
     let expected = [10, 11, 12].map(|field| format!(".conclave.meta.v1.Change has no field {field}"));
     assert_eq!(unknown, [&expected[..], &[".conclave.meta.v1.Head has no field 7".to_owned()]].concat());
 }

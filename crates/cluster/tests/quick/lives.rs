@@ -1,10 +1,6 @@
 //! Edges with several incarnations, and edges that have missed frames for good. Every session with a seat gets what is said in
 //! the room, and no session without one does.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use std::cell::RefCell;
 
 use conclave_accounts::SessionRequest;
@@ -19,7 +15,8 @@ use conclave_cluster::{Incarnation, Sessions};
 use conclave_muc::{Audience, SeatChange};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Nick, Session, Stanza, StanzaName, StanzaWriter, Timestamp};
 
-use bench::{Bench, join, open, say, session};
+use crate::bench;
+use crate::bench::{Bench, join, open, say, session};
 
 const FIRST: Incarnation = Incarnation { node: 2, number: 1 };
 const SECOND: Incarnation = Incarnation { node: 2, number: 2 };

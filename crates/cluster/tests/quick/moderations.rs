@@ -1,12 +1,8 @@
 //! The list of who moderated what is the same before and after its changes are committed.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_xmpp::{Element, ns};
 
-use bench::{Bench, join, open};
+use crate::bench::{Bench, join, open};
 
 fn ban(jid: &str) -> Element {
     let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", "outcast");

@@ -1,10 +1,6 @@
 //! Clients choose the colour of an occupant by its id (XEP-0392, XEP-0421), so the id must outlive the home of the room.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
-use bench::{Bench, HERE, join, open};
+use crate::bench::{Bench, HERE, join, open};
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::{Incarnation, Lives, Replica};

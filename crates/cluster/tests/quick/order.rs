@@ -1,9 +1,5 @@
 //! Each room has one order: answers wait for the entries that were proposed before them.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::frame::Direct;
 use conclave_cluster::delivery::request::{Ask, Request};
@@ -13,7 +9,8 @@ use conclave_cluster::wire::log::decode;
 use conclave_cluster::{Incarnation, Lives};
 use conclave_xmpp::{Element, FullJid, Jid, Session, Stanza, Timestamp, ns};
 
-use bench::{Bench, HERE, join, open, ping, say, session};
+use crate::bench;
+use crate::bench::{Bench, HERE, join, open, ping, say, session};
 
 #[test]
 fn a_repeat_of_what_is_logged_or_in_flight_is_not_logged_again() {

@@ -1,10 +1,6 @@
 //! Answers that are lost with a stream. The edge repeats the request, but the home does not carry it out after a later request of
 //! the same session.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_accounts::SessionRequest;
 use conclave_cluster::Sessions;
 use conclave_cluster::delivery::EncodedFrame;
@@ -14,7 +10,7 @@ use conclave_cluster::edge::{Edge, Output};
 use conclave_cluster::wire::delivery::Attend;
 use conclave_xmpp::{Attachment, BareJid, Element, Encoded, Session, Stanza, Timestamp, ns};
 
-use bench::{Bench, HERE, join, open, say, session};
+use crate::bench::{Bench, HERE, join, open, say, session};
 
 fn request(who: &str, number: u64, stanza: Element) -> Request {
     let ask = Ask::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());

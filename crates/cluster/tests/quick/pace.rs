@@ -1,12 +1,8 @@
 //! Who pays for what at the home of a room. The bench takes two short lines a second, and its clock stands still.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_xmpp::{Element, ns};
 
-use bench::{Bench, configure, join, say};
+use crate::bench::{Bench, configure, join, say};
 
 /// Ann owns the room, and Bob is in it.
 fn room() -> Bench {

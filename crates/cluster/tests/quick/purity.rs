@@ -1,8 +1,10 @@
-//! The arrows between the crates, as cargo itself sees them.
+//! The arrows between the crates, read from the manifests and `Cargo.lock`. `cargo metadata` would need the network.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
-use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
+use conclave_testkit::fixtures::files_in;
+use toml::{Table, Value};
 
 /// What each pure crate may use directly. Whatever is not here is a decision to be made, not a line to be added.
 const ALLOWED: &[(&str, &[&str])] = &[
@@ -34,18 +36,11 @@ const FORBIDDEN: &[&str] = &[
     "tempfile",
 ];
 
-fn metadata() -> Metadata {
-    MetadataCommand::new().exec().expect("cargo describes the workspace")
-}
-
 #[test]
 fn pure_crates_use_what_is_allowed_and_nothing_else() {
-    let metadata = metadata();
+    let ours = ours();
     for (name, allowed) in ALLOWED {
-        let package = metadata.workspace_packages().into_iter().find(|package| package.name == *name).expect("it is a member");
-        let used: BTreeSet<&str> =
-            package.dependencies.iter().filter(|d| d.kind == DependencyKind::Normal).map(|d| d.name.as_str()).collect();
-        let unknown: Vec<_> = used.difference(&allowed.iter().copied().collect()).copied().collect();
+        let unknown: Vec<_> = ours[*name].iter().filter(|used| !allowed.contains(&used.as_str())).collect();
         assert!(unknown.is_empty(), "{name} uses {unknown:?}");
     }
 }
@@ -64,6 +59,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "conclave-raft",
             "conclave-scansion",
             "conclave-server",
+            "conclave-testkit",
             "conclave-xmpp",
         ],
     ),
@@ -72,6 +68,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-accounts", &["conclave-xmpp"]),
     ("conclave-cluster", &["conclave-accounts", "conclave-muc", "conclave-xmpp"]),
     ("conclave-preload", &[]),
+    ("conclave-testkit", &[]),
     ("conclave-segments", &[]),
     ("conclave-archive", &[]),
     ("conclave-raft", &["conclave-segments"]),
@@ -108,35 +105,31 @@ const ARROWS: &[(&str, &[&str])] = &[
 
 #[test]
 fn arrows_point_one_way() {
-    let metadata = metadata();
-    assert_eq!(metadata.workspace_packages().len(), ARROWS.len(), "every crate of ours has its arrows here");
+    let ours = ours();
+    assert_eq!(ours.len(), ARROWS.len(), "every crate of ours has its arrows here");
     for (name, allowed) in ARROWS {
-        let package = metadata.workspace_packages().into_iter().find(|package| package.name == *name).expect("it is a member");
-        let ours = package.dependencies.iter().filter(|d| d.kind == DependencyKind::Normal && d.name.starts_with("conclave-"));
-        let unknown: Vec<_> = ours.map(|d| d.name.as_str()).filter(|used| !allowed.contains(used)).collect();
+        let used = ours[*name].iter().filter(|used| ours.contains_key(*used));
+        let unknown: Vec<_> = used.filter(|used| !allowed.contains(&used.as_str())).collect();
         assert!(unknown.is_empty(), "{name} uses {unknown:?}");
     }
 }
 
 #[test]
 fn nothing_impure_is_reached() {
-    let metadata = metadata();
-    let resolve = metadata.resolve.as_ref().expect("dependencies are resolved");
-    let names: BTreeMap<_, _> = metadata.packages.iter().map(|package| (&package.id, package.name.to_string())).collect();
-    for (name, _) in ALLOWED {
-        let mut reached = BTreeSet::new();
-        let mut next: Vec<_> = resolve.nodes.iter().filter(|node| names[&node.id] == *name).collect();
-        while let Some(node) = next.pop() {
-            for dependency in &node.deps {
-                let normal = dependency.dep_kinds.iter().any(|kind| kind.kind == DependencyKind::Normal);
-                if normal && reached.insert(dependency.pkg.clone()) {
-                    next.extend(resolve.nodes.iter().filter(|node| node.id == dependency.pkg));
-                }
-            }
+    // The lock file does not tell our dev-dependencies from the others, so the manifests replace its entries.
+    let mut uses = locked();
+    uses.extend(ours());
+    let impure = |name: &'static str| {
+        let (mut reached, mut next) = (BTreeSet::new(), vec![name]);
+        while let Some(name) = next.pop() {
+            next.extend(uses[name].iter().map(String::as_str).filter(|used| reached.insert(*used)));
         }
-        let impure: Vec<_> = reached.iter().map(|id| &names[id]).filter(|name| FORBIDDEN.contains(&name.as_str())).collect();
-        assert!(impure.is_empty(), "{name} reaches {impure:?}");
+        reached.into_iter().filter(|name| FORBIDDEN.contains(name)).collect::<Vec<_>>()
+    };
+    for (name, _) in ALLOWED {
+        assert!(impure(name).is_empty(), "{name} reaches {:?}", impure(name));
     }
+    assert!(impure("conclave-raft").contains(&"mio"), "the search follows the dependencies of dependencies");
 }
 
 /// The rules of XEP-0045 live in `muc`: no crate with I/O says an affiliation, a role or a status code.
@@ -144,7 +137,7 @@ fn nothing_impure_is_reached() {
 fn no_rule_of_a_room_is_in_a_crate_with_io() {
     // gRPC and raft have a `Status` of their own, so the room's is looked for by its path.
     let words = ["Affiliation::", "Role::", "muc::Status", "muc#admin", "muc#owner", "MUC_ADMIN", "MUC_OWNER"];
-    let root = metadata().workspace_root.into_std_path_buf();
+    let root = workspace();
     let mut found = Vec::new();
     let mut folders = ["node", "streams", "server"].map(|name| root.join("crates").join(name).join("src")).to_vec();
     while let Some(folder) = folders.pop() {
@@ -160,4 +153,43 @@ fn no_rule_of_a_room_is_in_a_crate_with_io() {
         }
     }
     assert!(found.is_empty(), "{found:#?}");
+}
+
+/// Packages, each with the names of the packages that it depends on.
+type Uses = BTreeMap<String, BTreeSet<String>>;
+
+/// Our crates, with their normal dependencies on any target.
+fn ours() -> Uses {
+    let folders = files_in(&workspace().join("crates")).into_iter().chain([workspace().join("cluster-tests")]);
+    let manifests = folders.filter(|folder| folder.is_dir()).map(|folder| read(&folder.join("Cargo.toml")));
+    let uses = |manifest: Value| {
+        let targets = manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values);
+        let tables = targets.chain([&manifest]).filter_map(|section| section.get("dependencies")?.as_table());
+        let names = tables.flatten().map(|(key, value)| value.get("package").map_or_else(|| key.clone(), text));
+        (text(&manifest["package"]["name"]), names.collect())
+    };
+    manifests.map(uses).collect()
+}
+
+/// All packages of the lock file. The versions of a package count as one.
+fn locked() -> Uses {
+    let mut uses = Uses::new();
+    for package in read(&workspace().join("Cargo.lock"))["package"].as_array().unwrap() {
+        let listed = package.get("dependencies").and_then(Value::as_array).into_iter().flatten();
+        let names = listed.map(|dependency| text(dependency).split(' ').next().unwrap().to_owned());
+        uses.entry(text(&package["name"])).or_default().extend(names);
+    }
+    uses
+}
+
+fn workspace() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+fn read(path: &Path) -> Value {
+    Value::Table(std::fs::read_to_string(path).unwrap().parse().unwrap())
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap().to_owned()
 }

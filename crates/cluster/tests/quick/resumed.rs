@@ -1,9 +1,5 @@
 //! A session that goes on at another node: the ring tells it what its edge would have, and its former node is heard no more.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -18,7 +14,8 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, Element, Encoded, Jid, Session, Stanza, ns};
 use proptest::prelude::*;
 
-use bench::{Bench, HERE, configure, join, open, say, session};
+use crate::bench;
+use crate::bench::{Bench, HERE, configure, join, open, say, session};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
 const PEOPLE: [&str; 3] = ["ann", "bob", "dora"];

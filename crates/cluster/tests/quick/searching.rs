@@ -1,9 +1,5 @@
 //! What administrators find among the rooms and the sessions of a shard.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod samples;
-
 use conclave_accounts::SessionChange;
 use conclave_cluster::delivery::request::{Search, WhichSessions};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -12,7 +8,7 @@ use conclave_muc::change::WholeRoom;
 use conclave_muc::{Change, RoomConfig};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Timestamp};
 
-use samples::bare;
+use crate::samples::bare;
 
 const DAY_MS: u64 = 86_400_000;
 const HOUR_MS: u64 = 3_600_000;

@@ -1,8 +1,6 @@
 //! A room that is stored and read again is the same room: it has the same records, makes the same decisions, and sends the same
 //! stanzas.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

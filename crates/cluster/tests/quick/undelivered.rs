@@ -1,15 +1,11 @@
 //! A stanza to one person whose node has died arrives, or goes back to its sender.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::Ask;
 use conclave_xmpp::{Element, Jid, Stanza, ns};
 
-use bench::{Bench, HERE, join, open, session};
+use crate::bench::{Bench, HERE, join, open, session};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
 

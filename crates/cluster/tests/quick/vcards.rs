@@ -1,12 +1,9 @@
 //! The vCards of accounts in the log and in the store of their shard.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod bench;
-
 use std::collections::BTreeMap;
 
-use bench::{Bench, HERE, join, session};
+use crate::bench;
+use crate::bench::{Bench, HERE, join, session};
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Ask, Request};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};

@@ -1,13 +1,9 @@
 //! XEP-0313: what the archive of a room has, and who may read it.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use conclave_muc::Room;
 use conclave_xmpp::Timestamp;
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 fn say(who: &str, content: &str) -> String {
     format!("{who}: <message to='r@c' type='groupchat'>{content}</message>\n")

@@ -1,11 +1,7 @@
 //! A visitor asks for voice (§7.13), and a moderator gives it (§8.6).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 /// A moderated room with a second moderator and a visitor.
 fn moderated() -> Stage {

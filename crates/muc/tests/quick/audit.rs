@@ -1,12 +1,8 @@
 //! The list of who moderated what.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, join};
 use conclave_muc::{Affiliation, Given};
 use expect_test::expect;
-use stage::{Stage, admin, check, join};
 
 fn read(who: &str) -> String {
     format!("{who}: <iq id='w' type='get' to='r@c'><moderations xmlns='urn:conclave:moderation:1'/></iq>\n")

@@ -1,11 +1,8 @@
 //! The picture of a room (XEP-0486): owners set it, everybody who may see the room reads it, and a change is told.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage;
+use crate::stage::{Stage, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, check, configure, join};
 
 /// The first bytes of a GIF and of a PNG, in base64. Nobody looks at the rest.
 const GIF: &str = "R0lGODlh";

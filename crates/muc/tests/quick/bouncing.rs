@@ -1,11 +1,7 @@
 //! §11.1: an error of an occupant's client or server shows that stanzas no longer reach it. The others learn why it left.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, check, configure, join};
 
 fn error(who: &str, text: &str) -> String {
     format!(

@@ -1,15 +1,11 @@
 //! The service itself asks, for the people who run it.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::{Listed, NS, Options, ServiceRequest, ShownOption};
 use conclave_xmpp::{BareJid, Stanza, Timestamp};
 use expect_test::expect;
 
-use stage::{Stage, join, list};
+use crate::stage::{Stage, join, list};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;

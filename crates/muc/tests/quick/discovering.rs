@@ -1,11 +1,7 @@
 //! What a client can find out about a room (§6, §17.3), and what it cannot.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 #[test]
 fn a_room_can_be_discovered() {

@@ -1,13 +1,9 @@
 //! Entering and leaving (§7.2, §7.14, §11.1): who gets in, what each client is told, and who stays.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{JOIN, Stage, admin, check, configure, join};
 use conclave_muc::{Room, RoomState};
 use conclave_xmpp::Timestamp;
 use expect_test::expect;
-use stage::{JOIN, Stage, admin, check, configure, join};
 
 #[test]
 fn a_new_room_is_locked_until_its_creator_opens_it() {

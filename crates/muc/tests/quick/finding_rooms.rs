@@ -1,8 +1,6 @@
 //! What a client finds at the service's own domain: its features (§6.2), its public rooms (§6.3, XEP-0433), and names for new rooms
 //! (XEP-0307).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use conclave_muc::discovery::{self, Reply};
 use conclave_muc::{Listing, ListingDetails};
 use conclave_xmpp::{BareJid, Contacts, Stanza};

@@ -1,13 +1,9 @@
 //! §10.9: the address of a destroyed persistent room, and who can make a room there again.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, check, configure, join};
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::ServiceRequest;
 use expect_test::expect;
-use stage::{Stage, check, configure, join};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 

@@ -1,12 +1,8 @@
 //! Hats (XEP-0317), and the commands for them (XEP-0050).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, join};
 use conclave_xmpp::BareJid;
 use expect_test::expect;
-use stage::{Stage, admin, check, join};
 
 const SPEAKER: &str = "urn:x:speaker";
 

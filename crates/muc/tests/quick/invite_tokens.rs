@@ -1,11 +1,7 @@
 //! Tokens by which people enter and become members (XEP-0488).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 const NS: &str = "urn:xmpp:muc-token-invite:0";
 

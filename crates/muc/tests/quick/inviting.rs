@@ -1,11 +1,7 @@
 //! Invitations through the room and answers to them (§7.8.2), also out of a one-to-one chat (§7.9).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 fn invite(who: &str, invites: &str) -> String {
     format!("{who}: <message to='r@c' id='i'><x xmlns='http://jabber.org/protocol/muc#user'>{invites}</x></message>\n")

@@ -1,12 +1,8 @@
 //! The limits on rooms, on their passwords and on their affiliates.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, configure, join};
 use conclave_muc::{Affiliation, Change};
 use conclave_xmpp::{BareJid, Nick};
-use stage::{Stage, admin, configure, join};
 
 /// A room for members only with so many affiliates. Ann is a member, is in the room, and may invite.
 fn with_affiliates(count: usize) -> Stage {

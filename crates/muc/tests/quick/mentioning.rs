@@ -1,11 +1,7 @@
 //! Members who are not in the room get the messages that mention them (XEP-0452).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 /// Gus and Hen are members, and Hen is in the room. A nick is reserved for Gus.
 fn with_members() -> Stage {

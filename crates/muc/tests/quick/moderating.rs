@@ -1,11 +1,7 @@
 //! Roles, affiliations and reserved nicks (§7.10, §8, §9).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join, list};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join, list};
 
 #[test]
 fn roles_are_given_and_taken() {

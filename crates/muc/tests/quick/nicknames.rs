@@ -1,15 +1,11 @@
 //! Nicks (§7.6, §17.1): changing them, sharing one between sessions, and telling them apart.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
 use std::sync::Arc;
 
+use crate::stage::{JOIN, Stage, admin, check, join};
 use conclave_muc::{Room, RoomState};
 use conclave_xmpp::Nick;
 use expect_test::expect;
-use stage::{JOIN, Stage, admin, check, join};
 
 #[test]
 fn nicks_change_with_303_and_keep_the_role() {

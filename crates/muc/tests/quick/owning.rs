@@ -1,13 +1,9 @@
 //! Requests of owners (§10): configuring a room, choosing whose presence it shows, and destroying it.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use conclave_muc::{RoomConfig, Service};
 use conclave_xmpp::{DataForm, Field, FormKind, Timestamp};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 #[test]
 fn the_configuration_is_checked_field_by_field() {

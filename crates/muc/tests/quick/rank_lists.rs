@@ -1,11 +1,7 @@
 //! §10.1.3, §10.2: the lists of owners and admins in the configuration form.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join, list};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join, list};
 
 const OWNERS: &str = "muc#roomconfig_roomowners";
 const ADMINS: &str = "muc#roomconfig_roomadmins";

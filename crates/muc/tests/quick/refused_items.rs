@@ -1,11 +1,7 @@
 //! Requests of the namespace muc#admin that are refused (§8, §9): the error says which items are at fault.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, join, list};
 use expect_test::expect;
-use stage::{Stage, admin, check, join, list};
 
 #[test]
 fn the_error_repeats_the_items_at_fault_and_no_others() {

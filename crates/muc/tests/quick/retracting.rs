@@ -1,11 +1,7 @@
 //! XEP-0424 and XEP-0425: messages are retracted by those who sent them, and by moderators.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, check, configure, join};
 
 /// Ann has said one thing, and Bob another.
 fn talked() -> (Stage, [String; 2]) {

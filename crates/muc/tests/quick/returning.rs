@@ -1,16 +1,12 @@
 //! Sessions that have lost their connection. They stay, come back unnoticed, or leave once. Also persistent rooms, which stay
 //! when they are empty.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
 use conclave_muc::Change;
 use conclave_xmpp::Attachment;
 use expect_test::expect;
 use proptest::prelude::*;
 
-use stage::{JOIN, Stage, admin, check, configure, join};
+use crate::stage::{JOIN, Stage, admin, check, configure, join};
 
 /// `owner` sees real JIDs, `bob` does not, and `ann` is detached.
 fn with_detached_ann() -> Stage {

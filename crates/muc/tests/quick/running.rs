@@ -1,11 +1,7 @@
 //! The rights of the service's admins in rooms of others.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join, list};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join, list};
 
 /// A request that is written for the owner, sent by `who` instead.
 fn from(who: &str, request: &str) -> String {

@@ -1,7 +1,5 @@
 //! The commands of the service (XEP-0050): requests that reach no room. `spec/xep-0050` plays those that do.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{Caller, check_answer, plan};
 use conclave_xmpp::{BareJid, Condition, Stanza};

@@ -1,11 +1,7 @@
 //! Slow mode (XEP-0500): everybody waits between two messages.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join};
 
 const DURATION: &str = "muc#roomconfig_slow_mode_duration";
 

@@ -1,13 +1,9 @@
 //! XEP-0359: the ids that rooms give to messages are unique over all rooms that ever existed, and nobody can guess them.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::Stage;
 use conclave_muc::Change;
 use conclave_muc::change::Said;
 use conclave_xmpp::{Fragment, Nick};
-use stage::Stage;
 
 const HI: &str = "owner: <message to='r@c' type='groupchat' id='m'><body>hi</body></message>";
 

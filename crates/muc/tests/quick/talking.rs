@@ -1,11 +1,7 @@
 //! Messages to all occupants and to one (§7.4, §7.5, §8.1, §17.4), and what a room does not pass on.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, check, configure, join};
 use expect_test::expect;
-use stage::{Stage, check, configure, join};
 
 #[test]
 fn talk_is_reflected_and_replayed() {

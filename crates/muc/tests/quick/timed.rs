@@ -1,13 +1,9 @@
 //! Bans and losses of voice that end by themselves.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
+use crate::stage::{Stage, admin, check, configure, join, list};
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
 use expect_test::expect;
-use stage::{Stage, admin, check, configure, join, list};
 
 const TWO_HOURS: &str = "<ends xmlns='urn:conclave:moderation:1' after='7200'/>";
 

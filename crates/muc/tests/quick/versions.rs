@@ -1,14 +1,10 @@
 //! A client that enters again gets only what has changed (XEP-0436, XEP-0463).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod stage;
-
 use std::collections::BTreeMap;
 
+use crate::stage::{Stage, admin, configure, join, list};
 use expect_test::expect;
 use proptest::prelude::*;
-use stage::{Stage, admin, configure, join, list};
 
 /// Ann's client. It keeps both lists from one visit to the next, as the standards tell it to.
 #[derive(Default)]

@@ -13,7 +13,7 @@ const OTHERS: &[&str] = &[
     // The password of `conclave user`.
     "CONCLAVE_PASSWORD",
     // The bug that a build for tests is to have.
-    #[cfg(feature = "planted")]
+    #[cfg(debug_assertions)]
     crate::planted::VARIABLE,
     // More scenarios for the tests.
     "CONCLAVE_SCENARIOS",

@@ -29,7 +29,7 @@ fn try_out(script: &str, orders: &Orders) -> Trial {
     fs::write(dir.join("old"), "oldold").expect("a file");
     let disk = Disk::new(&dir, &root.path().join("journal")).expect("a disk");
     let mut command = Command::new(std::env::current_exe().expect("this program"));
-    command.args(["steps", "--exact", "--test-threads=1"]).env(SCRIPT, script).current_dir(&dir);
+    command.args(["disk::steps", "--exact", "--test-threads=1"]).env(SCRIPT, script).current_dir(&dir);
     disk.preload(&mut command, orders).expect("the command is told");
     let output = command.output().expect("this program starts again");
     let answers = fs::read_to_string(root.path().join("answers")).unwrap_or_default();

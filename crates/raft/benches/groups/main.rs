@@ -9,18 +9,18 @@
 //! All nodes share the machine and its disk with the load, so compare figures of one run with each other, and medians.
 
 #[allow(dead_code)] // the fixture of the tests, of which this needs a part
-#[path = "../../tests/processes/cluster/mod.rs"]
+#[path = "../../tests/slow/cluster/mod.rs"]
 mod cluster;
 mod commits;
 #[allow(dead_code)]
-#[path = "../../tests/processes/dice.rs"]
+#[path = "../../tests/slow/dice.rs"]
 mod dice;
 mod failover;
 #[allow(dead_code)]
 #[path = "../../tests/replicated_map/latencies.rs"]
 mod latencies;
 #[allow(dead_code, unused_imports)]
-#[path = "../../tests/processes/record/mod.rs"]
+#[path = "../../tests/slow/record/mod.rs"]
 mod record;
 mod snapshot;
 

@@ -1,6 +1,6 @@
 //! Wires between nodes that are cut, also in one direction alone.
 //!
-//! The long form: `CONCLAVE_ROUNDS=10 cargo test -p conclave-raft --test processes cuts::`
+//! The long form: `CONCLAVE_ROUNDS=10 cargo test -p conclave-raft --test slow cuts::`
 
 use crate::cluster::{Cluster, Plan, within};
 use crate::record::{Clients, Load};

@@ -3,7 +3,7 @@
 //! Call sites are counted by the calls themselves: the first one fails, the second one, and so on until a run meets none. Where there are many, the
 //! short form takes a sample.
 //!
-//! The long form, some minutes: `CONCLAVE_EVERY_CALL=1 cargo test -p conclave-raft --test processes disk_faults::`
+//! The long form, some minutes: `CONCLAVE_EVERY_CALL=1 cargo test -p conclave-raft --test slow disk_faults::`
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! kill -9 under load: of one node, of the one that leads most, of all.
 //!
-//! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test processes kill::`
+//! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test slow kill::`
 
 use crate::cluster::{Cluster, Plan, SMALL};
 use crate::dice::Dice;

@@ -1,6 +1,6 @@
 //! The crate as whole processes: killed, paused, without power, on failing and on damaged disks, while clients write.
 //!
-//! `cargo test -p conclave-raft --test processes kill::` runs one file of these. Each file says at its head which long form it has.
+//! `cargo test -p conclave-raft --test slow kill::` runs one file of these. Each file says at its head which long form it has.
 #![cfg(target_os = "linux")]
 
 mod cluster;

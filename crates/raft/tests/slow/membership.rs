@@ -1,6 +1,6 @@
 //! Nodes come, go, lag behind and hand over, while clients write.
 //!
-//! The long form of the transfers: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test processes membership::`
+//! The long form of the transfers: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test slow membership::`
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
 //! Leaders that fall silent, and leaders that die: others lead, and those that come back do no harm.
 //!
-//! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test processes pause::`
+//! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test slow pause::`
 
 use std::time::{Duration, Instant};
 

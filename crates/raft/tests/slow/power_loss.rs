@@ -2,7 +2,7 @@
 //!
 //! That the tests would see a sync that is left out is shown by disks that lie about it.
 //!
-//! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test processes power_loss::`
+//! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test slow power_loss::`
 
 use std::time::Duration;
 

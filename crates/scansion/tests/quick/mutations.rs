@@ -75,7 +75,7 @@ fn a_spoilt_expectation_is_never_satisfied() {
 
 /// Every stanza that the scripts here, and those of `CONCLAVE_SCENARIOS`, expect.
 fn expectations() -> Vec<(String, Element)> {
-    let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/mutations");
+    let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/quick/mutations");
     let more = std::env::var_os("CONCLAVE_SCENARIOS");
     // The test command runs elsewhere than this test: a relative path is seen from the workspace.
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");

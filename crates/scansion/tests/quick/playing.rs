@@ -1,13 +1,11 @@
 //! The player against a server that says what it is told: what passes, and everything that must fail.
 
-mod fake;
-
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::fake::{Fake, Lines};
 use conclave_scansion::{Hook, Options, Outcome, Reason, Script, play};
 use expect_test::{Expect, expect};
-use fake::{Fake, Lines};
 
 const HEAD: &str = "# Mara asks\n\n[Client] Mara\n\tjid: mara@one.example/desk\n\tpassword: secret\n\
                     [Client] Oren\n\tjid: oren@one.example/lap\n\tpassword: secret\n-----\nMara connects\n";

@@ -1,16 +1,11 @@
 //! What the real program keeps and limits for accounts and their sessions: vCards, the number of rooms, and silence.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-mod serving;
-
 use std::path::Path;
 use std::process::Command;
 
-use running::{Client, Running};
+use crate::running::{Client, Running};
+use crate::serving::{Serving, WITHOUT_TLS};
 use rustix::process::Signal;
-use serving::{Serving, WITHOUT_TLS};
 
 fn conclave(words: &[&str], path: &Path) {
     let output = Command::new(env!("CARGO_BIN_EXE_conclave")).args(words).arg(path).output().unwrap();

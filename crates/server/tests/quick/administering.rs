@@ -1,13 +1,9 @@
 //! Every command about rooms, accounts and sessions, against nodes with clients in a room.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::process::Command;
 
+use crate::running::Running;
 use expect_test::expect;
-use running::Running;
 
 /// Runs the words as typed after `conclave`, at one of the nodes. Returns whether the command succeeded, its output, and what it said
 /// on standard error.

@@ -1,9 +1,5 @@
 //! The HTTP API as programs use it.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod serving;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -16,7 +12,7 @@ use serde_json::{Value, json};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use serving::{Serving, WITHOUT_TLS};
+use crate::serving::{Serving, WITHOUT_TLS};
 
 const JSON: &str = "Content-Type: application/json";
 

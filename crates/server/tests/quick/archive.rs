@@ -1,19 +1,14 @@
 //! The archive of a room (XEP-0313): it survives the death of its node, forgets what was retracted, and comes to new nodes.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-mod serving;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use crate::running::{Client, LIMIT};
+use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
-use running::{Client, LIMIT};
 use rustix::process::Signal;
-use serving::{Serving, WITHOUT_TLS};
 
 /// The room is persistent, so that it outlives the node.
 const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\

@@ -1,10 +1,5 @@
 //! Backups of clusters that run and of those that are lost, and the clusters that begin with them.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-mod serving;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -12,11 +7,11 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::running::{Client, LIMIT, Running};
+use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
 use conclave_server::admin::cluster::ClusterStatus;
-use running::{Client, LIMIT, Running};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
-use serving::{Serving, WITHOUT_TLS};
 
 /// Runs `conclave`. Returns whether it succeeded, and what it said.
 fn conclave(words: &[&str], paths: &[&Path]) -> (bool, String) {

@@ -1,10 +1,5 @@
 //! A certificate is renewed while the node runs, as certbot, cert-manager or a person does it.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-mod serving;
-
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -17,8 +12,8 @@ use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use running::{HEADER, LIMIT};
-use serving::Serving;
+use crate::running::{HEADER, LIMIT};
+use crate::serving::Serving;
 
 /// A certificate for "localhost" that is its own authority, with its key.
 struct Pair {

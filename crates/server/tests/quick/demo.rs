@@ -1,7 +1,5 @@
 //! `conclave demo`, as a person sees it who has just built the program.
 
-#![allow(clippy::unwrap_used)]
-
 use std::process::{Command, Stdio};
 
 #[test]

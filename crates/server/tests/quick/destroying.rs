@@ -1,12 +1,8 @@
 //! `conclave room destroy` against a node that serves the room.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::process::Command;
 
-use running::Running;
+use crate::running::Running;
 
 /// Runs the command. Returns whether it succeeded, and its output.
 fn destroy(server: &Running, words: &[&str]) -> (bool, String) {

@@ -1,7 +1,5 @@
 //! `conclave dev` and `conclave user` as people start them: processes, signals, files.
 
-#![allow(clippy::unwrap_used)]
-
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};

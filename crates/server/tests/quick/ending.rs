@@ -1,11 +1,6 @@
 //! The end of a node, of a session that another one replaces, of an account, and of a connection that is cut. No occupant stays
 //! behind in a room.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-mod serving;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -16,8 +11,8 @@ use conclave_client::login;
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use running::{Client, HEADER, LIMIT, Running};
-use serving::{Serving, WITHOUT_TLS};
+use crate::running::{Client, HEADER, LIMIT, Running};
+use crate::serving::{Serving, WITHOUT_TLS};
 
 /// The promise is one second, which another test checks with a node that has no clients. A node that waits for a client would
 /// take at least five.

@@ -1,17 +1,14 @@
 //! Hostile and clumsy clients over real sockets. Each gets its defined answer, memory stays flat, and other clients notice
 //! nothing.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use running::{Bystanders, Client, HEADER, LIMIT, Running};
+use crate::running;
+use crate::running::{Bystanders, Client, HEADER, LIMIT, Running};
 
 /// How much the node may grow while it is attacked, in KiB. It must keep none of the ten megabytes that it is sent, so this is
 /// less.

@@ -1,15 +1,11 @@
 //! What `deploy/monitoring` and `deploy/EVENTS.md` say is true of the program.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use running::{LIMIT, Running};
+use crate::running::{LIMIT, Running};
 
 /// Labels that Prometheus and Kubernetes add.
 const OF_OTHERS: [&str; 3] = ["job", "instance", "namespace"];

@@ -1,9 +1,5 @@
 //! Clients behind a balancer, which says by the PROXY protocol who they are.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -13,7 +9,7 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use running::{Client, HEADER, LIMIT, Running};
+use crate::running::{Client, HEADER, LIMIT, Running};
 
 /// One connection for each client, and this machine is a balancer.
 const SETTINGS: [(&str, &str); 3] =

@@ -1,10 +1,7 @@
 //! Sessions of the real program that outlive their connections (XEP-0198), and clients that sleep (XEP-0352).
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
-use running::{Client, Running};
+use crate::running;
+use crate::running::{Client, Running};
 
 const NOT_RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "0");
 const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";

@@ -1,9 +1,5 @@
 //! Three machines with nothing but their settings become one cluster, all nodes are restarted one after the other, and at last all of them are stopped at once.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod serving;
-
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -11,10 +7,10 @@ use std::process::{Command, Output};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
 use conclave_server::admin::cluster::ClusterStatus;
 use rustix::process::Signal;
-use serving::{Serving, WITHOUT_TLS};
 
 /// No step of this test takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(90);

@@ -1,13 +1,9 @@
 //! Every scenario of `spec/`, and of the directories in `CONCLAVE_SCENARIOS`, against the real program.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::path::{Path, PathBuf};
 
+use crate::running::Running;
 use conclave_scansion::{Options, Targets, files, play_file};
-use running::Running;
 
 fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../spec").canonicalize().expect("spec/ is part of the project")
@@ -40,13 +36,14 @@ async fn the_specification_holds_exactly() {
 
 /// Plays three times in a row without a restart, because anything that a play leaves behind could make the next one fail. Then
 /// plays in exact mode: the `.extra` files in `spec/extra` or beside the script list the stanzas that the script does not
-/// mention.
+/// mention. The scripts are those of `spec/xep-0425` and of the directories in `CONCLAVE_SCENARIOS`.
 #[tokio::test]
-async fn other_scenarios_hold_three_times_in_a_row() {
-    let Some(directories) = std::env::var_os("CONCLAVE_SCENARIOS") else { return };
+async fn scenarios_hold_three_times_in_a_row() {
+    let more = std::env::var_os("CONCLAVE_SCENARIOS").unwrap_or_default();
+    let more = std::env::split_paths(&more).filter(|directory| !directory.as_os_str().is_empty());
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let server = Running::start();
-    for directory in std::env::split_paths(&directories).filter(|directory| !directory.as_os_str().is_empty()) {
+    for directory in more.chain(["spec/xep-0425".into()]) {
         let directory = workspace.join(directory);
         let scripts = files::scripts(&directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
         assert!(!scripts.is_empty(), "{} has no scenarios", directory.display());

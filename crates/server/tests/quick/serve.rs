@@ -1,9 +1,5 @@
 //! `conclave serve` as a service manager starts it.
 
-#![allow(clippy::unwrap_used)]
-
-mod serving;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
@@ -12,7 +8,7 @@ use std::time::{Duration, Instant};
 use conclave_server::admin::client::Client as Admin;
 use rustix::process::{Pid, Signal, kill_process};
 
-use serving::{Serving, WITHOUT_TLS};
+use crate::serving::{Serving, WITHOUT_TLS};
 
 /// How long a node may take to end after a signal.
 const END_MAX: Duration = Duration::from_secs(1);

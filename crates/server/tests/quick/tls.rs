@@ -1,9 +1,5 @@
 //! TLS, and logging in over it. The client is written here from the RFCs, so that the server's own code does not judge itself.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
@@ -21,7 +17,7 @@ use tokio_rustls::rustls::{
     SupportedProtocolVersion,
 };
 
-use running::{Client, HEADER, LIMIT, Running};
+use crate::running::{Client, HEADER, LIMIT, Running};
 
 const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 const PROCEED: &str = "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";

@@ -1,15 +1,11 @@
 //! `conclave log` and `conclave reload` on a running node, and the form of its log.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod serving;
-
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
+use crate::serving::{Serving, WITHOUT_TLS};
 use rcgen::{CertificateParams, KeyPair};
-use serving::{Serving, WITHOUT_TLS};
 
 /// Runs a command on the node. Returns whether it succeeded, and all that it said.
 fn conclave(node: &Serving, words: &[&str]) -> (bool, String) {

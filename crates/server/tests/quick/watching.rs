@@ -1,16 +1,12 @@
 //! What people see of a cluster when one of its nodes dies: in the log, by a command, and in a browser.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
 use std::time::Instant;
 
+use crate::running::{LIMIT, Running};
 use conclave_server::admin::events::Event;
-use running::{LIMIT, Running};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 

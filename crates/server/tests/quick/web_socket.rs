@@ -1,12 +1,8 @@
 //! WebSocket (RFC 7395) at the real program, with tungstenite as the other side.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
-
 use std::net::TcpStream;
 
-use running::{LIMIT, Running};
+use crate::running::{LIMIT, Running};
 use tungstenite::{ClientRequestBuilder, Message, WebSocket};
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>";

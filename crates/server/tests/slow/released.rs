@@ -1,62 +1,74 @@
-//! The data of released versions still opens, and nothing of it is missing: see `released/README.md`.
-
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
-mod running;
+//! The data and the backups of released versions still open, and nothing of them is missing: see `../released/README.md`.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
 
-use running::{Client, Running};
+use conclave_testkit::fixtures::{files_in, unpack_all};
 
-/// A segment of the log has this length from the beginning. The part that is not written yet is zeros.
-const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
+use crate::running::{Client, Running};
+use crate::serving::{Serving, WITHOUT_TLS};
 
-/// Each node of an archive has this directory. It is empty, so the repository cannot keep it.
-const EMPTY: &str = "raft/state/blobs";
+/// These releases were recorded without a vCard, pictures and an archive that never expires.
+const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
 
-/// The archives are tested one after the other, because their nodes have the same addresses.
+const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42mM4Y2wMAAMBATP6P6i/AAAAAElFTkSuQmCC";
+
+/// The directories are opened one after the other, because some of them have the same addresses.
 #[test]
 fn what_released_versions_have_stored_still_opens() {
-    let archives = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
-    let mut opened = 0;
-    for archive in entries(&archives).into_iter().filter(|path| path.is_dir()) {
-        let name = archive.file_name().unwrap().to_str().unwrap().to_owned();
-        let nodes = name.rsplit_once("nodes").unwrap().1.parse().unwrap();
-        let dir = tempfile::tempdir().unwrap();
-        restore(&archive, dir.path());
-        (1..=nodes).for_each(|node| fs::create_dir_all(dir.path().join(format!("node{node}")).join(EMPTY)).unwrap());
-        println!("{name}");
-        check(&Running::start_in(dir, nodes, &[]));
-        opened += 1;
-    }
-    assert!(opened >= 4, "{opened} archives");
-}
-
-fn entries(dir: &Path) -> Vec<PathBuf> {
-    fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect()
-}
-
-/// Copies an archive, so that the test does not change it.
-fn restore(from: &Path, to: &Path) {
-    for path in entries(from) {
-        let copy = to.join(path.file_name().unwrap());
-        if path.is_dir() {
-            fs::create_dir_all(&copy).unwrap();
-            restore(&path, &copy);
-        } else {
-            fs::copy(&path, &copy).unwrap();
-        }
-        if copy.extension().is_some_and(|extension| extension == "segment") {
-            fs::File::options().write(true).open(&copy).unwrap().set_len(SEGMENT_BYTES).unwrap();
+    let (mut opened, mut restored) = (0, 0);
+    for release in unpack_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")) {
+        let check = |c2s: SocketAddr| {
+            check_room(c2s);
+            if !WITHOUT_MEDIA.contains(&release.commit.as_str()) {
+                check_media(c2s);
+            }
+        };
+        for path in files_in(release.path()) {
+            let name = path.file_name().unwrap().to_str().unwrap();
+            println!("{}: {name}", release.commit);
+            let dir = tempfile::tempdir().unwrap();
+            if path.is_dir() {
+                fs::rename(&path, dir.path()).unwrap();
+                let server = Running::start_in(dir, name.rsplit_once("nodes").unwrap().1.parse().unwrap(), &[]);
+                check(server.c2s);
+                opened += 1;
+            } else {
+                let node = restore(&path, dir.path());
+                check(node.status().addresses.c2s[0]);
+                restored += 1;
+            }
         }
     }
+    assert!(opened >= 12 && restored >= 3, "{opened} directories, {restored} backups");
 }
 
-/// Checks everything that `released/README.md` lists.
-fn check(server: &Running) {
+fn restore(backup: &Path, dir: &Path) -> Serving {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
+    let output = command.args(["backup", "restore"]).arg(backup).arg("--dir").arg(dir.join("data")).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    Serving::start(dir, WITHOUT_TLS)
+}
+
+fn check_media(c2s: SocketAddr) {
+    let mut owner = Client::after(c2s, 4, "user", "media");
+    let mut vcard = |of: &str| {
+        owner.send(&format!("<iq type='get' id='vcard' to='{of}'><vCard xmlns='vcard-temp'/></iq>"));
+        owner.until("</iq>")
+    };
+    let (of_room, of_account) = (vcard("library@conference.localhost"), vcard("user@localhost"));
+    assert!(of_room.contains(PICTURE), "{of_room}");
+    assert!(of_account.contains(PICTURE) && of_account.contains("<FN>Ada of the Library</FN>"), "{of_account}");
+    let archived = owner.archive("library");
+    assert!(archived.iter().any(|(_, body)| body == "The first book is here."), "{archived:?}");
+}
+
+fn check_room(c2s: SocketAddr) {
     // The accounts exist, with their passwords.
-    let [mut owner, mut member, mut banned, _admin] = ["user", "user2", "user3", "admin"].map(|name| server.bind(name, "desk"));
+    let [mut owner, mut member, mut banned, _admin] =
+        ["user", "user2", "user3", "admin"].map(|name| Client::after(c2s, 4, name, "desk"));
     let room = ask(&mut owner, "http://jabber.org/protocol/disco#info", "");
     for said in ["name='The Library'", "'muc_persistent'", "'muc_membersonly'", "'muc_passwordprotected'"] {
         assert!(room.contains(said), "{said}: {room}");

@@ -1,6 +1,5 @@
 //! A replica that is the home, and a log that commits when the test tells it to.
 
-#![allow(dead_code)] // each test file uses some of it
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
 use std::collections::VecDeque;
@@ -178,17 +177,17 @@ impl Bench {
     }
 }
 
-/// A story passes, and fails with the bug that it is there to find. The bug is in the whole process meanwhile, so it must be one
-/// that no other test of the file meets.
+/// Checks that a story passes, and that it fails with the planted bug that it is there to find.
 pub fn finds(_bug: &str, story: fn()) {
-    story();
-    #[cfg(feature = "planted")]
-    {
-        assert!(conclave_cluster::planted::plant(_bug), "there is no bug {_bug}");
-        let played = std::panic::catch_unwind(story);
-        conclave_cluster::planted::plant("");
-        assert!(played.is_err(), "{_bug} is not found");
-    }
+    // A planted bug is process-wide.
+    conclave_testkit::in_own_process(|| {
+        story();
+        #[cfg(debug_assertions)]
+        {
+            assert!(conclave_cluster::planted::plant(_bug), "there is no bug {_bug}");
+            assert!(std::panic::catch_unwind(story).is_err(), "{_bug} is not found");
+        }
+    });
 }
 
 pub fn open() -> Element {

@@ -1,7 +1,7 @@
 //! Everything that edges and homes say to each other, as text. Each `*.play` is a list of commands, and the `*.said` beside it
 //! has what follows from them.
 //!
-//! `UPDATE_EXPECT=1 cargo test -p conclave-cluster --test transcripts` writes the answers again. Then `git diff` shows
+//! `UPDATE_EXPECT=1 cargo test --workspace --test quick transcripts::` writes the answers again. Then `git diff` shows
 //! the changes.
 //!
 //! ```text
@@ -14,8 +14,6 @@
 //! break 2             the streams of node 2's edge break, and lose what is under way
 //! wait 300            300 milliseconds pass
 //! ```
-
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
 mod told;
 
@@ -95,7 +93,7 @@ struct Play {
 
 #[test]
 fn every_play_is_as_it_was() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/transcripts");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/quick/transcripts");
     let mut played = 0;
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

@@ -1,32 +1,37 @@
 //! Compares bytes with the `proto/` files of a released version.
 
-#![allow(missing_docs, clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::LazyLock;
 
-use prost::Message;
+use conclave_testkit::fixtures::files_in;
 use prost::bytes::Buf;
 use prost::encoding::{WireType, decode_key, decode_varint};
+use prost_types::DescriptorProto;
 use prost_types::field_descriptor_proto::Type;
-use prost_types::{DescriptorProto, FileDescriptorSet};
+
+use crate::released_log::releases;
 
 /// The messages of a version, by their full names. Each has its field numbers, and for each field the type of message that the
 /// field holds, if it holds one.
 pub struct Released(BTreeMap<String, BTreeMap<u32, Option<String>>>);
 
 impl Released {
-    /// All released feature levels, with what programs of that level know.
-    pub fn all() -> [(u32, Released); 4] {
-        [
-            (1, Released::read(include_bytes!(concat!(env!("OUT_DIR"), "/level1.fds")))),
-            (2, Released::read(include_bytes!(concat!(env!("OUT_DIR"), "/level2.fds")))),
-            (3, Released::read(include_bytes!(concat!(env!("OUT_DIR"), "/level3.fds")))),
-            (4, Released::read(include_bytes!(concat!(env!("OUT_DIR"), "/level4.fds")))),
-        ]
+    /// All released feature levels in ascending order, with what programs of that level know.
+    pub fn all() -> &'static [(u32, Released)] {
+        static ALL: LazyLock<Vec<(u32, Released)>> = LazyLock::new(|| {
+            let level = |release: &Path| std::fs::read_to_string(release.join("level")).unwrap().trim().parse().unwrap();
+            let mut all: Vec<(u32, Released)> =
+                releases().map(|release| (level(release.path()), Released::compile(&release.path().join("proto")))).collect();
+            all.sort_by_key(|(level, _)| *level);
+            assert!(all.len() >= 5 && all.iter().zip(1..).all(|((level, _), next)| *level == next), "a level has no archive");
+            all
+        });
+        &ALL
     }
 
-    fn read(descriptors: &[u8]) -> Released {
-        let files = FileDescriptorSet::decode(descriptors).unwrap();
+    fn compile(protos: &Path) -> Released {
+        let files = protox::compile(files_in(protos), [protos]).unwrap();
         let mut messages = BTreeMap::new();
         for file in &files.file {
             file.message_type.iter().for_each(|message| add(&format!(".{}", file.package()), message, &mut messages));

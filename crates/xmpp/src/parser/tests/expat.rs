@@ -1,8 +1,6 @@
 //! Our verdicts beside those of expat, the reference of XML parsers, on some hundreds of stanzas good and bad.
 //!
-//! `expat.txt` is what `expat.py` prints. The first test needs the table alone, the second makes it anew where Python is.
-
-use std::process::Command;
+//! `expat.txt` is what `expat.py` prints. The slow tier checks that, since it needs Python.
 
 use expect_test::expect;
 
@@ -72,18 +70,6 @@ fn we_differ_from_expat_only_where_xmpp_is_stricter() {
           here:  bad-format
     "#]]
     .assert_eq(&differences);
-}
-
-#[test]
-fn the_table_is_what_expat_says() {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/src/parser/tests/expat.py");
-    let Ok(output) = Command::new("python3").arg(script).output() else {
-        eprintln!("python3 is not here: the table is taken as it is");
-        return;
-    };
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(said == TABLE, "make expat.txt anew with expat.py and look at what changed");
 }
 
 /// What was read in the notation of the table, or `-`; and our condition.

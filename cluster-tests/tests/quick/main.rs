@@ -1,0 +1,3 @@
+//! The simulation. Clusters of real processes are in `../slow`.
+
+mod simulation;

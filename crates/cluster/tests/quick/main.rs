@@ -1,0 +1,30 @@
+//! Homes, edges and replicas as pure machines, and the bytes that they write.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod archives;
+mod bench;
+mod codec;
+mod contract;
+mod deleted_accounts;
+mod derived;
+mod endings;
+mod gone;
+mod letters;
+mod levels;
+mod lives;
+mod moderations;
+mod occupant_ids;
+mod order;
+mod overtaken;
+mod pace;
+mod purity;
+mod released_log;
+mod resumed;
+mod samples;
+mod searching;
+mod stored_room;
+mod transcripts;
+mod undelivered;
+mod vcards;
+mod wire;

@@ -1,0 +1,39 @@
+//! Applies a recorded log. `chaos record` compiles this file in the source of a release, so it uses only the crate's public items.
+//!
+//! An entry is stored as its shard (2 bytes), its index (4), its length (4) and its bytes. Numbers are big-endian.
+
+use std::collections::BTreeMap;
+
+use conclave_cluster::Shard;
+use conclave_cluster::wire::log;
+use sha2::{Digest, Sha256};
+
+/// The digest of all records that change, entry by entry.
+pub fn digest(entries: &[u8]) -> String {
+    let (mut rest, mut shards, mut digest) = (entries, BTreeMap::<u64, Shard>::new(), Sha256::new());
+    while !rest.is_empty() {
+        let (shard, index, length) = (number(&mut rest, 2), number(&mut rest, 4), number(&mut rest, 4));
+        let entry = log::decode(take(&mut rest, length as usize)).unwrap();
+        let shard = shards.entry(shard).or_default();
+        shard.fold(index, &entry);
+        let mut changes = shard.changes();
+        changes.sort();
+        for (key, value) in changes {
+            let is_there = [u8::from(value.is_some())];
+            let value = value.unwrap_or_default();
+            let lengths = [key.len(), value.len()].map(|length| (length as u32).to_be_bytes());
+            [&lengths[0], &key[..], &is_there, &lengths[1], &value[..]].into_iter().for_each(|part| digest.update(part));
+        }
+    }
+    digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn take<'a>(bytes: &mut &'a [u8], count: usize) -> &'a [u8] {
+    let (taken, rest) = bytes.split_at(count);
+    *bytes = rest;
+    taken
+}
+
+fn number(bytes: &mut &[u8], count: usize) -> u64 {
+    take(bytes, count).iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
+}

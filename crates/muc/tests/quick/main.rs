@@ -1,0 +1,34 @@
+//! The rules of a room, one module for each use case: stanzas in, every stanza out.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+mod archive;
+mod asking_for_voice;
+mod audit;
+mod avatars;
+mod bouncing;
+mod by_service;
+mod discovering;
+mod entering;
+mod finding_rooms;
+mod gone;
+mod hats;
+mod invite_tokens;
+mod inviting;
+mod limits;
+mod mentioning;
+mod moderating;
+mod nicknames;
+mod owning;
+mod rank_lists;
+mod refused_items;
+mod retracting;
+mod returning;
+mod running;
+mod service_commands;
+mod slow_mode;
+mod stage;
+mod stanza_ids;
+mod talking;
+mod timed;
+mod versions;

@@ -1,0 +1,10 @@
+//! The real program, in tests that take long, depend on timing, or need other programs.
+
+#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
+
+#[path = "../common/running.rs"]
+mod running;
+#[path = "../common/serving.rs"]
+mod serving;
+
+mod released;
