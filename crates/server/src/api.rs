@@ -61,7 +61,7 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
     let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
     // The settings do not allow that. If they did, tokens would cross the network in the clear.
     if !address.ip().is_loopback() && tls.is_none() {
-        return warn!("no HTTP API on {address}: it needs `certificate` and `key` there");
+        return warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
     }
     info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, path::BASE);
     let api = Api { node: node.clone(), work: Arc::new(Semaphore::new(serving::WORK_MAX)) };
@@ -75,7 +75,7 @@ async fn accept(listener: TcpListener, api: Arc<Api>, tls: Option<watch::Receive
             None => return,
             Some(Ok((stream, from))) => {
                 let Ok(place) = places.take().and_then(|place| places.take_for(place, from.ip())) else {
-                    debug!(%from, "too many connections to the HTTP API; this one is closed");
+                    debug!(%from, "too many HTTP API connections; closing this one");
                     continue;
                 };
                 // New connections get the newest certificate.
@@ -83,7 +83,7 @@ async fn accept(listener: TcpListener, api: Arc<Api>, tls: Option<watch::Receive
                 tokio::spawn(secure(stream, tls, api.clone(), Arc::new(place)));
             }
             Some(Err(cause)) => {
-                warn!("could not accept a connection for the HTTP API: {cause}; trying again");
+                warn!("cannot accept an HTTP API connection: {cause}; retrying");
                 sleep(Duration::from_millis(100)).await;
             }
         }
@@ -95,8 +95,8 @@ async fn secure(stream: TcpStream, tls: Option<Tls>, api: Arc<Api>, place: Arc<P
     // This way into TLS does not ask for the protocol of XMPP.
     match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
         Ok(Ok(stream)) => converse(stream, &api, &place).await,
-        Ok(Err(cause)) => debug!("TLS with a client of the HTTP API failed: {cause}"),
-        Err(_) => debug!("a client of the HTTP API did not finish its TLS handshake"),
+        Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),
+        Err(_) => debug!("TLS handshake with an HTTP API client timed out"),
     }
 }
 
@@ -119,6 +119,6 @@ async fn converse(stream: impl AsyncRead + AsyncWrite + Unpin + Send, api: &Api,
         }
     };
     if let Ok(Err(cause)) = ended {
-        debug!("a connection of the HTTP API broke: {cause}");
+        debug!("HTTP API connection failed: {cause}");
     }
 }

@@ -33,109 +33,110 @@ pub struct Arguments {
 /// The commands of the program.
 #[derive(Subcommand, Debug)]
 pub enum Command {
-    /// Runs one node.
+    /// Run one node.
     #[command(after_help = SERVE_HELP)]
     Serve(Serve),
-    /// Runs a server on this machine for trials and tests, with a certificate authority and accounts of its own, and without
-    /// limits of rate.
+    /// Run a local cluster for development and testing, with its own CA and accounts, and without rate limits.
     #[command(after_help = DEV_HELP)]
     Dev {
         #[command(flatten)]
         dev: Dev,
-        /// What the nodes log: info, debug and so on, as in `conclave serve`; CONCLAVE_LOG does the same [default: errors, and
-        /// warnings that matter here]
+        /// The log level of the nodes, such as info or debug, as in `conclave serve`; also set by CONCLAVE_LOG [default: errors
+        /// and relevant warnings]
         #[arg(long, value_name = "LEVEL", value_parser = log_directives)]
         log: Option<String>,
     },
-    /// Shows a cluster that loses a node: three nodes, three clients that chat, and a home that is killed. Takes half a minute.
+    /// Demonstrate a failover: three clients chat on three nodes while their room's home is killed. Takes half a minute.
     Demo,
-    /// Makes a cluster, adds nodes to it, shows its state and removes nodes.
+    /// Create a cluster, show its status, and add, drain, upgrade or remove nodes.
     #[command(after_help = CLUSTER_HELP)]
     Cluster(Cluster),
-    /// Lists and changes the settings that all nodes of a running cluster have in common.
+    /// List and change the cluster-wide settings of a running cluster.
     #[command(after_help = SETTINGS_HELP)]
     Settings(ServiceSettings),
-    /// Lists the rooms of a running cluster, shows which node is the home of a room, and destroys rooms.
+    /// List, create, configure, moderate and destroy rooms, and send messages and invitations.
     #[command(after_help = NODE_HELP)]
     Room(Room),
-    /// Adds, changes, deletes and lists the accounts of a running node.
+    /// Create, list and delete accounts, change and check passwords, and list an account's rooms.
     #[command(after_help = USER_HELP)]
     User(User),
-    /// Lists and ends the sessions of clients.
+    /// List and close client sessions.
     #[command(after_help = NODE_HELP)]
     Session(Session),
-    /// Makes, lists and deletes the tokens with which programs use the HTTP API.
+    /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
     Token(Token),
-    /// Makes backups of a running cluster, checks them, and makes a new cluster of one.
+    /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),
-    /// Makes a running node read its certificate again, as SIGHUP does.
+    /// Reload the certificate of a running node, as SIGHUP does.
     Reload {
         #[command(flatten)]
         node: WhichNode,
     },
-    /// Changes what a running node logs.
+    /// Change the log level of a running node.
     Log {
-        /// off, error, warn, info, debug or trace; with commas also by target, as in the setting `log`
+        /// off, error, warn, info, debug or trace, or a comma-separated list of levels by target, as in the setting `log`
         #[arg(value_name = "LEVEL", value_parser = log_directives)]
         level: String,
-        /// After this time the node logs again as its settings say: 90s, 10m, 2h
+        /// Reset to the configured level after this duration, such as 90s, 10m or 2h
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
         seconds: Option<u64>,
         #[command(flatten)]
         node: WhichNode,
     },
-    /// Tells whether the node of this machine is alive, for supervisors: exit status 0 or 1.
+    /// Check that the local node is alive, for process supervisors. Exits with 0 if it is, otherwise with 1.
     Health {
         #[command(flatten)]
         node: WhichNode,
     },
-    /// Writes the manual pages and the completions of shells into a directory, for packages.
+    /// Write man pages and shell completions to a directory, for packaging.
     #[command(hide = true)]
     Generate {
-        /// The directory, which is made if it is missing
+        /// The output directory; created if it is missing
         dir: PathBuf,
     },
 }
 
-const SERVE_HELP: &str = "Settings come from the file, then from CONCLAVE_* variables, then from flags; a later source overrides \
-an earlier one. The flag --room-creation is CONCLAVE_ROOM_CREATION in the environment and room_creation in the file, where \
-limits stand in the table [limits]. A setting marked [service] counts when the cluster is made; from then on the cluster keeps \
-one value for all its nodes, and `conclave settings set` changes it.";
+const SERVE_HELP: &str = "Settings come from the file, then from CONCLAVE_* variables, then from flags; a later source \
+overrides an earlier one. The flag --room-creation is CONCLAVE_ROOM_CREATION in the environment and room_creation in the file. \
+In the file, limits go in the table [limits]. A setting marked [service] takes effect only when the cluster is created. After \
+that the cluster stores one value for all nodes; change it with `conclave settings set`.";
 
 const DEV_HELP: &str =
-    "The domain is localhost, the rooms are at conference.localhost. There are the accounts user, user2, user3 and admin, an \
-admin of the service; the password of all is \"password\". When the server is ready, DIR/nodes.json says where it listens.
+    "The domain is localhost, and rooms are at conference.localhost. The accounts are user, user2, user3 and admin (a service \
+admin), all with the password \"password\". When the cluster is ready, DIR/nodes.json lists its addresses.
 
-More accounts:             conclave user --dir DIR/node1 add NAME
-The state of the cluster:  conclave cluster --dir DIR/node1 status
-The home of a room:        conclave room --dir DIR/node1 show ROOM
-Start an ended node again: conclave serve --config DIR/node2/conclave.toml
-Clients that check certificates trust DIR/ca.pem.";
+The command prints the address of a trial page (on PORT + 500, loopback only), where you can chat, kill nodes and restart them \
+without an XMPP client.
 
-const USER_HELP: &str = "A password comes from --password-file, or from CONCLAVE_PASSWORD, or is asked for. The data directory \
-of the first node of `conclave dev` is conclave-dev/node1.";
+Add an account:          conclave user --dir DIR/node1 add NAME
+Show the cluster status: conclave cluster --dir DIR/node1 status
+Show the home of a room: conclave room --dir DIR/node1 show ROOM
+Restart a stopped node:  conclave serve --config DIR/node2/conclave.toml
+Clients that verify certificates must trust the CA in DIR/ca.pem.";
 
-const CLUSTER_HELP: &str = "A cluster begins with `cluster init` on one machine and `serve` there. For each further node: \
-`cluster invite HOST:PORT` at a node that runs, with the address at which the others will reach the new one; `cluster join \
-TOKEN` on the new machine; then `serve` there.";
+const USER_HELP: &str = "The password is read from --password-file, else from CONCLAVE_PASSWORD, else from a prompt. With \
+`conclave dev`, use --dir conclave-dev/node1.";
 
-const SETTINGS_HELP: &str = "The cluster keeps one value of each of these settings for all its nodes. A node's own settings file \
-counts only when the cluster is made; if the two differ, the node logs that when it starts. Any node of the cluster can be \
-asked. The data directory of the first node of `conclave dev` is conclave-dev/node1.";
+const CLUSTER_HELP: &str = "To create a cluster, run `cluster init` and then `serve` on one machine. To add a node, run \
+`cluster invite HOST:PORT` on a running node, with the peer address of the new node. Then run `cluster join TOKEN` and `serve` \
+on the new machine.";
 
-const NODE_HELP: &str =
-    "Any node of the cluster can be asked. The data directory of the first node of `conclave dev` is conclave-dev/node1.";
+const SETTINGS_HELP: &str = "The cluster stores one value of each of these settings for all nodes. The value in a node's \
+settings file takes effect only when the cluster is created; a node whose file differs logs that at startup. Run this command \
+on any node of the cluster. With `conclave dev`, use --dir conclave-dev/node1.";
+
+const NODE_HELP: &str = "Run this command on any node of the cluster. With `conclave dev`, use --dir conclave-dev/node1.";
 
 /// The arguments of `conclave serve`. `SERVE_HELP` explains the sources of the settings.
 #[derive(Args, Debug)]
 pub struct Serve {
-    /// The settings file, TOML
+    /// The settings file, in TOML
     #[arg(long, value_name = "FILE", env = "CONCLAVE_CONFIG")]
     pub config: Option<PathBuf>,
     #[command(flatten)]
     pub settings: SettingFlags,
-    /// Ends the node when standard input, which is a pipe, is closed at its other end.
+    /// Shut down when the other end of the pipe on standard input is closed.
     #[arg(long, hide = true)]
     pub end_with_stdin: bool,
 }
@@ -144,20 +145,20 @@ pub struct Serve {
 #[derive(Args, Debug)]
 #[group(skip)]
 pub struct Dev {
-    /// How many nodes: 1 to 9
+    /// The number of nodes, from 1 to 9
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub nodes: u16,
-    /// Where all nodes keep their data, also for the next start
+    /// The directory for the data of all nodes; kept across restarts
     #[arg(long, value_name = "DIR", default_value = "conclave-dev")]
     pub dir: PathBuf,
-    /// The port for clients of the first node, on 127.0.0.1; node n has this and n - 1. The port for TLS from the first byte is
-    /// 100 higher, that for metrics and health 200, that for WebSocket 400. 0 lets the system choose all ports
+    /// The client port of the first node, on 127.0.0.1; node N listens on PORT + N - 1. Add 100 for direct TLS, 200 for metrics
+    /// and health, and 400 for WebSocket. With 0, the system chooses all ports
     #[arg(long, value_name = "PORT", default_value_t = 5222, value_parser = clap::value_parser!(u16).range(0..=65_000))]
     pub port: u16,
-    /// One more account; can be given several times
+    /// Create an additional account; can be repeated
     #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = named_account)]
     pub users: Vec<(String, String)>,
-    /// Keeps the limits of rate, which are off otherwise. The limit for rooms holds only if DIR is new
+    /// Enable the rate limits, which are off by default. The limit for rooms takes effect only if DIR is new
     #[arg(long)]
     pub limits: bool,
     /// Makes the nodes log only errors.
@@ -171,7 +172,7 @@ pub struct WhichNode {
     /// The data directory of the node [default: CONCLAVE_DIR, else /var/lib/conclave]
     #[arg(long, value_name = "DIR", global = true, conflicts_with = "config")]
     pub dir: Option<PathBuf>,
-    /// The settings file of the node, which says where its data directory is
+    /// The settings file of the node, from which the data directory is read
     #[arg(long, value_name = "FILE", global = true)]
     pub config: Option<PathBuf>,
 }
@@ -179,7 +180,7 @@ pub struct WhichNode {
 /// The form of the output.
 #[derive(Args, Clone, Debug)]
 pub struct AsJson {
-    /// Prints JSON, for machines
+    /// Print the output as JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -191,7 +192,7 @@ fn log_directives(text: &str) -> Result<String, String> {
 fn named_account(text: &str) -> Result<(String, String), String> {
     match text.split_once(':') {
         Some((name, password)) if !name.is_empty() && !password.is_empty() => Ok((name.to_owned(), password.to_owned())),
-        _ => Err("give a name, a colon and a password".to_owned()),
+        _ => Err("expected NAME:PASSWORD".to_owned()),
     }
 }
 
@@ -199,7 +200,7 @@ fn named_account(text: &str) -> Result<(String, String), String> {
 fn seconds(text: &str) -> Result<u64, String> {
     time_in_seconds(text)
         .filter(|seconds| (1..=604_800).contains(seconds))
-        .ok_or_else(|| "give a time up to a week, such as 90s, 10m or 2h".to_owned())
+        .ok_or_else(|| "expected a duration of at most a week, such as 90s, 10m or 2h".to_owned())
 }
 
 fn time_in_seconds(text: &str) -> Option<u64> {

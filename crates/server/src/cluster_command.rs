@@ -67,7 +67,7 @@ pub fn run(cluster: &Cluster, out: &mut impl Write) -> Result<(), ClusterError> 
 fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
     let dir = directory(node)?;
     if let Some(peer) = init.peer.as_ref().filter(|peer| !membership::is_address(peer)) {
-        let text = format!("\"{peer}\" is no address of a node: give a host and a port, such as \"10.0.0.1:7400\"");
+        let text = format!("\"{peer}\" is not a valid peer address: expected HOST:PORT, such as \"10.0.0.1:7400\"");
         return Err(ClusterError::Directory(text));
     }
     let made = membership::init(&dir, init.shards, init.initial_nodes, init.peer.clone());
@@ -86,7 +86,10 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
     let (node, address) = (token.node(), token.address());
     say(
         out,
-        &format!("{} is node {node} now; start it with `conclave serve`, so that the others find it at {address}", dir.display()),
+        &format!(
+            "{} is node {node} now; start it with `conclave serve`. The other nodes will connect to it at {address}",
+            dir.display()
+        ),
     )
 }
 
@@ -100,10 +103,10 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
     let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
     match loss {
         Some(loss) if lost.is_empty() || !loss.lost.is_empty() => say(out, &loss.to_string())?,
-        None if lost.is_empty() => say(out, "The archives are whole; nothing was given up.")?,
+        None if lost.is_empty() => say(out, "The archives are intact; nothing was discarded.")?,
         _ => {}
     }
-    lost.iter().try_for_each(|damage| say(out, &format!("Given up in the archive of a room: {damage}")))
+    lost.iter().try_for_each(|damage| say(out, &format!("Discarded from a room archive: {damage}")))
 }
 
 /// Prints nothing but the token, because the output is meant for a file or a pipe.
@@ -128,7 +131,7 @@ fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<Healt
 fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let said = match connect(node)?.obtain(&Ask::Upgrade)? {
         Answer::Upgraded(Upgraded { from, to }) if from == to => {
-            format!("the feature level is {to} already, and no node speaks a higher one")
+            format!("the feature level is already {to}, and no node supports a higher one")
         }
         Answer::Upgraded(Upgraded { from, to }) => format!("the feature level is {to} now; it was {from}"),
         _ => return Err(AskError::strange()),
@@ -162,11 +165,9 @@ impl fmt::Display for ClusterError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ClusterError::Ask(cause) => cause.fmt(f),
-            ClusterError::TokenFile(path, cause) => write!(f, "the token cannot be read from {}: {cause}", path.display()),
+            ClusterError::TokenFile(path, cause) => write!(f, "cannot read the token from {}: {cause}", path.display()),
             ClusterError::Directory(text) | ClusterError::NotNow(text) => f.write_str(text),
-            ClusterError::Unavailable => {
-                f.write_str("the cluster does not serve all rooms and accounts now; its status says why")
-            }
+            ClusterError::Unavailable => f.write_str("some rooms or accounts are unavailable; see the status for the reasons"),
         }
     }
 }

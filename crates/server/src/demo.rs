@@ -67,32 +67,32 @@ pub async fn run() -> Result<(), DemoError> {
     let dir = tempfile::tempdir().map_err(DemoError::Directory)?;
     // The nodes and clients end when they are dropped, and the directory is deleted after them.
     tokio::select! {
-        signal = signals.wait() => Err(DemoError::Unexpected(format!("{signal}: it is over"))),
+        signal = signals.wait() => Err(DemoError::Unexpected(format!("{signal} received; demo stopped"))),
         shown = show(dir.path()) => shown,
     }
 }
 
 async fn show(dir: &Path) -> Result<(), DemoError> {
-    say("three nodes are starting on this machine; it takes some seconds");
+    say("starting three nodes on this machine; this takes a few seconds");
     let dev = Dev { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, quiet: true };
     let mut nodes = Nodes::start(&dev).await.map_err(DemoError::Nodes)?;
     let doors =
-        nodes.lines().iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node listens nowhere".to_owned())));
+        nodes.lines().iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));
     let doors = doors.collect::<Result<Vec<SocketAddr>, DemoError>>()?;
     let ledger = Arc::new(Mutex::new(Ledger::default()));
     let (talk, talking) = watch::channel(false);
     let mut speakers = start_speakers(&doors, &ledger, &talking).await?;
     // The speakers wait until all are in the room, because those outside would miss messages.
     talk.send_replace(true);
-    say("Romeo, Juliet and Mercutio sit in one room, each through another node, and say 20 messages a second together");
+    say("Romeo, Juliet and Mercutio join one room, each on a different node, and send 20 messages per second in total");
     sleep(BEFORE).await;
     let home = home(dir).await?;
     kill(&nodes, home)?;
     let (killed, victim) = (Instant::now(), SPEAKERS[home - 1].1);
-    say(&format!("node {home}, the home of the room, is killed: kill -9. {victim}'s connection dies with it"));
+    say(&format!("killed node {home}, the home of the room, with kill -9; {victim} loses the connection"));
     nodes.ended().await;
     let back = await_return(&ledger, victim, killed).await?;
-    say(&format!("{victim} is back through another node, {} ms after that", back.as_millis()));
+    say(&format!("{victim} rejoined through another node after {} ms", back.as_millis()));
     sleep(BEHIND).await;
     talk.send_replace(false);
     await_silence(&ledger).await;
@@ -121,8 +121,9 @@ async fn start_speakers(
         let mut doors = doors.to_vec();
         doors.rotate_left(number);
         let speaker = Speaker { account, nick, number, doors, room: ROOM, ledger: ledger.clone(), talking: talking.clone() };
-        let client =
-            timeout(SOON, speaker.begin()).await.map_err(|_| DemoError::Late(format!("{nick} does not get into the room")))?;
+        let client = timeout(SOON, speaker.begin())
+            .await
+            .map_err(|_| DemoError::Late(format!("timed out waiting for {nick} to join the room")))?;
         let client = client.map_err(|failure| DemoError::Client(nick, failure))?;
         speakers.spawn(async move { speaker.chat(client).await.map_err(|failure| (nick, failure)) });
     }
@@ -142,7 +143,7 @@ async fn home(dir: &Path) -> Result<usize, DemoError> {
             _ => Err(DemoError::Unexpected("the room has no home".to_owned())),
         },
         Answer::Refused { text, .. } => Err(DemoError::Unexpected(text)),
-        other => Err(DemoError::Unexpected(format!("node 1 answers {other:?}"))),
+        other => Err(DemoError::Unexpected(format!("unexpected response from node 1: {other:?}"))),
     }
 }
 
@@ -161,7 +162,7 @@ async fn await_return(ledger: &Mutex<Ledger>, nick: &'static str, since: Instant
         }
         sleep(LOOK_AGAIN).await;
     }
-    Err(DemoError::Late(format!("{nick} does not get back into the room")))
+    Err(DemoError::Late(format!("timed out waiting for {nick} to rejoin the room")))
 }
 
 /// Waits until everything that was said has been heard, but no longer than [`SOON`].
@@ -191,12 +192,12 @@ impl fmt::Display for DemoError {
         match self {
             DemoError::Nodes(cause) => cause.fmt(f),
             DemoError::Directory(cause) => {
-                write!(f, "there is no directory for the nodes: {cause}; another place is set with TMPDIR")
+                write!(f, "cannot create a temporary directory for the nodes: {cause}; set TMPDIR to use another location")
             }
             DemoError::Client(nick, failure) => write!(f, "{nick} cannot chat: {failure}"),
             DemoError::Ask(cause) => cause.fmt(f),
             DemoError::Unexpected(text) | DemoError::Late(text) => f.write_str(text),
-            DemoError::Broken => f.write_str("that is not what Conclave promises; please report it"),
+            DemoError::Broken => f.write_str("Conclave violated its guarantees; please report this as a bug"),
         }
     }
 }

@@ -28,7 +28,7 @@ pub async fn follow(node: Arc<Node>) {
             () = node.shutdown.cancelled() => return,
         }
     }
-    info!(name: "node_draining", "this node is being drained: others take over, and clients are told to connect elsewhere");
+    info!(name: "node_draining", "draining this node: moving leadership to other nodes and telling clients to reconnect");
     let linger = Duration::from_secs(node.linger_seconds.load(Ordering::Relaxed).into());
     if node.shutdown.run_until_cancelled(sleep(linger)).await.is_none() {
         return;
@@ -38,7 +38,7 @@ pub async fn follow(node: Arc<Node>) {
     // Occupants that were connected to this node have the grace to come back through another one.
     let incarnation = *me.borrow();
     while let Err(error) = node.cluster.ask(MetaRequest::End { incarnation, why: EndReason::Drained }).await {
-        warn!(%error, "could not tell the cluster that this node has no clients any more; trying again");
+        warn!(%error, "cannot report to the cluster that this node is drained; retrying");
         tokio::select! {
             () = sleep(AGAIN_AFTER) => {}
             () = node.ended.cancelled() => return,

@@ -25,19 +25,13 @@ const SHELLS: [Shell; 3] = [Shell::Bash, Shell::Zsh, Shell::Fish];
 
 /// What no command says of itself, for the page of the program.
 const FILES: [(&str, &str); 3] = [
-    (
-        "/etc/conclave/conclave.toml",
-        "The settings of the service that packages install. conclave-serve(1) explains each setting.",
-    ),
-    ("/var/lib/conclave", "The data of the node, unless the setting `dir` names another directory."),
-    ("/var/lib/conclave/admin.sock", "The socket through which the other commands reach the node that runs."),
+    ("/etc/conclave/conclave.toml", "The settings file that packages install. conclave-serve(1) describes each setting."),
+    ("/var/lib/conclave", "The data directory of the node, unless the setting `dir` names another one."),
+    ("/var/lib/conclave/admin.sock", "The admin socket, through which commands connect to the running node."),
 ];
 
-const EXIT_STATUS: [(&str, &str); 3] = [
-    ("0", "The program has done what it was told."),
-    ("1", "It has not. Standard error says why."),
-    ("2", "The command line is wrong."),
-];
+const EXIT_STATUS: [(&str, &str); 3] =
+    [("0", "Success."), ("1", "Failure. The reason is printed to standard error."), ("2", "Invalid command line.")];
 
 /// The pages or the completions cannot be written.
 #[derive(Debug)]
@@ -149,7 +143,7 @@ fn name_of(command: &Command) -> String {
 
 impl fmt::Display for GenerateError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the manual pages and completions cannot be written into {}: {}", self.dir, self.cause)
+        write!(f, "cannot write the man pages and completions to {}: {}", self.dir, self.cause)
     }
 }
 

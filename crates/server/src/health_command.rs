@@ -66,7 +66,7 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
         Ok(Ok(Answer::Status(status))) => Ok(status.addresses.http),
         Ok(Ok(_)) => Err(AskError::strange()),
         Ok(Err(cause)) => Err(cause),
-        Err(_) => Err(AskError::Refused(format!("the node has not said within {} s where it listens", ASK_MAX.as_secs()))),
+        Err(_) => Err(AskError::Refused(format!("the node did not report its addresses within {} s", ASK_MAX.as_secs()))),
     }
 }
 
@@ -92,10 +92,12 @@ impl fmt::Display for HealthError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             HealthError::Nowhere(cause) => cause.fmt(f),
-            HealthError::Silent => f.write_str(
-                "the node runs, but has no address for monitoring; give it the setting `http`, such as \"127.0.0.1:9222\"",
-            ),
-            HealthError::Unanswered(address, cause) => write!(f, "the node does not answer on http://{address}/healthz: {cause}"),
+            HealthError::Silent => {
+                f.write_str("the node is running but has no monitoring address; set `http`, for example to \"127.0.0.1:9222\"")
+            }
+            HealthError::Unanswered(address, cause) => {
+                write!(f, "no response from the node at http://{address}/healthz: {cause}")
+            }
             HealthError::Unhealthy(text) => write!(f, "the node is not healthy: {text}"),
         }
     }

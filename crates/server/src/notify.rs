@@ -43,6 +43,6 @@ pub fn stopping() {
 
 fn tell(state: &[NotifyState<'_>]) {
     if let Err(cause) = sd_notify::notify(state) {
-        warn!("cannot tell the service manager the state of this node: {cause}; is NOTIFY_SOCKET right?");
+        warn!("cannot notify the service manager: {cause}; check NOTIFY_SOCKET");
     }
 }

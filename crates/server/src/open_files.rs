@@ -16,7 +16,7 @@ pub fn raise() {
     };
     if let Some(limit) = raised.filter(|limit| *limit < ENOUGH) {
         warn!(
-            "this process may have {limit} files open, so about as many clients can connect; for more, raise the limit to {ENOUGH} \
+            "the open file limit is {limit}, so only about that many clients can connect; for more, raise it to {ENOUGH} \
              (LimitNOFILE= in a systemd unit, ulimit -n in a shell)"
         );
     }

@@ -46,10 +46,10 @@ fn change(command: &RoomCommand, node: &WhichNode) -> Result<String, AskError> {
             (Ask::RoomRole { room, nick, role, reason, seconds }, done)
         }
         RoomCommand::Kick { room, nick, reason } => {
-            let done = format!("{nick} is removed");
+            let done = format!("{nick} was kicked");
             (Ask::RoomKick { room, nick, reason }, done)
         }
-        RoomCommand::Say { room, text, id } => (Ask::RoomSay { room, body: text, id }, "it is said".to_owned()),
+        RoomCommand::Say { room, text, id } => (Ask::RoomSay { room, body: text, id }, "message sent".to_owned()),
         RoomCommand::Invite { room, jid, reason } => {
             let done = format!("{jid} is invited");
             (Ask::RoomInvite { room, jid, reason }, done)
@@ -85,15 +85,13 @@ fn show(name: &str, node: &WhichNode, form: &AsJson) -> Result<String, AskError>
         return json(&shown);
     }
     let RoomShown { room, shard, home, epoch, exists, home_answered } = shown;
-    let home = home.map_or_else(|| "none at this moment".to_owned(), |node| format!("node {node}"));
+    let home = home.map_or_else(|| "none right now".to_owned(), |node| format!("node {node}"));
     let epoch = epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
     let home = format!("{home} (shard {shard}{epoch})");
     match exists {
         Some(line) => Ok(format!("{room}: {}\nhome: {home}\n", of_room(&line))),
         None if home_answered => Err(AskError::Refused(format!("there is no room {room}; its home would be {home}"))),
-        None => Err(AskError::Refused(format!(
-            "the home of {room} does not answer, so whether the room exists is not known; home: {home}"
-        ))),
+        None => Err(AskError::Refused(format!("cannot tell whether {room} exists: its home is not responding; home: {home}"))),
     }
 }
 

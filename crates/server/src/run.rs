@@ -82,7 +82,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
         tokio::select! {
             signal = signals.wait() => info!(name: "node_stops", "{signal} received; shutting down"),
             () = closed(stdin) => {
-                info!(name: "node_stops", "standard input closed (the parent process ends this node, or has ended); shutting down");
+                info!(name: "node_stops", "standard input closed (the parent stopped this node or exited); shutting down");
             }
         }
     };
@@ -181,8 +181,8 @@ impl Running {
         for listener in listen(&running.node.settings, "api", &running.node.settings.api).await? {
             api::start(listener, &running.node, tls.as_ref());
         }
-        vital::spawn("the watch over accounts", clients::end_deleted(running.node.clone()));
-        vital::spawn("the watch over draining", drain::follow(running.node.clone()));
+        vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
+        vital::spawn("the drain watcher", drain::follow(running.node.clone()));
         tokio::spawn(admin::events::record(running.node.clone()));
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
@@ -223,7 +223,7 @@ impl Running {
             }
         };
         if tokio::time::timeout(HOMES_MAX, homes).await.is_err() {
-            warn!(name: "homes_missing", "not all shards have a home so far; clients are told to wait");
+            warn!(name: "homes_missing", "some shards have no home yet; clients are told to wait");
         }
     }
 

@@ -18,13 +18,13 @@ pub fn run(asked: &Session, out: &mut impl Write) -> Result<(), AskError> {
             };
             let ask = |behind| Ask::SessionList { behind };
             let sessions = listing::all(&asked.node, ask, take, |line: &SessionLine| &line.jid)?;
-            listing::print(&sessions, form, "nobody is online", |line| format!("{} on node {}", line.jid, line.node))?
+            listing::print(&sessions, form, "there are no sessions", |line| format!("{} on node {}", line.jid, line.node))?
         }
         SessionCommand::End { jid } => {
             let ask = Ask::SessionEnd { jid: jid.clone() };
             let Answer::SessionsEnded { sessions } = connect(&asked.node)?.obtain(&ask)? else { return Err(AskError::strange()) };
             let plural = if sessions == 1 { "" } else { "s" };
-            format!("{sessions} session{plural} ended\n")
+            format!("{sessions} session{plural} closed\n")
         }
     };
     out.write_all(text.as_bytes()).map_err(AskError::Output)

@@ -47,12 +47,12 @@ fn json(tokens: &[TokenLine], now: u64) -> Result<String, AskError> {
     serde_json::to_string_pretty(&listed).map(|text| text + "\n").map_err(|cause| AskError::Output(cause.into()))
 }
 
-/// `billing: rooms, accounts; until 2027-03-23`
+/// `billing: rooms, accounts; expires on 2027-03-23`
 fn for_people(tokens: &[TokenLine], now: u64) -> String {
     let line = |line: &TokenLine| {
         let end = Timestamp(line.until.saturating_mul(1000)).to_string();
         let day = end.split('T').next().unwrap_or_default();
-        let holds = if now >= line.until { "has run out on" } else { "until" };
+        let holds = if now >= line.until { "expired on" } else { "expires on" };
         format!("{}: {}; {holds} {day}\n", line.name, line.may.join(", "))
     };
     tokens.iter().map(line).collect()
@@ -67,7 +67,7 @@ mod tests {
         let token = |name: &str, until| TokenLine { name: name.to_owned(), may: vec!["rooms".to_owned()], until };
         let tokens = [token("new", 1_800_000_000), token("old", 1_700_000_000)];
         let said = for_people(&tokens, 1_700_000_000);
-        assert_eq!(said, "new: rooms; until 2027-01-15\nold: rooms; has run out on 2023-11-14\n");
+        assert_eq!(said, "new: rooms; expires on 2027-01-15\nold: rooms; expired on 2023-11-14\n");
         let said: serde_json::Value = serde_json::from_str(&json(&tokens, 1_700_000_000).unwrap()).unwrap();
         assert_eq!(said[0]["has_run_out"], false);
         assert_eq!(said[1], serde_json::json!({"name": "old", "may": ["rooms"], "until": 1_700_000_000, "has_run_out": true}));

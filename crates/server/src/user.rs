@@ -73,15 +73,13 @@ fn done(client: &mut Client, ask: &Ask, what: &str, out: &mut impl Write) -> Res
 /// That the password does not fit is an error, so that scripts can ask by the exit status.
 fn check(client: &mut Client, name: &str, ask: &Ask, out: &mut impl Write) -> Result<(), UserError> {
     match client.ask(ask).map_err(UserError::Client)? {
-        Answer::Checked { fits: true } => writeln!(out, "this is the password of {name}").map_err(UserError::Output),
-        Answer::Checked { fits: false } => {
-            Err(UserError::Refused(format!("there is no account {name}, or this is not its password")))
-        }
+        Answer::Checked { fits: true } => writeln!(out, "the password of {name} is correct").map_err(UserError::Output),
+        Answer::Checked { fits: false } => Err(UserError::Refused(format!("wrong password, or there is no account {name}"))),
         other => Err(not_done(other)),
     }
 }
 
-/// `garden@conference.example.org: owner, there as Romeo`
+/// `garden@conference.example.org: owner, joined as Romeo`
 fn rooms(name: &str, form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let ask = |behind| Ask::UserRooms { name: name.to_owned(), behind };
     let take = |answer| match answer {
@@ -89,8 +87,8 @@ fn rooms(name: &str, form: &AsJson, node: &WhichNode, out: &mut impl Write) -> R
         _ => None,
     };
     let rooms = listing::all(node, ask, take, |line: &UserRoomLine| &line.room)?;
-    let text = listing::print(&rooms, form, "no room knows this account", |line| {
-        let there = if line.nicks.is_empty() { String::new() } else { format!(", there as {}", line.nicks.join(" and ")) };
+    let text = listing::print(&rooms, form, "this account is in no room and has no affiliations", |line| {
+        let there = if line.nicks.is_empty() { String::new() } else { format!(", joined as {}", line.nicks.join(" and ")) };
         format!("{}: {}{there}", line.room, line.affiliation)
     })?;
     out.write_all(text.as_bytes()).map_err(AskError::Output)
@@ -115,7 +113,9 @@ fn list(client: &mut Client, out: &mut impl Write) -> Result<(), UserError> {
 fn not_done(answer: Answer) -> UserError {
     match answer {
         Answer::Refused { text, .. } => UserError::Refused(text),
-        _ => UserError::Refused("the node's answer does not fit the request; does it run another version?".to_owned()),
+        _ => UserError::Refused(
+            "unexpected response from the node; check that it runs the same version as this command".to_owned(),
+        ),
     }
 }
 
@@ -136,7 +136,7 @@ fn password(file: Option<&Path>, typed: Typed) -> Result<String, UserError> {
     }
     let ask = |prompt| rpassword::prompt_password(prompt).map_err(UserError::NoTerminal);
     let password = ask("Password: ")?;
-    if typed == Typed::Once || ask("The same again: ")? == password { Ok(password) } else { Err(UserError::NotTheSame) }
+    if typed == Typed::Once || ask("Repeat the password: ")? == password { Ok(password) } else { Err(UserError::NotTheSame) }
 }
 
 fn first_line(path: &Path) -> io::Result<String> {
@@ -152,13 +152,13 @@ impl fmt::Display for UserError {
             UserError::Client(cause) => cause.fmt(f),
             UserError::Ask(cause) => cause.fmt(f),
             UserError::Refused(text) => f.write_str(text),
-            UserError::PasswordFile(path, cause) => write!(f, "the password cannot be read from {}: {cause}", path.display()),
+            UserError::PasswordFile(path, cause) => write!(f, "cannot read the password from {}: {cause}", path.display()),
             UserError::NoTerminal(cause) => write!(
                 f,
-                "there is no terminal to ask for the password ({cause}); use --password-file FILE, or the variable {PASSWORD_VARIABLE}"
+                "cannot prompt for the password without a terminal ({cause}); use --password-file FILE or set {PASSWORD_VARIABLE}"
             ),
-            UserError::NotTheSame => f.write_str("the two passwords are not the same; nothing was changed"),
-            UserError::Output(cause) => write!(f, "it is done, but the result cannot be written: {cause}"),
+            UserError::NotTheSame => f.write_str("the passwords do not match; nothing was changed"),
+            UserError::Output(cause) => write!(f, "the request succeeded, but its result cannot be written: {cause}"),
         }
     }
 }

@@ -57,7 +57,11 @@ impl NotDone {
 /// Asks the home of a room. Returns what it says when that is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
     let answer = exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| Ask::Room(room.clone(), stanza)).await?;
-    let unread = || NotDone::Unknown("the room's home gave no answer; `conclave room show` says whether it exists".to_owned());
+    let unread = || {
+        NotDone::Unknown(
+            "the room's home sent no valid response; check whether the room exists with `conclave room show`".to_owned(),
+        )
+    };
     match Stanza::from_text(&answer) {
         Ok(Stanza::Iq(answer)) => match refusal(&answer.payloads, room) {
             None => Ok(answer.payloads.into_iter().next()),
@@ -92,7 +96,7 @@ async fn exchange(
     let text = stanza.to_text(&from, stanza.head().to.as_ref().unwrap_or(&to));
     let stanza = Stanza::from_text(&text).map_err(|_| NotDone::Refused {
         condition: Condition::BadRequest,
-        text: "the text has a character that XML does not allow, such as a control character".to_owned(),
+        text: "the text contains a character that XML does not allow, such as a control character".to_owned(),
     })?;
     ask_as(hub, sender, hub.shard_of(of), ask(stanza)).await.map_err(|cause| unknown(&cause))
 }

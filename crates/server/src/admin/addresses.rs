@@ -15,7 +15,7 @@ impl Domains {
     /// Reads the address of a room, or the part before the @ alone. The room may belong to another service.
     pub fn any_room(&self, text: &str) -> Result<BareJid, String> {
         let full = if text.contains('@') { text.to_owned() } else { format!("{text}@{}", self.rooms) };
-        BareJid::parse(&full).map_err(|cause| format!("{text:?} is no room: {cause}"))
+        BareJid::parse(&full).map_err(|cause| format!("{text:?} is not a valid room address: {cause}"))
     }
 
     /// Reads the address of a room of this service.
@@ -24,7 +24,7 @@ impl Domains {
         if jid.local().is_some() && jid.domain() == self.rooms.domain() {
             Ok(jid)
         } else {
-            Err(format!("{jid} is no room of this server, whose rooms are at {}", self.rooms))
+            Err(format!("{jid} is not a room of this server, whose room domain is {}", self.rooms))
         }
     }
 
@@ -33,7 +33,7 @@ impl Domains {
     pub fn person(&self, text: &str) -> Result<BareJid, String> {
         let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
         let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };
-        BareJid::parse(&full).map_err(|cause| format!("{text:?} is no account and no domain: {cause}"))
+        BareJid::parse(&full).map_err(|cause| format!("{text:?} is not a valid account or domain: {cause}"))
     }
 
     /// Reads the address of an account of this server.
@@ -42,7 +42,7 @@ impl Domains {
         if jid.local().is_some() && jid.domain() == self.accounts.domain() {
             Ok(jid)
         } else {
-            Err(format!("{jid} is no account of this server, whose accounts are at {}", self.accounts))
+            Err(format!("{jid} is not an account of this server, whose domain is {}", self.accounts))
         }
     }
 
@@ -52,9 +52,10 @@ impl Domains {
         let account = self.account(account)?;
         match resource {
             None => Ok(Jid::from(account)),
-            Some(resource) => {
-                account.with_resource(resource).map(Jid::from).map_err(|cause| format!("{text:?} is no session: {cause}"))
-            }
+            Some(resource) => account
+                .with_resource(resource)
+                .map(Jid::from)
+                .map_err(|cause| format!("{text:?} is not a valid session JID: {cause}")),
         }
     }
 }
@@ -71,9 +72,9 @@ mod tests {
         for (text, person, account) in [
             ("Romeo", "romeo@localhost", "romeo@localhost"),
             ("romeo@localhost", "romeo@localhost", "romeo@localhost"),
-            ("localhost", "localhost", "localhost is no account of this server, whose accounts are at localhost"),
-            ("a@example.org", "a@example.org", "a@example.org is no account of this server, whose accounts are at localhost"),
-            ("example.org", "example.org", "example.org is no account of this server, whose accounts are at localhost"),
+            ("localhost", "localhost", "localhost is not an account of this server, whose domain is localhost"),
+            ("a@example.org", "a@example.org", "a@example.org is not an account of this server, whose domain is localhost"),
+            ("example.org", "example.org", "example.org is not an account of this server, whose domain is localhost"),
         ] {
             assert_eq!(
                 (shown(domains.person(text)).as_str(), shown(domains.account(text)).as_str()),

@@ -40,7 +40,7 @@ impl Client {
 impl AskError {
     /// The error for an answer that does not fit the request.
     pub fn strange() -> AskError {
-        AskError::Refused("the node's answer does not fit the request; does it run another version?".to_owned())
+        AskError::Refused("unexpected response from the node; check that it runs the same version as this command".to_owned())
     }
 }
 
@@ -50,7 +50,7 @@ impl fmt::Display for AskError {
             AskError::Settings(cause) => cause.fmt(f),
             AskError::Client(cause) => cause.fmt(f),
             AskError::Refused(text) => f.write_str(text),
-            AskError::Output(cause) => write!(f, "it is done, but the result cannot be written: {cause}"),
+            AskError::Output(cause) => write!(f, "the request succeeded, but its result cannot be written: {cause}"),
         }
     }
 }

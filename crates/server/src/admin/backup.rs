@@ -48,7 +48,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
             Ok(())
         }
         Err(why) if has_begun => {
-            warn!(name: "backup_failed", "a backup could not be completed: {why}");
+            warn!(name: "backup_failed", "backup failed: {why}");
             Ok(())
         }
         Err(why) => say(&mut stream, &unavailable(why)).await,
@@ -58,8 +58,8 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
 /// Tells meta, so that all nodes can say how old the last backup is.
 async fn note(node: &Node, time: u64) {
     match node.cluster.ask(MetaRequest::BackedUp { seconds: time }).await {
-        Ok(_) => info!(name: "backup_made", "a backup of the cluster was made"),
-        Err(error) => warn!("a backup was made, but the cluster could not note its time: {error}"),
+        Ok(_) => info!(name: "backup_made", "cluster backup created"),
+        Err(error) => warn!("backup created, but its time could not be recorded in meta: {error}"),
     }
 }
 
@@ -69,7 +69,7 @@ struct Parts(mpsc::Sender<Vec<u8>>);
 impl Write for Parts {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let sent = self.0.blocking_send(bytes.to_vec());
-        sent.map(|()| bytes.len()).map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "its reader is gone"))
+        sent.map(|()| bytes.len()).map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "the backup client disconnected"))
     }
 
     fn flush(&mut self) -> io::Result<()> {

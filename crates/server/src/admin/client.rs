@@ -78,22 +78,22 @@ impl fmt::Display for ClientError {
         match self {
             ClientError::NoNode(path) => write!(
                 f,
-                "no node is running here: nobody listens on {}. Start one with `conclave serve`, or name the directory of one that runs \
-                 with --dir",
+                "no node is running here: nothing is listening on {}. Start one with `conclave serve`, or pass the data \
+                 directory of a running node with --dir",
                 path.display()
             ),
             ClientError::Forbidden(path) => {
-                write!(f, "you may not open {}; run this command as the user that the node runs as", path.display())
+                write!(f, "permission denied on {}; run this command as the user that the node runs as", path.display())
             }
-            ClientError::Unreachable(path, cause) => write!(f, "the node cannot be reached through {}: {cause}", path.display()),
+            ClientError::Unreachable(path, cause) => write!(f, "cannot connect to the node at {}: {cause}", path.display()),
             ClientError::NoAnswer(path, cause) => write!(
                 f,
-                "the node at {} has not answered ({cause}); it may have done what was asked: look before you try again",
+                "no response from the node at {} ({cause}); the request may have taken effect, so check before you retry",
                 path.display()
             ),
             ClientError::Strange(path, cause) => write!(
                 f,
-                "the answer of the node at {} cannot be read ({cause}); does the node run another version?",
+                "invalid response from the node at {} ({cause}); check that it runs the same version as this command",
                 path.display()
             ),
         }

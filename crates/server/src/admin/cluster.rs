@@ -216,7 +216,7 @@ pub(super) fn named(groups: &[Option<u16>]) -> String {
     let shards = match shards.len() {
         0 => None,
         1 => Some(format!("shard {}", ranges(&shards))),
-        _ => Some(format!("the shards {}", ranges(&shards))),
+        _ => Some(format!("shards {}", ranges(&shards))),
     };
     match (groups.contains(&None), shards) {
         (true, Some(shards)) => format!("meta and {shards}"),

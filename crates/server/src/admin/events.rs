@@ -43,7 +43,7 @@ pub async fn gather(node: &Node, most: usize) -> Vec<Event> {
     let (me, meta) = (node.cluster.me().borrow().node, node.cluster.meta().borrow().clone());
     let silent = missing.into_iter().filter(|other| meta.nodes().get(other).is_some_and(NodeEntry::runs));
     all.extend(silent.map(|other| {
-        let text = format!("node {other} does not tell what it has seen");
+        let text = format!("node {other} did not return its events");
         Event { time_ms: ticks::wall_clock().0, node: me, event: "not_told".to_owned(), about: Some(other), life: None, text }
     }));
     all

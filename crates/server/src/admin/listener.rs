@@ -74,13 +74,13 @@ pub async fn serve(listener: UnixListener, node: Arc<Node>) {
                 let node = node.clone();
                 tokio::spawn(async move {
                     if let Err(cause) = converse(stream, &node).await {
-                        debug!("the connection of an administrator broke: {cause}");
+                        debug!("admin connection failed: {cause}");
                     }
                     drop(place);
                 });
             }
             Err(cause) => {
-                warn!("could not accept the connection of an administrator: {cause}; trying again");
+                warn!("cannot accept an admin connection: {cause}; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
@@ -106,7 +106,7 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
                 let change = record::of(&ask);
                 let answer = answer(ask, node).await;
                 if let Some(change) = change {
-                    info!("an administrator of this machine: {change}: {}", record::outcome(&answer));
+                    info!("admin request: {change}: {}", record::outcome(&answer));
                 }
                 answer
             }
@@ -190,9 +190,10 @@ pub(super) async fn later<T>(asked: Later<'_, T>, answer: impl FnOnce(T) -> Answ
     match timeout(ANSWER_MAX, asked).await {
         Ok(Ok(said)) => answer(said),
         Ok(Err(text)) => unavailable(text),
-        Err(_) => {
-            unavailable(format!("the cluster has not answered within {} seconds; it may still be done", ANSWER_MAX.as_secs()))
-        }
+        Err(_) => unavailable(format!(
+            "timed out after {} s waiting for the cluster; the request may still take effect",
+            ANSWER_MAX.as_secs()
+        )),
     }
 }
 
@@ -224,5 +225,5 @@ fn refused(error: &AccountError) -> Answer {
 }
 
 fn malformed(cause: &dyn std::fmt::Display) -> Answer {
-    Answer::Refused { reason: Reason::Malformed, text: format!("that is no request: {cause}") }
+    Answer::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }
 }

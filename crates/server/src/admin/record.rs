@@ -14,13 +14,15 @@ pub(super) fn of(ask: &Ask) -> Option<String> {
         Ask::RoomSet { room, options } => {
             format!("set {} of the room {room}", options.keys().map(String::as_str).collect::<Vec<_>>().join(", "))
         }
-        Ask::RoomAffiliate { room, jid, affiliation, .. } => format!("make {jid} {affiliation} of the room {room}"),
-        Ask::RoomRole { room, nick, role, .. } => format!("make {nick:?} {role} in the room {room}"),
+        Ask::RoomAffiliate { room, jid, affiliation, .. } => {
+            format!("set the affiliation of {jid} to {affiliation} in the room {room}")
+        }
+        Ask::RoomRole { room, nick, role, .. } => format!("set the role of {nick:?} to {role} in the room {room}"),
         Ask::RoomKick { room, nick, .. } => format!("kick {nick:?} from the room {room}"),
-        Ask::RoomSay { room, .. } => format!("say something in the room {room}"),
+        Ask::RoomSay { room, .. } => format!("send a message to the room {room}"),
         Ask::RoomInvite { room, jid, .. } => format!("invite {jid} into the room {room}"),
         Ask::RoomDestroy { room, .. } => format!("destroy the room {room}"),
-        Ask::SessionEnd { jid } => format!("end the sessions of {jid}"),
+        Ask::SessionEnd { jid } => format!("close the sessions of {jid}"),
         Ask::TokenAdd { name, may, .. } => format!("add the token {name:?} for {}", may.join(", ")),
         Ask::TokenDel { name } => format!("delete the token {name:?}"),
         _ => return None,
@@ -42,7 +44,7 @@ mod tests {
     #[test]
     fn a_change_is_recorded_without_its_secrets() {
         let say = Ask::RoomSay { room: "garden".to_owned(), body: "the key is under the mat".to_owned(), id: None };
-        assert_eq!(of(&say).as_deref(), Some("say something in the room garden"));
+        assert_eq!(of(&say).as_deref(), Some("send a message to the room garden"));
         let options = [("roomsecret".to_owned(), vec!["mat".to_owned()])].into();
         let set = of(&Ask::RoomSet { room: "garden".to_owned(), options });
         assert_eq!(set.as_deref(), Some("set roomsecret of the room garden"));

@@ -25,7 +25,7 @@ pub(crate) async fn answer(ask: Ask, rooms: &dyn Rooms, domains: &Domains) -> An
             Ok(room) => later(rooms.show(room), Answer::Room).await,
             Err(text) => invalid(text),
         },
-        Ask::RoomIdle { days: 0, .. } => invalid("the number of days is at least 1".to_owned()),
+        Ask::RoomIdle { days: 0, .. } => invalid("the number of days must be at least 1".to_owned()),
         Ask::RoomIdle { days, behind } => idle(rooms, days, behind.as_deref()).await,
         Ask::RoomInvite { room, jid, reason } => match domains.room(&room).and_then(|room| Ok((room, domains.account(&jid)?))) {
             Ok((room, jid)) => invite(rooms, room, jid, reason).await,
@@ -67,7 +67,7 @@ fn read(ask: Ask, domains: &Domains) -> Result<(BareJid, ServiceRequest, Option<
             let end = Destruction { alternate, reason, ..Destruction::default() };
             (room, ServiceRequest::Destroy { end, idle_days }, None)
         }
-        _ => return Err("the request is not about rooms".to_owned()),
+        _ => return Err("not a room request".to_owned()),
     };
     Ok((domains.room(&room)?, request, behind))
 }
@@ -140,15 +140,15 @@ async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<S
         let invitation = match made {
             Ok(Some(invitation)) => invitation,
             Ok(None) => {
-                return Err(format!("{jid} is a member of {room} now, but the room's home made no invitation; try again"));
+                return Err(format!("{jid} is now a member of {room}, but the room's home did not create an invitation; retry"));
             }
             Err(why) => return Ok(not_done(&room, why)),
         };
         if rooms.invite(room.clone(), jid.clone(), invitation).await? {
             return Ok(Answer::RoomChanged { room: room.to_string() });
         }
-        let member = if is_new_member { format!("; {jid} is a member of {room} now and may enter") } else { String::new() };
-        let text = format!("{jid} is not online, so nobody got the invitation{member}");
+        let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
+        let text = format!("{jid} is not online, so the invitation was not delivered{member}");
         Ok(Answer::Refused { reason: Reason::Absent, text })
     };
     later(Box::pin(invited), |answer| answer).await

@@ -18,10 +18,7 @@ impl Rooms for Node {
     fn list(&self) -> Later<'_, Vec<RoomLine>> {
         Box::pin(async {
             let rooms = self.hub.rooms().await.map_err(|shards| {
-                format!(
-                    "the rooms of some shards cannot be listed, because their home does not answer: {}; try again",
-                    ranges(&shards)
-                )
+                format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
             })?;
             Ok(rooms.into_iter().map(room_line).collect())
         })
@@ -62,13 +59,13 @@ impl Rooms for Node {
     fn search(&self, search: Search) -> Later<'_, Vec<FoundRoom>> {
         Box::pin(async move {
             if matches!(search, Search::IdleFor(_)) && self.cluster.meta().borrow().feature_level() < USE_NOTED_SINCE {
-                return Err("rooms do not note yet when they are used; they do after `conclave cluster upgrade`, which takes \
-                            that all nodes run this version"
+                return Err("rooms do not record their last use at this feature level; upgrade all nodes to this version, \
+                    then run `conclave cluster upgrade`"
                     .to_owned());
             }
             self.hub.search_rooms(&search).await.map_err(|shards| {
                 let shards = ranges(&shards);
-                format!("the homes of some rooms do not answer, or run an older version: shards {shards}; try again")
+                format!("cannot search all rooms: the homes of shards {shards} are not responding or run an older version; retry")
             })
         })
     }
@@ -88,8 +85,7 @@ fn older_home(node: &Node, room: &BareJid) -> Option<String> {
     let home = node.hub.home_of(node.hub.shard_of(room))?;
     let meta = node.cluster.meta();
     let is_older = meta.borrow().nodes().get(&home).is_some_and(|entry| entry.speaks() < FEATURE_LEVEL);
-    is_older
-        .then(|| format!("node {home} is the home of {room} and runs an older version; try again when all nodes run this one"))
+    is_older.then(|| format!("node {home}, the home of {room}, runs an older version; retry when all nodes run this version"))
 }
 
 fn room_line(line: answer::RoomLine) -> RoomLine {

@@ -47,9 +47,9 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
                 let which = WhichSessions { of: None, behind, max: LIST_MAX as u32 + 1 };
                 later(Box::pin(bound(node, which)), page).await
             }
-            Err(cause) => Answer::Refused { reason: Reason::Invalid, text: format!("that is no session: {cause}") },
+            Err(cause) => Answer::Refused { reason: Reason::Invalid, text: format!("invalid session JID: {cause}") },
         },
-        _ => super::listener::unavailable("the request is not about sessions".to_owned()),
+        _ => super::listener::unavailable("not a session request".to_owned()),
     }
 }
 
@@ -63,7 +63,7 @@ fn page(sessions: Vec<BoundAt>) -> Answer {
 async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String> {
     node.hub.bound_sessions(&which).await.map_err(|shards| {
         let shards = ranges(&shards);
-        format!("the homes of some accounts do not answer, or run an older version: shards {shards}; try again")
+        format!("cannot list all sessions: the homes of shards {shards} are not responding or run an older version; retry")
     })
 }
 
@@ -76,7 +76,7 @@ async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
     while !left.is_empty() {
         if Instant::now() > until {
             let nodes: Vec<String> = left.iter().map(|bound| format!("{} on node {}", bound.session.jid, bound.node)).collect();
-            return Err(format!("some sessions have not ended yet: {}", nodes.join(", ")));
+            return Err(format!("timed out waiting for these sessions to close: {}", nodes.join(", ")));
         }
         // The word to a node may be lost with its connection, so it is said until the session is gone.
         node.hub.end_sessions(left.into_iter().map(|bound| bound.session).collect()).await;

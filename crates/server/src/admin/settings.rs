@@ -21,7 +21,7 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
 async fn set(node: &Node, key: String, value: String) -> Result<String, String> {
     match node.cluster.ask(MetaRequest::Set { key, value }).await {
         Ok(MetaDone::Set(from)) => Ok(from),
-        Ok(_) => Err("the cluster's answer does not fit the request; do its nodes run other versions?".to_owned()),
+        Ok(_) => Err("unexpected response from the cluster; check that all nodes run the same version".to_owned()),
         Err(error) => Err(error.to_string()),
     }
 }

@@ -25,9 +25,9 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
         Ask::DrainWhenSafe { node: number } => drain(node, number).await,
         Ask::Linger { seconds } => {
             node.linger_seconds.store(seconds, Ordering::Relaxed);
-            Answer::Obeyed { text: format!("clients stay for {seconds} s after this node is drained") }
+            Answer::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
         }
-        _ => unavailable("the request is not about stopping".to_owned()),
+        _ => unavailable("not a drain request".to_owned()),
     }
 }
 
@@ -84,7 +84,7 @@ impl ClusterStatus {
         let away = self.nodes.iter().filter(|line| line.node != node).filter_map(|line| {
             let why = match line.stands {
                 NodeStands::Invited | NodeStands::Serving => return None,
-                NodeStands::Silent => "does not answer",
+                NodeStands::Silent => "is not responding",
                 NodeStands::Draining => "is being drained",
                 NodeStands::Drained => "is drained",
                 NodeStands::Leaving => "is being removed",
@@ -100,10 +100,10 @@ impl ClusterStatus {
                 reasons.push(format!("{} {text}", named(&groups)));
             }
         };
-        find(&|group| !group.is_led(), "without a leader that answers");
-        find(&|group| !group.learners.is_empty(), "with replicas that are being made");
+        find(&|group| !group.is_led(), "without a reachable leader");
+        find(&|group| !group.learners.is_empty(), "with replicas still being added");
         let lacks = |group: &GroupLine| group.is_led() && !is_enough(self.left_without(node, group), group.voters.len());
-        find(&lacks, "would have no majority of replicas that have everything");
+        find(&lacks, "would have no quorum of up-to-date replicas");
         reasons
     }
 
@@ -164,7 +164,7 @@ mod tests {
         use NodeStands::{Down, Drained, Serving};
         let all = [Serving; 3];
         assert!(status(all, &[(2, 100)]).against_stopping(1).is_empty());
-        let late = "meta and the shards 0-1 would have no majority of replicas that have everything";
+        let late = "meta and shards 0-1 would have no quorum of up-to-date replicas";
         assert_eq!(status(all, &[(2, 101)]).against_stopping(1), [late]);
         assert!(status(all, &[(2, 101)]).against_stopping(2).is_empty(), "the one that lacks something can go");
         assert_eq!(status([Serving, Serving, Drained], &[]).against_stopping(1), ["node 3 is drained", late]);
@@ -180,7 +180,7 @@ mod tests {
         assert_eq!(two.against_stopping(1).len(), 1, "the shards need both");
         assert!(two.worth_waiting_for(1).is_empty());
         two.groups[1].behind = vec![Behind { node: 2, entries: 101 }];
-        assert_eq!(two.worth_waiting_for(1), ["shard 0 would have no majority of replicas that have everything"]);
+        assert_eq!(two.worth_waiting_for(1), ["shard 0 would have no quorum of up-to-date replicas"]);
     }
 
     #[test]
@@ -197,7 +197,7 @@ mod tests {
         let mut status = status([NodeStands::Serving; 3], &[]);
         status.groups[1].leader = None;
         status.groups[2].learners = vec![4];
-        let expected = ["shard 0 without a leader that answers", "shard 1 with replicas that are being made"];
+        let expected = ["shard 0 without a reachable leader", "shard 1 with replicas still being added"];
         assert_eq!(status.against_stopping(2), expected);
     }
 }

@@ -56,13 +56,13 @@ async fn what_is_no_request_is_said_and_does_no_harm() {
     let asked = b"\n{\n\xff\n{\"ask\":\"reboot\"}\n{\"ask\":\"user_add\",\"name\":\"romeo\"}\n{\"ask\":\"user_del\",\"name\":\"romeo\",\"force\":true}\n\
         [1]\n{\"ask\":\"user_list\"}\n{\"ask\":\"sta";
     expect![[r#"
-        {"answer":"refused","reason":"malformed","text":"that is no request: EOF while parsing a value at line 1 column 0"}
-        {"answer":"refused","reason":"malformed","text":"that is no request: EOF while parsing an object at line 1 column 1"}
-        {"answer":"refused","reason":"malformed","text":"that is no request: expected value at line 1 column 1"}
-        {"answer":"refused","reason":"malformed","text":"that is no request: unknown variant `reboot`, expected one of `status`, `user_add`, `user_passwd`, `user_del`, `user_list`, `cluster_status`, `invite`, `drain`, `can_stop`, `drain_when_safe`, `linger`, `events`, `backup`, `log`, `reload`, `remove`, `upgrade`, `settings`, `set`, `room_list`, `room_show`, `room_create`, `room_set`, `room_options`, `room_affiliations`, `room_affiliate`, `room_occupants`, `room_role`, `room_moderations`, `room_kick`, `room_say`, `room_invite`, `room_idle`, `user_check`, `user_rooms`, `session_list`, `session_end`, `token_add`, `token_list`, `token_del`, `room_destroy` at line 1 column 15"}
-        {"answer":"refused","reason":"malformed","text":"that is no request: missing field `password`"}
-        {"answer":"refused","reason":"malformed","text":"that is no request: unknown field `force`, expected `name`"}
-        {"answer":"refused","reason":"malformed","text":"that is no request: invalid type: integer `1`, expected variant identifier at line 1 column 2"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: EOF while parsing a value at line 1 column 0"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: EOF while parsing an object at line 1 column 1"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: expected value at line 1 column 1"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: unknown variant `reboot`, expected one of `status`, `user_add`, `user_passwd`, `user_del`, `user_list`, `cluster_status`, `invite`, `drain`, `can_stop`, `drain_when_safe`, `linger`, `events`, `backup`, `log`, `reload`, `remove`, `upgrade`, `settings`, `set`, `room_list`, `room_show`, `room_create`, `room_set`, `room_options`, `room_affiliations`, `room_affiliate`, `room_occupants`, `room_role`, `room_moderations`, `room_kick`, `room_say`, `room_invite`, `room_idle`, `user_check`, `user_rooms`, `session_list`, `session_end`, `token_add`, `token_list`, `token_del`, `room_destroy` at line 1 column 15"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: missing field `password`"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: unknown field `force`, expected `name`"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: invalid type: integer `1`, expected variant identifier at line 1 column 2"}
         {"answer":"accounts","accounts":[],"more":false}
     "#]].assert_eq(&conversation(directory.path(), asked).await);
     running.stop().await;
@@ -74,7 +74,7 @@ async fn a_line_without_end_is_not_read_to_its_end() {
     let running = Running::start(settings(directory.path(), &[])).await.unwrap();
     let answers = conversation(directory.path(), &vec![b' '; 4 * LINE_BYTES_MAX]).await;
     expect![[r#"
-        {"answer":"refused","reason":"malformed","text":"that is no request: a line is longer than 65536 bytes"}
+        {"answer":"refused","reason":"malformed","text":"invalid request: a line is longer than 65536 bytes"}
     "#]]
     .assert_eq(&answers);
     let longest = format!("{}{{\"ask\":\"user_list\"}}\n", " ".repeat(LINE_BYTES_MAX - 19));

@@ -32,13 +32,13 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
         Ask::TokenDel { name } => {
             let request = MetaRequest::DeleteApiToken { name: name.clone() };
             later(Box::pin(decided(node, request)), |()| {
-                info!(token = name, "token of the HTTP API deleted");
+                info!(token = name, "API token deleted");
                 Answer::TokenDeleted { name }
             })
             .await
         }
         Ask::TokenList => Answer::Tokens { tokens: node.cluster.meta().borrow().api_tokens().iter().map(line).collect() },
-        _ => unavailable("the request is not about tokens".to_owned()),
+        _ => unavailable("not a token request".to_owned()),
     }
 }
 
@@ -56,7 +56,7 @@ async fn add(node: &Node, name: String, may: &[String], days: u32) -> Answer {
     };
     let request = MetaRequest::AddApiToken { name: name.clone(), token };
     later(Box::pin(decided(node, request)), |()| {
-        info!(token = name, may = may.join(","), days, "token of the HTTP API added");
+        info!(token = name, may = may.join(","), days, "API token created");
         Answer::TokenMade { token: secret }
     })
     .await

@@ -17,13 +17,13 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
     match ask {
         Ask::Reload => reload(node).await,
         Ask::Log { level, seconds } => log(level, seconds, node),
-        _ => unavailable("this is not about the upkeep of a node".to_owned()),
+        _ => unavailable("not a log or reload request".to_owned()),
     }
 }
 
 async fn reload(node: &Node) -> Answer {
     let Some(look_again) = &node.look_again else {
-        return unavailable("this node has no certificate; `certificate` and `key` set one when the node starts".to_owned());
+        return unavailable("this node has no certificate; set `certificate` and `key`, then restart it".to_owned());
     };
     let (answer, outcome) = oneshot::channel();
     let looked = async {
@@ -33,8 +33,8 @@ async fn reload(node: &Node) -> Answer {
     match timeout(LOOK_MAX, looked).await {
         Ok(Some(Ok(text))) => Answer::Obeyed { text },
         Ok(Some(Err(text))) => unavailable(text),
-        Ok(None) => unavailable("this node is starting or ending; ask again".to_owned()),
-        Err(_) => unavailable(format!("the files of the certificate were not read within {} seconds", LOOK_MAX.as_secs())),
+        Ok(None) => unavailable("this node is starting or shutting down; retry".to_owned()),
+        Err(_) => unavailable(format!("timed out after {} s reading the certificate files", LOOK_MAX.as_secs())),
     }
 }
 
@@ -50,12 +50,12 @@ fn log(level: String, seconds: Option<u64>, node: &Node) -> Answer {
             tokio::spawn(ended.run_until_cancelled_owned(async move {
                 sleep(Duration::from_secs(seconds)).await;
                 if logging::change_back(change, &settled) {
-                    info!(name: "log_changed", "the log is at {settled} again, as the settings say");
+                    info!(name: "log_changed", "log level reset to {settled}, as configured");
                 }
             }));
-            format!("this node logs at {level} now, and in {} at {usual} again", words(seconds))
+            format!("log level set to {level}; it resets to {usual} in {}", words(seconds))
         }
-        None => format!("this node logs at {level} now; after its next start it logs at {usual} again"),
+        None => format!("log level set to {level}; it resets to {usual} at the next restart"),
     };
     info!(name: "log_changed", "{text}");
     Answer::Obeyed { text }

@@ -9,25 +9,24 @@ use super::problem::Problem;
 /// Returns the name of the token, if it is accepted and has this right. `now` is in seconds since 1970.
 pub fn check(headers: &HeaderMap, right: ApiRight, meta: &Meta, now: u64) -> Result<String, Problem> {
     let Some(given) = headers.get(AUTHORIZATION) else {
-        let text = "this needs a token: Authorization: Bearer TOKEN. `conclave token add` makes one";
+        let text = "missing token: send the header Authorization: Bearer TOKEN. Create a token with `conclave token add`";
         return Err(stranger("Bearer realm=\"conclave\"", text));
     };
     let secret = given.to_str().ok().and_then(|text| text.split_once(' '));
     let secret = secret.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, secret)| secret.trim());
     let invalid = |text: &str| stranger("Bearer realm=\"conclave\", error=\"invalid_token\"", text);
-    let Some(secret) = secret else { return Err(invalid("Authorization has to be the word Bearer, a blank and a token")) };
+    let Some(secret) = secret else { return Err(invalid("invalid Authorization header: expected Bearer TOKEN")) };
     let Some((name, token)) = meta.api_token(secret) else {
-        return Err(invalid(
-            "this token is not known; it may have been deleted. `conclave token list` shows those that there are",
-        ));
+        return Err(invalid("unknown token; it may have been deleted. List the tokens with `conclave token list`"));
     };
     if token.has_run_out(now) {
-        return Err(invalid(&format!("the token {name} has run out; `conclave token add` makes a new one")));
+        return Err(invalid(&format!("the token {name} has expired; create a new one with `conclave token add`")));
     }
     if !token.may.contains(&right) {
         let right = right.name();
-        let text =
-            format!("the token {name} lacks the right `{right}`; a new one gets it with `conclave token add --may {right}`");
+        let text = format!(
+            "the token {name} lacks the permission `{right}`; create one that has it with `conclave token add --may {right}`"
+        );
         let scope = format!("Bearer realm=\"conclave\", error=\"insufficient_scope\", scope=\"{right}\"");
         return Err(Problem::new(StatusCode::FORBIDDEN, text).with("www-authenticate", scope));
     }
@@ -53,7 +52,7 @@ mod tests {
         assert_eq!(check(&headers, ApiRight::Rooms, &meta, 86_399).as_deref(), Ok("billing"));
         let refused = check(&headers, ApiRight::Rooms, &meta, 86_400).unwrap_err();
         assert_eq!(refused.status, StatusCode::UNAUTHORIZED);
-        assert_eq!(refused.detail, "the token billing has run out; `conclave token add` makes a new one");
+        assert_eq!(refused.detail, "the token billing has expired; create a new one with `conclave token add`");
         assert_eq!(check(&headers, ApiRight::Accounts, &meta, 0).unwrap_err().status, StatusCode::FORBIDDEN);
     }
 }

@@ -25,19 +25,20 @@ const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 pub async fn read(headers: &HeaderMap, body: &mut Incoming) -> Result<Value, Problem> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     if !kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {
-        let text = "the body has to be JSON, with the header Content-Type: application/json";
+        let text = "the body must be JSON, with the header Content-Type: application/json";
         return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    let too_long = || Problem::new(StatusCode::PAYLOAD_TOO_LARGE, format!("a body has at most {BODY_BYTES_MAX} bytes"));
+    let too_long =
+        || Problem::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the body exceeds the limit of {BODY_BYTES_MAX} bytes"));
     if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
         return Err(too_long());
     }
     match timeout(BODY_MAX, Limited::new(body, BODY_BYTES_MAX).collect()).await {
         Ok(Ok(collected)) => parse(&collected.to_bytes()),
         Ok(Err(cause)) if cause.is::<LengthLimitError>() => Err(too_long()),
-        Ok(Err(cause)) => Err(Problem::new(StatusCode::BAD_REQUEST, format!("the body broke off: {cause}"))),
+        Ok(Err(cause)) => Err(Problem::new(StatusCode::BAD_REQUEST, format!("cannot read the body: {cause}"))),
         Err(_) => {
-            let text = format!("the body did not come within {} seconds", BODY_MAX.as_secs());
+            let text = format!("timed out after {} s waiting for the body", BODY_MAX.as_secs());
             Err(Problem::new(StatusCode::REQUEST_TIMEOUT, text).with("connection", "close".to_owned()))
         }
     }
@@ -48,9 +49,9 @@ fn parse(bytes: &Bytes) -> Result<Value, Problem> {
     let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let problem = |text: String| Problem::new(StatusCode::BAD_REQUEST, text);
     if text.starts_with(b"\xff\xfe") || text.starts_with(b"\xfe\xff") {
-        return Err(problem("the body is in UTF-16; JSON is UTF-8".to_owned()));
+        return Err(problem("the body is UTF-16; JSON must be UTF-8".to_owned()));
     }
-    serde_json::from_slice(text).map_err(|cause| problem(format!("the body is no JSON: {cause}")))
+    serde_json::from_slice(text).map_err(|cause| problem(format!("the body is not valid JSON: {cause}")))
 }
 
 /// Takes the rest of a body that nobody needs, within bounds.

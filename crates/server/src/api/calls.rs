@@ -78,11 +78,11 @@ pub const PATH: &[Field] = &[
     must("session", Kind::Jid, "A full JID, or a bare one for all sessions of an account", r#""romeo@example.org/phone""#),
 ];
 
-const AFTER: Field = may("after", Kind::Jid, "The `next` of the answer before; without it, the list begins", "");
-const LIMIT: Field = may("limit", Kind::Number(1, LIMIT_MAX as u64), "The most lines of the answer; 100 if it is absent", "");
-const NEXT: Field = may("next", Kind::Said, "More lines follow: give this as `after`. Null: these are the last", "null");
+const AFTER: Field = may("after", Kind::Jid, "The `next` value of the previous page; omit it for the first page", "");
+const LIMIT: Field = may("limit", Kind::Number(1, LIMIT_MAX as u64), "The maximum number of items in the page; default 100", "");
+const NEXT: Field = may("next", Kind::Said, "Pass this as `after` to get the next page. Null on the last page", "null");
 const PAGED: &[Field] = &[AFTER, LIMIT];
-const REASON: Field = may("reason", Kind::Text(1_000), "The reason that people are told", r#""spring cleaning""#);
+const REASON: Field = may("reason", Kind::Text(1_000), "The reason shown to the affected users", r#""spring cleaning""#);
 
 /// All calls, in the order of the description.
 pub fn all() -> impl Iterator<Item = &'static Call> {

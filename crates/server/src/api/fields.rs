@@ -74,7 +74,7 @@ impl Field {
 
 /// Checks an object. `is_open` allows fields that are not known, as in answers, which newer versions make longer.
 pub fn check_object(fields: &[Field], value: &Value, at: &str, is_open: bool) -> Vec<Wrong> {
-    let Value::Object(object) = value else { return vec![Wrong::body(at, "has to be a JSON object, as in {\"name\": …}")] };
+    let Value::Object(object) = value else { return vec![Wrong::body(at, "must be a JSON object, as in {\"name\": …}")] };
     let mut wrong = Vec::new();
     for field in fields {
         let at = format!("{at}/{}", field.name);
@@ -88,7 +88,7 @@ pub fn check_object(fields: &[Field], value: &Value, at: &str, is_open: bool) ->
     let known = |name: &String| fields.iter().any(|field| field.name == name);
     for name in object.keys().filter(|name| !is_open && !known(name)).take(WRONG_MAX) {
         let names = fields.iter().map(|field| field.name).collect::<Vec<_>>().join(", ");
-        wrong.push(Wrong::body(&format!("{at}/{}", escaped(name)), &format!("is not known here; there are {names}")));
+        wrong.push(Wrong::body(&format!("{at}/{}", escaped(name)), &format!("is an unknown field; valid fields are {names}")));
     }
     wrong.truncate(WRONG_MAX);
     wrong
@@ -104,9 +104,9 @@ impl Kind {
                     Value::String(text) => check_text(text, usize::MAX),
                     Value::Array(texts) => texts.iter().try_for_each(|text| match text {
                         Value::String(text) => check_text(text, usize::MAX),
-                        _ => Err("has to have only texts in its list".to_owned()),
+                        _ => Err("must contain only strings".to_owned()),
                     }),
-                    _ => Err("has to be true, false, a number, a text or a list of texts".to_owned()),
+                    _ => Err("must be a boolean, a number, a string or an array of strings".to_owned()),
                 });
             }
             (Kind::Affiliations, Value::Object(affiliations)) => {
@@ -128,13 +128,13 @@ impl Kind {
             (_, Value::String(text)) => self.check_text(text),
             (Kind::Number(min, max), _) => match whole(value) {
                 Some(number) if (*min..=*max).contains(&number) => Ok(()),
-                _ => Err(format!("has to be a whole number from {min} to {max}")),
+                _ => Err(format!("must be an integer from {min} to {max}")),
             },
             (Kind::Flag, Value::Bool(_)) => Ok(()),
             (Kind::Texts, Value::Array(items)) if items.iter().all(Value::is_string) => Ok(()),
             (Kind::Numbers, Value::Array(items)) if items.iter().all(Value::is_u64) => Ok(()),
             (Kind::OptionsShown, Value::Object(options)) if options.values().all(Value::is_array) => Ok(()),
-            _ => Err(format!("has to be {}", self.expected())),
+            _ => Err(format!("must be {}", self.expected())),
         }
     }
 
@@ -145,17 +145,17 @@ impl Kind {
             Kind::Password | Kind::Jid => check_text(text, JID_CHARS_MAX),
             Kind::Said => Ok(()),
             Kind::Word(words) if words.contains(&text) => Ok(()),
-            Kind::Word(words) => Err(format!("has to be one of {}", words.join(", "))),
-            _ => Err(format!("has to be {}", self.expected())),
+            Kind::Word(words) => Err(format!("must be one of {}", words.join(", "))),
+            _ => Err(format!("must be {}", self.expected())),
         }
     }
 
     fn expected(&self) -> &'static str {
         match self {
-            Kind::Text(_) | Kind::Password | Kind::Jid | Kind::Said | Kind::Word(_) => "a text",
+            Kind::Text(_) | Kind::Password | Kind::Jid | Kind::Said | Kind::Word(_) => "a string",
             Kind::Number(..) => "a number",
             Kind::Flag => "true or false",
-            Kind::Texts | Kind::Numbers | Kind::Lines(_) => "a list",
+            Kind::Texts | Kind::Numbers | Kind::Lines(_) => "an array",
             Kind::Options | Kind::OptionsShown | Kind::Affiliations => "a JSON object",
         }
     }
@@ -236,10 +236,10 @@ fn check_text(text: &str, max: usize) -> Result<(), String> {
         return Err("is empty".to_owned());
     }
     if text.chars().count() > max {
-        return Err(format!("has more than {max} characters"));
+        return Err(format!("is longer than {max} characters"));
     }
     match text.chars().find(is_foreign) {
-        Some(c) => Err(format!("has the character U+{:04X}, which XMPP cannot carry", u32::from(c))),
+        Some(c) => Err(format!("contains the character U+{:04X}, which XMPP does not allow", u32::from(c))),
         None => Ok(()),
     }
 }

@@ -26,7 +26,7 @@ impl Given {
         }
         for (name, text) in query {
             match call.query.iter().find(|field| field.name == name) {
-                Some(_) if values.contains_key(&name) => wrong.push(Wrong::parameter(&name, "is there twice")),
+                Some(_) if values.contains_key(&name) => wrong.push(Wrong::parameter(&name, "is given more than once")),
                 Some(field) => take(field, text, &mut values, &mut wrong),
                 None => wrong.push(Wrong::parameter(&name, &not_known(call))),
             }
@@ -86,7 +86,7 @@ fn take(field: &Field, text: String, values: &mut Map<String, Value>, wrong: &mu
     let value = match field.kind {
         Kind::Number(min, max) => match text.parse::<u64>() {
             Ok(number) if (min..=max).contains(&number) => Ok(Value::from(number)),
-            _ => Err(format!("has to be a whole number from {min} to {max}")),
+            _ => Err(format!("must be an integer from {min} to {max}")),
         },
         _ => field.kind.check_text(&text).map(|()| Value::from(text)),
     };
@@ -99,9 +99,9 @@ fn take(field: &Field, text: String, values: &mut Map<String, Value>, wrong: &mu
 fn not_known(call: &Call) -> String {
     let names = call.query.iter().map(|field| field.name).collect::<Vec<_>>().join(", ");
     if names.is_empty() {
-        "is not known: this call takes nothing there".to_owned()
+        "is an unknown parameter; this request takes no query parameters".to_owned()
     } else {
-        format!("is not known; there are {names}")
+        format!("is an unknown parameter; valid parameters are {names}")
     }
 }
 

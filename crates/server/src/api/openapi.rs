@@ -7,8 +7,9 @@ use super::calls::{Call, Gives, all};
 use super::fields::{Field, example_of, object_schema};
 use super::path::BASE;
 
-const ABOUT: &str = "Rooms, messages, accounts and sessions of a Conclave cluster. Any node answers for all. Each call needs a token \
-with the right that it names: `conclave token add NAME --may RIGHTS --days DAYS` makes one. After a 503 the same call can be tried again.";
+const ABOUT: &str = "Manage the rooms, messages, accounts and sessions of a Conclave cluster. Any node serves requests for the \
+whole cluster. Each request needs a token with the permission that its description names; create one with `conclave token add \
+NAME --may RIGHTS --days DAYS`. A request that fails with 503 can be retried.";
 
 /// All that can go wrong.
 const FAILURES: &[u16] = &[400, 401, 403, 404, 408, 409, 413, 415, 422, 431, 500, 503];
@@ -32,7 +33,7 @@ pub fn document() -> Value {
         "security": [{"token": []}],
         "paths": paths,
         "components": {
-            "securitySchemes": {"token": {"type": "http", "scheme": "bearer", "description": "A token of `conclave token add`"}},
+            "securitySchemes": {"token": {"type": "http", "scheme": "bearer", "description": "From `conclave token add`"}},
             "schemas": {"Problem": problem()},
             "responses": FAILURES.iter().map(|status| (name_of(*status), failure(*status))).collect::<Map<_, _>>(),
         },
@@ -46,7 +47,7 @@ fn operation(call: &Call) -> Value {
     let mut operation = json!({
         "operationId": call.id,
         "summary": call.summary,
-        "description": format!("Needs the right `{right}`. On a node's machine `conclave {}` does the same.", call.command),
+        "description": format!("Requires the permission `{right}`. Equivalent command: `conclave {}`.", call.command),
         "tags": [right],
         "parameters": parameters,
         "responses": responses(call),
@@ -75,11 +76,11 @@ fn parameter(field: &Field, place: &str) -> Value {
 fn responses(call: &Call) -> Value {
     let mut responses = Map::new();
     let (status, said) = match &call.gives {
-        Gives::Nothing => (204, json!({"description": "It is done"})),
-        Gives::Object(fields) => (200, json!({"description": "The answer", "content": answer(fields)})),
+        Gives::Nothing => (204, json!({"description": "Success"})),
+        Gives::Object(fields) => (200, json!({"description": "Success", "content": answer(fields)})),
         Gives::Made(fields) => {
-            let location = json!({"description": "The path of what was made", "schema": {"type": "string"}, "required": true});
-            (201, json!({"description": "It is made", "headers": {"Location": location}, "content": answer(fields)}))
+            let location = json!({"description": "The path of the new resource", "schema": {"type": "string"}, "required": true});
+            (201, json!({"description": "Created", "headers": {"Location": location}, "content": answer(fields)}))
         }
     };
     responses.insert(status.to_string(), said);
@@ -109,18 +110,18 @@ fn title_of(status: u16) -> &'static str {
 
 fn failure(status: u16) -> Value {
     let about = match status {
-        400 => "The request cannot be read, or a field is wrong; `errors` says which",
-        401 => "There is no token, or it is not accepted",
-        403 => "The token lacks the right",
-        404 => "There is no such thing",
-        408 => "The body did not come in time",
-        409 => "It exists already, or it would take the last owner from a room",
-        413 => "The body is too long",
-        415 => "The body is not declared as JSON",
-        422 => "A value has the right form, and the service cannot take it",
-        431 => "The head of the request is too long",
-        500 => "The node could not answer; its log may say more",
-        _ => "Not now: a home is being replaced, for example. Try again after the seconds in `Retry-After`",
+        400 => "The request is malformed or a field is invalid; `errors` lists the fields",
+        401 => "The token is missing, unknown or expired",
+        403 => "The token lacks the required permission",
+        404 => "The resource does not exist",
+        408 => "Timed out waiting for the body",
+        409 => "The resource already exists, or the change would remove the last owner of a room",
+        413 => "The body is too large",
+        415 => "The Content-Type is not application/json",
+        422 => "A value is well-formed, but the service rejects it",
+        431 => "The request headers are too large",
+        500 => "Internal error; see the node's log",
+        _ => "Temporarily unavailable, for example during a failover. Retry after the number of seconds in `Retry-After`",
     };
     // The connection is given up before the request is understood.
     if status == 431 {
@@ -131,7 +132,9 @@ fn failure(status: u16) -> Value {
     let mut failure = json!({"description": about, "content": content("application/problem+json", schema, &example)});
     let header = |about: &str, kind: &str| json!({"description": about, "schema": {"type": kind}, "required": true});
     match status {
-        401 | 403 => failure["headers"] = json!({"WWW-Authenticate": header("What is asked for (RFC 6750)", "string")}),
+        401 | 403 => {
+            failure["headers"] = json!({"WWW-Authenticate": header("The authentication challenge (RFC 6750)", "string")})
+        }
         503 => failure["headers"] = json!({"Retry-After": header("Seconds", "integer")}),
         _ => {}
     }
@@ -144,19 +147,19 @@ fn problem() -> Value {
         "type": "object",
         "required": ["type", "title", "status", "detail"],
         "properties": {
-            "type": {"type": "string", "description": "Always `about:blank`: the status tells the kind"},
-            "title": {"type": "string", "description": "The status in words"},
-            "status": {"type": "integer", "description": "The status"},
+            "type": {"type": "string", "description": "Always `about:blank`; the status code identifies the kind of error"},
+            "title": {"type": "string", "description": "The HTTP reason phrase"},
+            "status": {"type": "integer", "description": "The HTTP status code"},
             "detail": {"type": "string", "description": "What is wrong, and what to do"},
             "errors": {
                 "type": "array",
-                "description": "The fields that are wrong",
+                "description": "The invalid fields",
                 "items": {
                     "type": "object",
                     "required": ["detail"],
                     "properties": {
-                        "pointer": {"type": "string", "description": "The field of the body, as a JSON pointer"},
-                        "parameter": {"type": "string", "description": "The parameter of the path or the query"},
+                        "pointer": {"type": "string", "description": "The body field, as a JSON pointer"},
+                        "parameter": {"type": "string", "description": "The path or query parameter"},
                         "detail": {"type": "string", "description": "What is wrong with it"},
                     },
                 },

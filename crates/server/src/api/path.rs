@@ -16,7 +16,7 @@ pub type Texts = Vec<(&'static str, String)>;
 pub fn find(method: &Method, path: &str) -> Result<(&'static Call, Texts), Problem> {
     let there: Vec<_> = all().filter_map(|call| Some((call, matched(call.path, path.strip_prefix(BASE)?)?))).collect();
     if there.is_empty() {
-        let text = "there is nothing at this path; /v1/openapi.json lists all calls. A / within a name is written %2F";
+        let text = "unknown path; /v1/openapi.json lists all endpoints. Encode a / within a name as %2F";
         return Err(Problem::new(StatusCode::NOT_FOUND, text));
     }
     // An answer to HEAD is one to GET whose body stays away.
@@ -38,7 +38,7 @@ pub fn not_allowed(verbs: &[Verb]) -> Problem {
         names.push("HEAD");
     }
     let allowed = names.join(", ");
-    let text = format!("this path does not have that method; it has {allowed}");
+    let text = format!("method not allowed for this path; allowed methods are {allowed}");
     Problem::new(StatusCode::METHOD_NOT_ALLOWED, text).with("allow", allowed)
 }
 
@@ -83,7 +83,9 @@ fn decoded(raw: &str) -> Result<String, &'static str> {
             continue;
         }
         let digit = |at: usize| others.get(at).and_then(|digit| char::from(*digit).to_digit(16));
-        let (Some(high), Some(low)) = (digit(0), digit(1)) else { return Err("has a % without two hexadecimal digits") };
+        let (Some(high), Some(low)) = (digit(0), digit(1)) else {
+            return Err("contains a % that is not followed by two hexadecimal digits");
+        };
         bytes.push((high * 16 + low) as u8);
         rest = &others[2..];
     }

@@ -78,7 +78,7 @@ impl Problem {
 
     /// The answer does not fit the request, or there is none.
     pub fn strange() -> Problem {
-        Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "the node could not answer this; its log may say more")
+        Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the node's log")
     }
 
     pub fn with(mut self, header: &'static str, value: String) -> Problem {

@@ -66,10 +66,9 @@ pub fn reply(answer: Answer, gives: &Gives, limit: usize) -> Result<Reply, Probl
         Answer::Done { account } => Ok(done("account", "accounts", &account, gives)),
         Answer::RoomChanged { room } | Answer::RoomDestroyed { room } => Ok(done("room", "rooms", &room, gives)),
         Answer::Checked { fits } => Ok(Reply::json(json!({"fits": fits}))),
-        Answer::SessionsEnded { sessions: 0 } => Err(Problem::refused(
-            Reason::Absent,
-            "there is no such session; GET /v1/sessions lists those that there are".to_owned(),
-        )),
+        Answer::SessionsEnded { sessions: 0 } => {
+            Err(Problem::refused(Reason::Absent, "no such session; list the sessions with GET /v1/sessions".to_owned()))
+        }
         Answer::SessionsEnded { sessions } => Ok(Reply::json(json!({"sessions": sessions}))),
         Answer::Cluster(status) => Ok(Reply::json(json!(status))),
         _ => Err(Problem::strange()),
@@ -103,7 +102,7 @@ pub fn room(shown: RoomShown, options: Vec<OptionLine>) -> Result<Reply, Problem
         return Err(if home_answered {
             Problem::refused(Reason::Absent, format!("there is no room {room}"))
         } else {
-            Problem::later(format!("the home of {room} does not answer, so whether it exists is not known; try again"))
+            Problem::later(format!("cannot tell whether {room} exists: its home is not responding; retry"))
         });
     };
     let mut body = json!(line);

@@ -54,9 +54,10 @@ fn every_wrong_field_is_named_with_its_place() {
     let create = all().find(|call| call.id == "create_room").unwrap();
     let body = json!({"owner": 7, "options": {"a/b": null}, "affiliations": {"a@b": "king"}, "colour": "red"});
     let problem = Given::check(create, Vec::new(), vec![("x".to_owned(), String::new())], Some(body)).err().unwrap();
-    let said = "x is not known: this call takes nothing there; #/name is missing; #/owner has to be a text; #/options/a~1b has to be true, \
-                false, a number, a text or a list of texts; #/affiliations/a@b has to be one of owner, admin, member, outcast, none; \
-                #/colour is not known here; there are name, owner, options, affiliations";
+    let said = "x is an unknown parameter; this request takes no query parameters; #/name is missing; #/owner must be a \
+        string; #/options/a~1b must be a boolean, a number, a string or an array of strings; #/affiliations/a@b must be \
+        one of owner, admin, member, outcast, none; #/colour is an unknown field; valid fields are name, owner, options, \
+        affiliations";
     assert_eq!(problem.detail, said);
 }
 

@@ -6,11 +6,13 @@ use clap::{Args, Subcommand};
 
 use super::WhichNode;
 
-const HELP: &str = "A backup has the keys of all accounts. To encrypt it:  conclave backup create - | age -r KEY > FILE
-and to go on with it:  age -d -i IDENTITY FILE | conclave backup restore - --dir DIR
+const HELP: &str = "A backup contains the password keys of all accounts, so consider encrypting it:
 
-Accounts, settings, and rooms with their affiliations and history are in it. Sessions are not. The new cluster has a name and an \
-authority of its own, so that old nodes cannot enter it.";
+  conclave backup create - | age -r KEY > FILE
+  age -d -i IDENTITY FILE | conclave backup restore - --dir DIR
+
+A backup contains accounts, settings, and rooms with their affiliations and history, but no sessions. A restored cluster gets a \
+new name and a new CA, so nodes of the old cluster cannot join it.";
 
 /// The arguments of `conclave backup`.
 #[derive(Args, Debug)]
@@ -23,37 +25,37 @@ pub struct Backup {
 /// What can be done with backups.
 #[derive(Subcommand, Debug)]
 pub enum BackupCommand {
-    /// Writes a backup of the whole cluster, while it runs. Any node can be asked. Everything that was acknowledged before is in it
+    /// Back up the whole cluster while it runs, from any node. The backup contains everything acknowledged before it started
     Create {
-        /// The file, which only its owner can read; - for standard output
+        /// The output file, created readable only by its owner; - for standard output
         file: PathBuf,
         #[command(flatten)]
         node: WhichNode,
     },
-    /// Tells whether a backup is whole, and what is in it
+    /// Verify that a backup is intact, and show what it contains
     Check {
-        /// The file; - for standard input
+        /// The backup file; - for standard input
         file: PathBuf,
     },
-    /// Makes an empty directory the first node of a new cluster, which has everything that the backup has
+    /// Restore a backup into an empty directory, which becomes the first node of a new cluster
     Restore {
-        /// The file; - for standard input
+        /// The backup file; - for standard input
         file: PathBuf,
-        /// The address at which the other nodes will reach this one, such as 10.0.0.1:7400; a node that stays alone needs none
+        /// The address at which other nodes will connect to this one, such as 10.0.0.1:7400; not needed for a single node
         #[arg(long, value_name = "HOST:PORT")]
         peer: Option<String>,
         #[command(flatten)]
         node: WhichNode,
     },
-    /// Makes a backup out of the directories of nodes that do not run, after a majority of them is lost for good
+    /// Create a backup from the data directories of stopped nodes, after a majority of the nodes is permanently lost
     Salvage {
-        /// Confirms that the last messages may be missing
+        /// Confirm that the most recent messages may be lost
         #[arg(long, required = true)]
         accept_loss: bool,
-        /// Goes on although these shards are in none of the directories: 3,7
+        /// Continue although none of the directories contains these shards, such as 3,7
         #[arg(long, value_name = "SHARDS", value_delimiter = ',')]
         without_shards: Vec<u16>,
-        /// The file of the backup; - for standard output
+        /// The output file; - for standard output
         file: PathBuf,
         /// The data directories of the nodes
         #[arg(required = true, value_name = "DIR")]

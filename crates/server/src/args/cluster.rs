@@ -18,90 +18,91 @@ pub struct Cluster {
 /// What can be done with a cluster.
 #[derive(Subcommand, Debug)]
 pub enum ClusterCommand {
-    /// Makes the first node of a new cluster, before it is started for the first time
+    /// Initialize the first node of a new cluster; run this before the node's first start
     Init(ClusterInit),
-    /// Prints a token with which one new node can join, once
+    /// Print a single-use token with which a new node can join
     Invite {
-        /// The address at which the other nodes will reach the new one, such as 10.0.0.2:7400 or node2.example.org:7400
+        /// The address at which other nodes will connect to the new one, such as 10.0.0.2:7400 or node2.example.org:7400
         #[arg(value_name = "HOST:PORT")]
         peer: String,
     },
-    /// Makes this machine's node a member of a cluster, before it is started for the first time
+    /// Join the local node to a cluster; run this before the node's first start
     Join(ClusterJoin),
-    /// Shows the nodes with their versions, the feature level, which node leads what, and what is wrong. Fails if some rooms or
-    /// accounts are not served
+    /// Show the nodes and their versions, the feature level, the shard leaders and any problems. Exits with 1 if some rooms or
+    /// accounts are unavailable
     Status(AsJson),
-    /// Makes a node hand over everything and take nothing new, before it is stopped, upgraded or removed
+    /// Move leadership and clients off a node before it is stopped, upgraded or removed
     Drain(ClusterDrain),
-    /// Tells whether a node can be stopped now without harm: exit status 0, or 1 and the reasons
+    /// Check whether a node can be stopped safely now. Exits with 0 if it can, otherwise with 1 and the reasons
     CanStop {
-        /// The node's number [default: the node that is asked]
+        /// The node number [default: the local node]
         node: Option<u32>,
     },
-    /// Waits until the cluster is healthy, and the named node has caught up
+    /// Wait until the cluster is healthy and the given node has caught up
     Wait {
-        /// The node's number
+        /// The node number
         node: Option<u32>,
-        /// Gives up after so many seconds
+        /// The timeout, in seconds
         #[arg(long, value_name = "SECONDS", default_value_t = 600)]
         timeout: u64,
     },
-    /// Upgrades or restarts all nodes, one after the other: drains a node, runs a command, and waits until the node is back
+    /// Do a rolling restart or upgrade: drain each node in turn, run a command, and wait until the node is back
     #[command(after_help = ROLL_HELP)]
     Roll(ClusterRoll),
-    /// Shows what has happened in the cluster lately: homes that moved, and why
+    /// Show recent cluster events, such as failovers and their causes
     Events(AsJson),
-    /// Removes a node for ever; its number is never used again
+    /// Permanently remove a node; its number is never reused
     Remove {
-        /// The node's number
+        /// The node number
         node: u32,
-        /// Returns when its replicas are elsewhere, and the node can be deleted
+        /// Wait until its replicas have moved to other nodes and the node can be deleted
         #[arg(long)]
         wait: bool,
-        /// Gives up waiting after so many seconds
+        /// The timeout for --wait, in seconds
         #[arg(long, value_name = "SECONDS", default_value_t = 600, requires = "wait")]
         timeout: u64,
     },
-    /// Raises the feature level to the highest that all nodes speak, after a new version runs on all of them. From then on nodes
-    /// of older versions cannot join or come back
+    /// Raise the feature level to the highest that all nodes support; run this after upgrading all of them. Nodes of older
+    /// versions can then no longer join or rejoin
     Upgrade,
-    /// Gives up the data that damage on this machine's disk hides; only for a node that was always alone, and does not run. The
-    /// damaged files are kept
+    /// Discard data that disk corruption has made unreadable; only for a stopped node that has always run alone. The damaged
+    /// files are kept
     AcceptLoss {
-        /// Gives up only the messages that the archives of rooms cannot read, and deletes them. This works for any node that does
-        /// not run. Use it only if no other node has these messages
+        /// Discard and delete only the unreadable messages in room archives. Works on any stopped node. Use it only if no other
+        /// node has these messages
         #[arg(long)]
         archives: bool,
     },
 }
 
 const ROLL_HELP: &str = "\
-COMMAND runs in a shell on this machine, once for each node. {node} in it is the node's number, {address} the address at which the \
-other nodes reach it, and {host} the host of that address. It has to restart the node, and to install the new version before, if \
-there is one. Examples:
+COMMAND runs in a shell on this machine, once for each node. In it, {node} is replaced with the node number, {address} with the \
+node's peer address, and {host} with the host of that address. COMMAND must install the new version, if there is one, and \
+restart the node. Examples:
 
   conclave cluster roll --run 'ssh {host} systemctl restart conclave'
   conclave cluster roll --to 0.4.0 --run 'scp conclave_0.4.0.deb {host}: && \
 ssh {host} \"apt-get install -y ./conclave_0.4.0.deb && systemctl restart conclave\"'
 
-The command stops at the first failure. Started again, it begins with the node that it left. With --to, it passes over the nodes that run that version already.";
+The roll stops at the first failure. If you run it again, it starts with the node that it left drained or stopped. With \
+--to, it skips nodes that already run that version.";
 
 /// The arguments of `conclave cluster drain`.
 #[derive(Args, Debug)]
 pub struct ClusterDrain {
-    /// The node's number
+    /// The node number
     #[arg(required_unless_present = "itself", conflicts_with = "itself")]
     pub node: Option<u32>,
-    /// Drains the node that is asked
+    /// Drain the local node
     #[arg(long = "self")]
     pub itself: bool,
-    /// Waits until the node can go without harm: the others have all that it has, and no other node is away
+    /// First wait until it is safe: the other replicas have caught up, and no other node is unavailable
     #[arg(long)]
     pub when_safe: bool,
-    /// Tells balancers first, by /readyz, and sends the clients away so many seconds later. Only for the node that is asked
+    /// Fail /readyz first, so that load balancers react, and disconnect clients this many seconds later. Local node only
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=600))]
     pub linger: u32,
-    /// Returns when the node has no clients any more
+    /// Wait until the node has no clients left
     #[arg(long)]
     pub wait: bool,
 }
@@ -112,10 +113,10 @@ pub struct ClusterRoll {
     /// The command that restarts a node
     #[arg(long, value_name = "COMMAND")]
     pub run: String,
-    /// The version that each node has to run afterwards
+    /// The version that each node must run afterwards
     #[arg(long, value_name = "VERSION")]
     pub to: Option<String>,
-    /// How many seconds a node may take to come back and catch up
+    /// The timeout for each node to restart and catch up, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     pub timeout: u64,
 }
@@ -123,13 +124,13 @@ pub struct ClusterRoll {
 /// The arguments of `conclave cluster init`.
 #[derive(Args, Debug)]
 pub struct ClusterInit {
-    /// How many shards the rooms are spread over, for ever [default: as the node's settings say, else 16]
+    /// The number of shards; cannot be changed later [default: from the node's settings, else 16]
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub shards: Option<u16>,
-    /// How many nodes must have joined before rooms are served [default: as the node's settings say, else 1]
+    /// The number of nodes that must join before rooms are served [default: from the node's settings, else 1]
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub initial_nodes: Option<u32>,
-    /// The address at which the other nodes will reach this one, such as 10.0.0.1:7400; a node that stays alone needs none
+    /// The address at which other nodes will connect to this one, such as 10.0.0.1:7400; not needed for a single node
     #[arg(long, value_name = "HOST:PORT")]
     pub peer: Option<String>,
 }
@@ -140,7 +141,7 @@ pub struct ClusterJoin {
     /// The token that `cluster invite` printed
     #[arg(required_unless_present = "token_file", conflicts_with = "token_file")]
     pub token: Option<String>,
-    /// A file whose first line is the token; other users of this machine can read a token on a command line
+    /// Read the token from the first line of this file; on the command line, other local users can see it
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
 }

@@ -16,30 +16,30 @@ pub struct Room {
 /// What can be asked about rooms.
 #[derive(Subcommand, Clone, Debug)]
 pub enum RoomCommand {
-    /// Lists all rooms
+    /// List all rooms
     List(AsJson),
-    /// Shows a room and the node that is its home, also if the room does not exist yet
+    /// Show a room and its home node; the home is shown even if the room does not exist yet
     Show {
         /// garden or garden@conference.example.org
         room: String,
         #[command(flatten)]
         form: AsJson,
     },
-    /// Makes a room that people can enter at once, with its options and affiliations, or nothing
+    /// Create a room with its options and affiliations atomically; users can join it immediately
     Create {
         /// garden or garden@conference.example.org
         room: String,
-        /// Options as in `conclave room set`; one that is not given has its default, and the room is persistent
+        /// Options as in `conclave room set`; omitted options take their defaults, and the room is persistent by default
         #[arg(value_name = "OPTION=VALUE", value_parser = pair)]
         options: Vec<(String, String)>,
-        /// The first owner; without one, only admins of the service run the room
+        /// The first owner; without one, only service admins can manage the room
         #[arg(long, value_name = "JID")]
         owner: Option<String>,
-        /// An affiliation of somebody; can be given several times
+        /// Set a user's affiliation; can be repeated
         #[arg(long = "affiliate", value_name = "JID=AFFILIATION", value_parser = last_pair)]
         affiliations: Vec<(String, String)>,
     },
-    /// Changes options of a room; without any, shows the options that there are, with their values
+    /// Change options of a room; with no options given, list all options and their values
     #[command(after_help = SET_HELP)]
     Set {
         /// garden or garden@conference.example.org
@@ -50,14 +50,14 @@ pub enum RoomCommand {
         #[command(flatten)]
         form: AsJson,
     },
-    /// Lists the affiliations of a room
+    /// List the affiliations of a room
     Affiliations {
         /// garden or garden@conference.example.org
         room: String,
         #[command(flatten)]
         form: AsJson,
     },
-    /// Gives somebody an affiliation with a room
+    /// Set a user's affiliation with a room
     Affiliate {
         /// garden or garden@conference.example.org
         room: String,
@@ -65,21 +65,21 @@ pub enum RoomCommand {
         jid: String,
         /// owner, admin, member, outcast (a ban), or none
         affiliation: String,
-        /// The reason that the person and the occupants are told
+        /// The reason shown to the user and the occupants
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// A ban ends by itself after this time, such as 30m, 2h or 7d
+        /// Let a ban expire after this duration, such as 30m, 2h or 7d
         #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
         seconds: Option<u32>,
     },
-    /// Lists the occupants of a room
+    /// List the occupants of a room
     Occupants {
         /// garden or garden@conference.example.org
         room: String,
         #[command(flatten)]
         form: AsJson,
     },
-    /// Gives an occupant a role
+    /// Set the role of an occupant
     Role {
         /// garden or garden@conference.example.org
         room: String,
@@ -87,95 +87,95 @@ pub enum RoomCommand {
         nick: String,
         /// moderator, participant, visitor (who has no voice), or none (a kick)
         role: String,
-        /// The reason that everybody is told
+        /// The reason shown to all occupants
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// A visitor gets its voice back after this time, such as 30m, 2h or 7d; it has none meanwhile, even if it leaves and
-        /// comes back
+        /// Give a visitor voice again after this duration, such as 30m, 2h or 7d; rejoining does not restore it earlier
         #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
         seconds: Option<u32>,
     },
-    /// Lists who moderated what in a room: its last 200 changes of roles and affiliations
+    /// Show the audit log of a room: its last 200 role and affiliation changes
     Audit {
         /// garden or garden@conference.example.org
         room: String,
         #[command(flatten)]
         form: AsJson,
     },
-    /// Removes an occupant, who may come back
+    /// Kick an occupant, who can rejoin
     Kick {
         /// garden or garden@conference.example.org
         room: String,
         /// The nick of the occupant
         nick: String,
-        /// The reason that everybody is told
+        /// The reason shown to all occupants
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
     },
-    /// Says something to all occupants, in the name of the room
+    /// Send a message from the room to all occupants
     Say {
         /// garden or garden@conference.example.org
         room: String,
-        /// The text
+        /// The message text
         text: String,
-        /// An id of the message; the room says nothing twice with one of its last 64 ids
+        /// The message id; the room drops a duplicate of any of its last 64 ids, so a retry is safe
         #[arg(long, value_name = "ID")]
         id: Option<String>,
     },
-    /// Invites somebody who is online; a members-only room makes the person a member
+    /// Invite a user who is online; in a members-only room the user becomes a member
     Invite {
         /// garden or garden@conference.example.org
         room: String,
         /// romeo or romeo@example.org
         jid: String,
-        /// The reason that the person is told
+        /// The reason shown to the user
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
     },
-    /// Lists the persistent rooms without occupants in which nothing has happened for some days
+    /// List empty persistent rooms that have had no activity for a number of days
     Idle {
-        /// How many days
+        /// The number of days without activity
         #[arg(value_parser = clap::value_parser!(u32).range(1..=36_500))]
         days: u32,
-        /// Destroys them for ever, with everything that they keep
+        /// Permanently destroy these rooms and all their data
         #[arg(long)]
         destroy: bool,
         #[command(flatten)]
         form: AsJson,
     },
-    /// Destroys a room for ever, with everything that it keeps; its occupants are told
+    /// Permanently destroy a room and all its data; its occupants are notified
     #[command(after_help = DESTROY_HELP)]
     Destroy {
         /// garden or garden@conference.example.org
         room: String,
-        /// The reason that its occupants are told
+        /// The reason shown to the occupants
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// The room that its occupants are told to join instead, here or of another service
+        /// The room that the occupants should join instead, on this or another service
         #[arg(long, value_name = "ROOM")]
         alternate: Option<String>,
     },
 }
 
-const DESTROY_HELP: &str = "For 31 days, whoever comes to a persistent room that was destroyed is told the reason and the new \
-address. Until then only admins of the service can make a room there again: by `conclave room create`, or by entering it.";
+const DESTROY_HELP: &str = "A destroyed persistent room leaves a tombstone for 31 days: users who try to join get the reason \
+and the alternate room. During that time only service admins can recreate the room, with `conclave room create` or by \
+joining it.";
 
-const SET_HELP: &str = "An option that takes several values is given several times, and OPTION= empties it. Options that are not \
-named keep their values.";
+const SET_HELP: &str = "Repeat an option to give it several values, and use OPTION= to clear it. Other options keep \
+their values.";
 
 /// The room refuses a longer time, too.
 fn within_a_year(text: &str) -> Result<u32, String> {
     let seconds = time_in_seconds(text).and_then(|seconds| u32::try_from(seconds).ok());
-    seconds.filter(|seconds| *seconds > 0).ok_or_else(|| "give a time such as 30m, 2h or 7d".to_owned())
+    seconds.filter(|seconds| *seconds > 0).ok_or_else(|| "expected a duration such as 30m, 2h or 7d".to_owned())
 }
 
 fn pair(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or_else(|| "give OPTION=VALUE, such as roomname=Garden".to_owned())?;
+    let (name, value) = text.split_once('=').ok_or_else(|| "expected OPTION=VALUE, such as roomname=Garden".to_owned())?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 /// A JID may have the sign =, an affiliation has none.
 fn last_pair(text: &str) -> Result<(String, String), String> {
-    let (jid, affiliation) = text.rsplit_once('=').ok_or_else(|| "give JID=AFFILIATION, such as romeo=member".to_owned())?;
+    let (jid, affiliation) = text.rsplit_once('=').ok_or_else(|| "expected JID=AFFILIATION, such as romeo=member".to_owned())?;
     Ok((jid.to_owned(), affiliation.to_owned()))
 }

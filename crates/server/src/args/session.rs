@@ -16,9 +16,9 @@ pub struct Session {
 /// What can be done with sessions.
 #[derive(Subcommand, Debug)]
 pub enum SessionCommand {
-    /// Lists the sessions of all nodes
+    /// List the sessions on all nodes
     List(AsJson),
-    /// Ends a session; its client is told to log in again if it wants to
+    /// Close a session; its client can log in again
     End {
         /// romeo@example.org/phone, or romeo@example.org for all sessions of the account
         jid: String,

@@ -16,13 +16,13 @@ pub struct ServiceSettings {
 /// What can be done with the settings of the service.
 #[derive(Subcommand, Debug)]
 pub enum SettingsCommand {
-    /// Lists the settings, as the node has heard of them last
+    /// List the settings, as last replicated to this node
     List(AsJson),
-    /// Changes a setting on all nodes at once. The new value stays when they are started again
+    /// Change a setting on all nodes; the new value persists across restarts
     Set {
         /// The name of the setting
         key: String,
-        /// Its new value. `admins` takes any number of accounts, with blanks between them; "" is none
+        /// The new value. `admins` takes a space-separated list of accounts; "" clears it
         #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
         values: Vec<String>,
     },

@@ -16,22 +16,22 @@ pub struct Token {
 /// What can be done with tokens.
 #[derive(Subcommand, Debug)]
 pub enum TokenCommand {
-    /// Makes a token and prints it, once
+    /// Create a token and print it; it cannot be shown again
     Add {
         /// A name for the program that will use it, such as billing
         name: String,
-        /// What the program may do: rooms, messages, accounts, cluster; several with commas
+        /// Comma-separated permissions: rooms, messages, accounts, cluster
         #[arg(long, value_name = "RIGHTS", required = true, value_delimiter = ',')]
         may: Vec<String>,
-        /// How many days the token holds
+        /// The number of days until the token expires
         #[arg(long, value_name = "DAYS", default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=3650))]
         days: u32,
     },
-    /// Lists the tokens, but not their secrets
+    /// List the tokens, without their secrets
     List(AsJson),
-    /// Deletes a token; no node accepts it any more
+    /// Delete a token, which revokes it on all nodes
     Del {
-        /// Its name
+        /// The name of the token
         name: String,
     },
 }

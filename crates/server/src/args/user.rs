@@ -18,20 +18,20 @@ pub struct User {
 /// What can be done with accounts.
 #[derive(Subcommand, Debug)]
 pub enum UserCommand {
-    /// Adds an account
+    /// Create an account
     Add(WithPassword),
-    /// Gives an account another password
+    /// Change the password of an account
     Passwd(WithPassword),
-    /// Deletes an account and ends its sessions
+    /// Delete an account and close its sessions
     Del {
         /// romeo or romeo@example.org
         name: String,
     },
-    /// Lists all accounts, one a line
+    /// List all accounts, one per line
     List,
-    /// Tells whether a password is that of an account: exit status 0 or 1
+    /// Check the password of an account. Exits with 0 if it matches, otherwise with 1
     Check(WithPassword),
-    /// Lists the rooms in which an account is, or with which it has an affiliation
+    /// List the rooms that an account has joined or is affiliated with
     Rooms {
         /// romeo or romeo@example.org
         name: String,
@@ -45,7 +45,7 @@ pub enum UserCommand {
 pub struct WithPassword {
     /// romeo or romeo@example.org
     pub name: String,
-    /// A file whose first line is the password
+    /// Read the password from the first line of this file
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
 }

@@ -23,7 +23,7 @@ pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), AskError> {
 
 /// Says what the archives lack.
 pub(super) fn complain_of(contents: &Contents) {
-    contents.lacks.iter().for_each(|lacks| complain(&format!("the archive lacks messages: {lacks}")));
+    contents.lacks.iter().for_each(|lacks| complain(&format!("messages are missing from the archive: {lacks}")));
 }
 
 /// What is in a backup, in a few words.
@@ -35,14 +35,14 @@ pub(super) fn summary(head: &Head, contents: &Contents) -> String {
 
 fn described(name: &str, head: &Head, contents: &Contents) -> String {
     let made = Timestamp(head.time.saturating_mul(1000));
-    let how = if head.salvaged { "salvaged" } else { "made" };
+    let how = if head.salvaged { "salvaged" } else { "created" };
     let missing = contents.missing(head);
     let shards = match missing.as_slice() {
         [] => format!("all {}", head.shards),
         missing => format!("{} of {}; without {missing:?}", usize::from(head.shards) - missing.len(), head.shards),
     };
     format!(
-        "{name} is whole\n\
+        "{name} is intact\n\
          accounts  {} of {}\n\
          rooms     {} at {}\n\
          shards    {shards}\n\
@@ -95,7 +95,7 @@ mod tests {
         check(&file, &mut said).unwrap();
         let said = String::from_utf8(said).unwrap().replace(dir.path().to_str().unwrap(), "DIR");
         expect![[r#"
-            DIR/backup is whole
+            DIR/backup is intact
             accounts  1 of example.org
             rooms     1 at rooms.example.org
             shards    1 of 3; without [0, 2]

@@ -19,7 +19,7 @@ pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Res
     let mut client = connect(node)?;
     let Answer::BackupFollows = client.obtain(&Ask::Backup)? else { return Err(AskError::strange()) };
     let mut stream = client.into_stream();
-    let lost = |cause: io::Error| refused(format!("the node cannot be heard any more: {cause}. The backup was not made"));
+    let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
     stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
     let (head, contents) = copy(&mut stream, &mut output)?;
     output.keep()?;
@@ -30,7 +30,7 @@ pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Res
     if is_standard(file) {
         return Ok(());
     }
-    writeln!(out, "{} has {}", file.display(), summary(&head, &contents)).map_err(AskError::Output)
+    writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(AskError::Output)
 }
 
 fn copy(from: &mut impl Read, output: &mut Output) -> Result<(Head, Contents), AskError> {
@@ -39,7 +39,7 @@ fn copy(from: &mut impl Read, output: &mut Output) -> Result<(Head, Contents), A
         .and_then(|(head, mut reader)| Ok((head, Contents::read(&mut reader)?)));
     match (copied, unwritten.take()) {
         (_, Some(cause)) => Err(output.failed(&cause)),
-        (Err(error), None) => Err(refused(format!("the backup was not made: what the node sent {error}"))),
+        (Err(error), None) => Err(refused(format!("no backup was created: the data from the node {error}"))),
         (Ok(copied), None) => Ok(copied),
     }
 }
@@ -57,7 +57,7 @@ impl<R: Read, W: Write> Read for Copying<'_, R, W> {
         let read = self.from.read(buffer)?;
         self.to.write_all(&buffer[..read]).map_err(|cause| {
             self.unwritten.set(Some(cause));
-            io::Error::other("it cannot be stored")
+            io::Error::other("cannot write the backup")
         })?;
         Ok(read)
     }

@@ -67,12 +67,12 @@ impl Write for Output {
 }
 
 fn failed(name: &str, cause: &io::Error) -> String {
-    format!("cannot write {name}: {cause}. The backup was not made")
+    format!("cannot write {name}: {cause}. No backup was created")
 }
 
 fn open(file: &Path) -> io::Result<To> {
     let path = match fs::metadata(file) {
-        Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; name a file in it")),
+        Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; specify a file")),
         // A device or a pipe must not be replaced.
         Ok(there) if !there.is_file() => return Ok(To::Through(Box::new(File::options().write(true).open(file)?))),
         // A link stays, and what it leads to is replaced.

@@ -11,7 +11,7 @@ use crate::admin::asking::AskError;
 
 pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), AskError> {
     if let Some(peer) = peer.as_ref().filter(|peer| !membership::is_address(peer)) {
-        return Err(refused(format!("{peer:?} is no address of a node: give a host and a port, such as 10.0.0.1:7400")));
+        return Err(refused(format!("{peer:?} is not a valid peer address: expected HOST:PORT, such as 10.0.0.1:7400")));
     }
     let restored = membership::restore(dir, peer, open(file)?);
     let restored = restored.map_err(|error| refused(format!("{} was not restored: {error}", name_of(file))))?;
@@ -22,8 +22,8 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
     writeln!(
         out,
         "{dir} is node {node} of the new cluster {cluster}, with {what}.{lost}\n\
-         Start it with `conclave serve` and the domains {domain} and {service_domain}. Other nodes enter with empty directories.\n\
-         Nodes of the old cluster must not run any more.",
+         Start it with `conclave serve` and the domains {domain} and {service_domain}. Other nodes join with empty directories.\n\
+         Do not run any node of the old cluster again.",
         dir = dir.display(),
         node = restored.node,
         cluster = restored.cluster,

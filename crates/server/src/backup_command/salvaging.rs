@@ -25,5 +25,5 @@ pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut 
         return Ok(());
     }
     let file = file.display();
-    writeln!(out, "{file} is a backup now. To go on with it: conclave backup restore {file} --dir DIR").map_err(AskError::Output)
+    writeln!(out, "backup written to {file}. Restore it with: conclave backup restore {file} --dir DIR").map_err(AskError::Output)
 }

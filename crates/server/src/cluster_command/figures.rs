@@ -13,7 +13,7 @@ pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
         // Whether a node that does not run has figures is no question. One that runs and does not tell is of an older version.
         let answers =
             matches!(node.stands, NodeStands::Serving | NodeStands::Draining | NodeStands::Drained | NodeStands::Leaving);
-        let word = if answers { "not known" } else { "-" };
+        let word = if answers { "unknown" } else { "-" };
         return [word, "-", "-", "-", "-"].map(str::to_owned);
     };
     [
@@ -28,7 +28,7 @@ pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
 fn disk(figures: &NodeFigures) -> String {
     match (figures.disk_free, figures.free_hundredths()) {
         (Some(free), Some(hundredths)) => format!("{} ({hundredths} %)", bytes(free)),
-        _ => "not known".to_owned(),
+        _ => "unknown".to_owned(),
     }
 }
 

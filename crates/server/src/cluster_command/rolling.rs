@@ -13,19 +13,19 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     let mut left = in_turn(&before);
     let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.stands == NodeStands::Serving;
     for node in left.extract_if(.., |node| runs_it(node)) {
-        say(out, &format!("node {} runs {} already", node.node, node.version))?;
+        say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
     while let Some(node) = left.first() {
         if let Err(error) = restart(node, asked, which, out) {
             let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
-            return Err(ClusterError::NotNow(format!("{error}. Not done: node {}", left.join(", "))));
+            return Err(ClusterError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
         }
         left.remove(0);
     }
     let after = status(which)?;
     say(out, "all nodes are done")?;
     match after.next_feature_level() {
-        Some(level) => say(out, &format!("all nodes speak feature level {level}: `conclave cluster upgrade` raises it")),
+        Some(level) => say(out, &format!("all nodes support feature level {level}; enable it with `conclave cluster upgrade`")),
         None => Ok(()),
     }
 }
@@ -53,16 +53,16 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;
     let ended = Command::new("/bin/sh").arg("-c").arg(&command).status();
-    let ended = ended.map_err(|cause| ClusterError::NotNow(format!("/bin/sh cannot be started: {cause}")))?;
+    let ended = ended.map_err(|cause| ClusterError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
     if !ended.success() {
         return Err(ClusterError::NotNow(format!(
-            "the command for node {number} failed ({ended}); the node takes no clients until it is started again"
+            "the command for node {number} failed ({ended}); the node accepts no clients until it is restarted"
         )));
     }
     let is_back = |status: &ClusterStatus| {
         let line = status.nodes.iter().find(|line| line.node == number).ok_or_else(|| format!("there is no node {number}"))?;
         if line.incarnation <= node.incarnation {
-            return Err(format!("node {number} has not been started again"));
+            return Err(format!("node {number} has not restarted yet"));
         }
         match &asked.to {
             Some(version) if *version != line.version => Err(format!("node {number} runs {}, not {version}", line.version)),
@@ -80,7 +80,10 @@ fn filled_in(command: &str, node: &NodeLine) -> Result<String, ClusterError> {
     let host = node.peer.rsplit_once(':').map_or(node.peer.as_str(), |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');
     if !host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter)) {
-        return Err(ClusterError::NotNow(format!("the address of node {} is no host and port: {:?}", node.node, node.peer)));
+        return Err(ClusterError::NotNow(format!(
+            "the peer address of node {} is not a valid HOST:PORT: {:?}",
+            node.node, node.peer
+        )));
     }
     let command = command.replace("{node}", &node.node.to_string()).replace("{host}", host);
     Ok(command.replace("{address}", &node.peer))
@@ -117,6 +120,6 @@ mod tests {
             |peer: &str| filled_in("ssh {host} restart {node} # {address}", &node(peer)).map_err(|error| error.to_string());
         assert_eq!(filled("db2.example.org:7400").unwrap(), "ssh db2.example.org restart 2 # db2.example.org:7400");
         assert_eq!(filled("[::1]:7400").unwrap(), "ssh ::1 restart 2 # [::1]:7400");
-        assert!(filled("$(reboot):1").unwrap_err().contains("no host and port"));
+        assert!(filled("$(reboot):1").unwrap_err().contains("not a valid HOST:PORT"));
     }
 }

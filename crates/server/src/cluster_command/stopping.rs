@@ -29,7 +29,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
             let itself = asked_node(which)?;
             if number.is_some_and(|number| number != itself) {
                 let text = format!(
-                    "--linger is for the node that is asked, and that is node {itself}; run the command beside the other node"
+                    "--linger works only for the local node, which is node {itself}; run the command on the node to drain"
                 );
                 return Err(ClusterError::Ask(AskError::Refused(text)));
             }
@@ -45,13 +45,13 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         ask(which, &Ask::Drain { node: number })?;
     }
     if !asked.wait {
-        let said = format!("node {number} hands over what it has; it is done when `conclave cluster status` says `drained`");
+        let said = format!("node {number} is draining; it is done when `conclave cluster status` shows `drained`");
         return say(out, &said);
     }
     await_drained(number, which)?;
     match ask(which, &Ask::CanStop { node: number }) {
         Ok(Answer::CanStop { reasons }) if !reasons.is_empty() => {
-            say(out, &format!("node {number} is drained, but to stop it would do harm: {}", reasons.join("; ")))
+            say(out, &format!("node {number} is drained, but stopping it is not safe: {}", reasons.join("; ")))
         }
         _ => say(out, &format!("node {number} is drained; it can be stopped")),
     }
@@ -71,10 +71,13 @@ pub(super) fn drain_when_safe(
             return Ok(());
         }
         if let Some(seconds) = seconds.filter(|seconds| began.elapsed() >= Duration::from_secs(*seconds)) {
-            return Err(ClusterError::NotNow(format!("node {number} could not go within {seconds} s: {}", waits.join("; "))));
+            return Err(ClusterError::NotNow(format!(
+                "timed out after {seconds} s waiting to drain node {number} safely: {}",
+                waits.join("; ")
+            )));
         }
         if waits != said {
-            say(out, &format!("node {number} waits: {}", waits.join("; ")))?;
+            say(out, &format!("waiting to drain node {number}: {}", waits.join("; ")))?;
             said = waits;
         }
         sleep(AGAIN);
@@ -122,8 +125,8 @@ fn not_caught_up(status: &ClusterStatus, number: Option<u32>) -> String {
     let number = number.unwrap_or_default();
     match status.lag_of(number) {
         _ if !status.nodes.iter().any(|line| line.node == number) => format!("there is no node {number}"),
-        0 => format!("node {number} does not serve yet"),
-        lag => format!("node {number} lacks {lag} entries"),
+        0 => format!("node {number} is not serving yet"),
+        lag => format!("node {number} is {lag} entries behind"),
     }
 }
 
@@ -145,7 +148,7 @@ pub(super) fn until(
             Err(error) => error.to_string(),
         };
         if began.elapsed() >= Duration::from_secs(seconds) {
-            return Err(ClusterError::NotNow(format!("not within {seconds} s: {why}")));
+            return Err(ClusterError::NotNow(format!("timed out after {seconds} s: {why}")));
         }
         if why != said {
             say(out, &format!("waiting: {why}"))?;

@@ -18,12 +18,12 @@ pub fn of(status: &ClusterStatus) -> String {
     status.reasons.iter().for_each(|reason| line(&wrapped(reason)));
     let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
     line(&format!("cluster {}, {shards} shards, feature level {}", status.cluster, status.feature_level));
-    line(&format!("told by node {} at {}; the last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
+    line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
     if status.nodes.len() > 1 {
         line(&stopping(status));
     }
     if !status.warnings.is_empty() {
-        line("\nto see to:");
+        line("\nwarnings:");
         status.warnings.iter().for_each(|warning| line(&wrapped(warning)));
     }
     text.push('\n');
@@ -37,7 +37,7 @@ pub fn of(status: &ClusterStatus) -> String {
     text.push('\n');
     text += &aligned(["SHARDS", "LEADER", "REPLICAS", "BEHIND"], group_rows(status));
     if !status.failovers.is_empty() {
-        text += "\nthe last failovers; `conclave cluster events` shows more:\n";
+        text += "\nrecent failovers (`conclave cluster events` shows more):\n";
         text.extend(status.failovers.iter().map(|event| format!("  {}  {}\n", utc(event.time_ms), event.text)));
     }
     text
@@ -73,8 +73,8 @@ fn backup(status: &ClusterStatus) -> String {
 
 fn stopping(status: &ClusterStatus) -> String {
     match &status.may_stop[..] {
-        [] => "no node can be stopped now without harm; `conclave cluster can-stop NODE` says why".to_owned(),
-        [node] => format!("node {node} can be stopped now, and no other"),
+        [] => "no node can be stopped safely now; `conclave cluster can-stop NODE` shows why".to_owned(),
+        [node] => format!("only node {node} can be stopped now"),
         [most @ .., last] => {
             let most: Vec<String> = most.iter().map(u32::to_string).collect();
             format!("one node can be stopped now: {} or {last}", most.join(", "))
@@ -141,14 +141,14 @@ fn replicas(group: &GroupLine) -> String {
 /// Of a node that is away, how much it lacks changes with every message. So the table only says that it is away.
 fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     if group.committed.is_none() {
-        return "not known".to_owned();
+        return "unknown".to_owned();
     }
     let is_away = |node: u32| status.nodes.iter().any(|line| line.node == node && line.is_away());
-    let away = group.voters.iter().filter(|node| is_away(**node)).map(|node| format!("node {node} is away"));
+    let away = group.voters.iter().filter(|node| is_away(**node)).map(|node| format!("node {node} is unreachable"));
     let late = group.behind.iter().filter(|behind| !is_away(behind.node));
     let late = late.map(|behind| format!("node {} by {}", behind.node, behind.entries));
     let all: Vec<String> = away.chain(late).collect();
-    if all.is_empty() { "nobody".to_owned() } else { all.join(", ") }
+    if all.is_empty() { "none".to_owned() } else { all.join(", ") }
 }
 
 fn aligned<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {

@@ -82,7 +82,7 @@ fn three() -> ClusterStatus {
     let nodes = nodes.map(|(number, stands, life)| node(number, stands, life)).to_vec();
     let mut status = ClusterStatus::new("c0ffee".to_owned(), 1, 1, nodes, groups);
     status.look_ahead(NOW, Some(NOW - 27 * 3600));
-    let text = "the shards 0, 2, 4 are at home at node 1 now; node 3 died; nobody answered for 0.2 s".to_owned();
+    let text = "shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s".to_owned();
     let event = "failover".to_owned();
     status.failovers = vec![Event { time_ms: (NOW - 60) * 1000, node: 1, event, about: Some(3), life: None, text }];
     status
@@ -104,22 +104,22 @@ fn typed(words: &str, dir: &Path) -> String {
 fn a_cluster_is_seen_at_a_glance() {
     expect![[r#"
         unavailable: some rooms or accounts are not served
-          shard 5 has no leader that answers: is a majority of the replicas running?
-          node 3 is down: start it again
-          the missing nodes cannot be removed, because their shards have no majority that could decide it. Start them again. If
-            their disks are lost, `conclave backup salvage` saves what the others have
+          shard 5 has no reachable leader; check that a majority of the replicas is running
+          node 3 is down: restart it
+          the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If their disks are lost,
+            recover the data of the other nodes with `conclave backup salvage`
         cluster c0ffee, 8 shards, feature level 1
-        told by node 1 at 2026-10-29 02:00:00 UTC; the last backup: 2026-10-27 23:00:00 UTC
-        no node can be stopped now without harm; `conclave cluster can-stop NODE` says why
+        reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: 2026-10-27 23:00:00 UTC
+        no node can be stopped safely now; `conclave cluster can-stop NODE` shows why
 
-        to see to:
-          the last backup is 27 hours old: does the program that makes them still run?
+        warnings:
+          the last backup is 27 hours old; check that the backup job still runs
 
-        NODE  STATE     VERSION  UP         CLIENTS  ROOMS  DISK FREE     CERTIFICATE    LEADS
-        1     serving   0.1.0    3 d 11 h   1204     311    41 GB (82 %)  to 2027-01-17  meta, 3 shards
-        2     draining  0.1.0    not known  -        -      -             -              4 shards
-        3     DOWN      0.1.0    -          -        -      -             -              -
-        4     invited   -        -          -        -      -             -              -
+        NODE  STATE     VERSION  UP        CLIENTS  ROOMS  DISK FREE     CERTIFICATE    LEADS
+        1     serving   0.1.0    3 d 11 h  1204     311    41 GB (82 %)  to 2027-01-17  meta, 3 shards
+        2     draining  0.1.0    unknown   -        -      -             -              4 shards
+        3     DOWN      0.1.0    -         -        -      -             -              -
+        4     invited   -        -         -        -      -             -              -
 
         NODE  CLIENTS AT     OTHER NODES AT
         1     10.0.0.1:5222  10.0.0.1:7400
@@ -128,14 +128,14 @@ fn a_cluster_is_seen_at_a_glance() {
         4     10.0.0.4:5222  10.0.0.4:7400
 
         SHARDS   LEADER  REPLICAS   BEHIND
-        meta     1       1 2 3      node 3 is away
-        0, 2, 4  1       1 2 3      node 3 is away
-        1, 3, 6  2       1 2 3      node 3 is away
-        5        NONE    1 2 3      not known
-        7        2       1 2 3 (4)  node 3 is away
+        meta     1       1 2 3      node 3 is unreachable
+        0, 2, 4  1       1 2 3      node 3 is unreachable
+        1, 3, 6  2       1 2 3      node 3 is unreachable
+        5        NONE    1 2 3      unknown
+        7        2       1 2 3 (4)  node 3 is unreachable
 
-        the last failovers; `conclave cluster events` shows more:
-          2026-10-29 01:59:00 UTC  the shards 0, 2, 4 are at home at node 1 now; node 3 died; nobody answered for 0.2 s
+        recent failovers (`conclave cluster events` shows more):
+          2026-10-29 01:59:00 UTC  shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s
     "#]]
     .assert_eq(&table::of(&three()));
     let alone = NodeLine { feature_level: 2, ..NodeLine::for_tests(1, NodeStands::Serving) };
@@ -153,20 +153,20 @@ fn a_cluster_is_seen_at_a_glance() {
     expect![[r#"
         healthy
         cluster c0ffee, 16 shards, feature level 1
-        told by node 1 at 2026-10-29 02:00:00 UTC; the last backup: none
+        reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: none
 
-        to see to:
-          all nodes speak feature level 2: `conclave cluster upgrade` raises it, and there is no way back
+        warnings:
+          all nodes support feature level 2; enable it with `conclave cluster upgrade` (this cannot be undone)
 
-        NODE  STATE    VERSION  UP         CLIENTS  ROOMS  DISK FREE  CERTIFICATE  LEADS
-        1     serving  0.1.0    not known  -        -      -          -            meta, 16 shards
+        NODE  STATE    VERSION  UP       CLIENTS  ROOMS  DISK FREE  CERTIFICATE  LEADS
+        1     serving  0.1.0    unknown  -        -      -          -            meta, 16 shards
 
         NODE  CLIENTS AT     OTHER NODES AT
         1     10.0.0.1:5222  10.0.0.1:7400
 
         SHARDS  LEADER  REPLICAS  BEHIND
-        meta    1       1         nobody
-        0-15    1       1         nobody
+        meta    1       1         none
+        0-15    1       1         none
     "#]]
     .assert_eq(&{
         let mut status = ClusterStatus::new("c0ffee".to_owned(), 1, 1, vec![alone], groups);
@@ -190,16 +190,16 @@ fn a_running_node_is_asked() {
         said += &typed(&format!("{words} --dir DIR"), dir.path());
     }
     // The exit status tells the same, for scripts.
-    let fails = "not done: the cluster does not serve all rooms and accounts now; its status says why\n";
+    let fails = "not done: some rooms or accounts are unavailable; see the status for the reasons\n";
     assert_eq!(typed("status --dir DIR", dir.path()), table::of(&three()) + fails);
     let json = typed("status --json --dir DIR", dir.path());
     assert_eq!(serde_json::from_str::<ClusterStatus>(json.strip_suffix(fails).unwrap()).unwrap(), three());
     expect![[r#"
-        not done: no node is running here: nobody listens on DIR/admin.sock. Start one with `conclave serve`, or name the directory of one that runs with --dir
+        not done: no node is running here: nothing is listening on DIR/admin.sock. Start one with `conclave serve`, or pass the data directory of a running node with --dir
         TOKEN
-        node 2 hands over what it has; it is done when `conclave cluster status` says `drained`
+        node 2 is draining; it is done when `conclave cluster status` shows `drained`
         not done: node 2 still has replicas; drain it first
-        the feature level is 1 already, and no node speaks a higher one
+        the feature level is already 1, and no node supports a higher one
         not done: node 3 does not speak feature level 2
         the feature level is 2 now; it was 1
     "#]].assert_eq(&said);
@@ -210,7 +210,7 @@ fn a_running_node_is_asked() {
 fn a_directory_becomes_one_node_and_no_other() {
     let dir = tempfile::tempdir().unwrap();
     let nowhere = typed("init --peer nowhere --dir DIR", dir.path());
-    assert!(nowhere.contains("not done: \"nowhere\" is no address of a node"), "{nowhere}");
+    assert!(nowhere.contains("not done: \"nowhere\" is not a valid peer address"), "{nowhere}");
     let said = typed("init --shards 4 --peer 10.0.0.1:7400 --dir DIR", dir.path());
     assert!(said.contains("the first node of a new cluster"), "{said}");
     let again = typed("init --dir DIR", dir.path());

@@ -69,10 +69,10 @@ impl From<ConnectionError> for ClientFailure {
 impl fmt::Display for ClientFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ClientFailure::Broken(cause) => write!(f, "the connection broke: {cause}"),
+            ClientFailure::Broken(cause) => write!(f, "the connection failed: {cause}"),
             ClientFailure::Closed => f.write_str("the server closed the stream"),
-            ClientFailure::Strange(text) => write!(f, "the server sends what is no stream: {text}"),
-            ClientFailure::Refused(text) => write!(f, "the server refuses: {text}"),
+            ClientFailure::Strange(text) => write!(f, "the server sent an invalid XMPP stream: {text}"),
+            ClientFailure::Refused(text) => write!(f, "the server refused the request: {text}"),
         }
     }
 }

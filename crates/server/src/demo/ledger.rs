@@ -132,7 +132,7 @@ fn is_within<'a>(ids: impl Iterator<Item = &'a str>, order: &[&str]) -> bool {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let named = |ids: &BTreeSet<String>| match ids.len() {
-            0 => "nothing".to_owned(),
+            0 => "0".to_owned(),
             count => format!(
                 "{count} ({}{})",
                 ids.iter().take(5).cloned().collect::<Vec<_>>().join(", "),
@@ -140,14 +140,14 @@ impl fmt::Display for Verdict {
             ),
         };
         if self.broken.len() > 1 {
-            writeln!(f, "more connections broke than that of one: {}", self.broken.join(", "))?;
+            writeln!(f, "more than one client lost its connection: {}", self.broken.join(", "))?;
         }
         let left = if self.left.is_empty() { "nobody".to_owned() } else { named(&self.left) };
-        writeln!(f, "longest silence at one who stayed: {} ms", self.gap.as_millis())?;
-        writeln!(f, "shown leaving: {left}")?;
+        writeln!(f, "longest pause for a connected client: {} ms", self.gap.as_millis())?;
+        writeln!(f, "seen leaving the room: {left}")?;
         write!(
             f,
-            "of {} messages lost: {}; doubled: {}; in one order for all: ",
+            "{} messages; lost: {}; duplicated: {}; same order for all: ",
             self.messages,
             named(&self.lost),
             named(&self.doubled)
@@ -156,7 +156,7 @@ impl fmt::Display for Verdict {
             return f.write_str("yes");
         }
         let others: Vec<&str> = self.disordered.iter().copied().collect();
-        write!(f, "no, {} heard another one", others.join(" and "))
+        write!(f, "no, {} saw a different order", others.join(" and "))
     }
 }
 
@@ -193,9 +193,9 @@ mod tests {
             [ALL, ALL, &[("A-1", 0), ("B-2", 400)]],
             |_| {},
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 4 messages lost: nothing; doubled: nothing; in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            4 messages; lost: 0; duplicated: 0; same order for all: yes
             holds
         "#]],
         );
@@ -203,9 +203,9 @@ mod tests {
             [&ALL[..4], &ALL[..4], &[]],
             |ledger| ledger.refuse("B-2"),
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 3 messages lost: nothing; doubled: nothing; in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            3 messages; lost: 0; duplicated: 0; same order for all: yes
             holds
         "#]],
         );
@@ -217,9 +217,9 @@ mod tests {
             [ALL, &ALL[..4], &[]],
             |_| {},
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 4 messages lost: 1 (B-2); doubled: nothing; in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            4 messages; lost: 1 (B-2); duplicated: 0; same order for all: yes
             broken
         "#]],
         );
@@ -227,9 +227,9 @@ mod tests {
             [ALL, ALL, &[("C-2", 120)]],
             |_| {},
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 5 messages lost: 1 (C-2); doubled: nothing; in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            5 messages; lost: 1 (C-2); duplicated: 0; same order for all: yes
             broken
         "#]],
         );
@@ -237,9 +237,9 @@ mod tests {
             [ALL, ALL, &[("A-1", 0), ("A-1", 1)]],
             |_| {},
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 4 messages lost: nothing; doubled: 1 (A-1); in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            4 messages; lost: 0; duplicated: 1 (A-1); same order for all: yes
             broken
         "#]],
         );
@@ -247,9 +247,9 @@ mod tests {
             [ALL, ALL, &[("B-2", 0), ("A-1", 1)]],
             |_| {},
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 4 messages lost: nothing; doubled: nothing; in one order for all: no, C heard another one
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            4 messages; lost: 0; duplicated: 0; same order for all: no, C saw a different order
             broken
         "#]],
         );
@@ -257,9 +257,9 @@ mod tests {
             [ALL, ALL, &[]],
             |ledger| ledger.see_leave("A", "C"),
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: 1 (C)
-            of 4 messages lost: nothing; doubled: nothing; in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: 1 (C)
+            4 messages; lost: 0; duplicated: 0; same order for all: yes
             broken
         "#]],
         );
@@ -267,9 +267,9 @@ mod tests {
             [ALL, ALL, &[]],
             |ledger| ledger.see_leave("C", "C"),
             expect![[r#"
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 4 messages lost: nothing; doubled: nothing; in one order for all: yes
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            4 messages; lost: 0; duplicated: 0; same order for all: yes
             holds
         "#]],
         );
@@ -277,10 +277,10 @@ mod tests {
             [ALL, ALL, &[]],
             |ledger| ledger.enter("B", Instant::now()),
             expect![[r#"
-            more connections broke than that of one: B, C
-            longest silence at one who stayed: 250 ms
-            shown leaving: nobody
-            of 4 messages lost: nothing; doubled: nothing; in one order for all: yes
+            more than one client lost its connection: B, C
+            longest pause for a connected client: 250 ms
+            seen leaving the room: nobody
+            4 messages; lost: 0; duplicated: 0; same order for all: yes
             broken
         "#]],
         );

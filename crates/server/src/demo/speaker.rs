@@ -96,7 +96,7 @@ impl Speaker {
     }
 
     async fn enter(&self, door: SocketAddr) -> Result<Client, ClientFailure> {
-        let late = |_| ClientFailure::Refused(format!("no login within {} s", LOG_IN_MAX.as_secs()));
+        let late = |_| ClientFailure::Refused(format!("login timed out after {} s", LOG_IN_MAX.as_secs()));
         let mut client = timeout(LOG_IN_MAX, Client::log_in(door, self.account)).await.map_err(late)??;
         loop {
             let nothing = Element::new("history", ns::MUC).with("maxstanzas", "0");

@@ -26,7 +26,7 @@ struct Overview {
 /// Looks at the cluster from this node.
 pub(super) async fn of(health: &Health) -> View {
     let waits = match &*health.stage().borrow() {
-        Stage::Opens => Some("for its own files to be opened".to_owned()),
+        Stage::Opens => Some("for its data files to open".to_owned()),
         Stage::Waits(why) => Some(why.clone()),
         Stage::Serves => None,
     };
@@ -45,7 +45,7 @@ pub(super) async fn of(health: &Health) -> View {
 /// Says the same as `conclave cluster can-stop` for this node.
 fn can_stop(status: Option<&ClusterStatus>, waits: Option<&str>) -> Result<String, String> {
     let Some(status) = status else {
-        return Err(format!("this node cannot be judged now: it waits {}", waits.unwrap_or("for its end")));
+        return Err(format!("cannot tell whether this node can be stopped: it waits {}", waits.unwrap_or("for its shutdown")));
     };
     let node = status.told_by;
     let reasons = status.against_stopping(node);

@@ -105,19 +105,19 @@ impl Health {
 
     fn is_ready(&self) -> Result<String, String> {
         match &*self.stage.borrow() {
-            Stage::Opens => return Err("this node opens its files".to_owned()),
+            Stage::Opens => return Err("this node is opening its data files".to_owned()),
             Stage::Waits(why) => return Err(format!("this node waits {why}")),
             Stage::Serves => {}
         }
         let Some(node) = self.node.get().and_then(Weak::upgrade).filter(|node| !node.shutdown.is_cancelled()) else {
-            return Err("this node is stopping, or is drained".to_owned());
+            return Err("this node is shutting down or drained".to_owned());
         };
         let me = node.cluster.me().borrow().node;
         if node.cluster.meta().borrow().nodes().get(&me).is_some_and(|entry| entry.draining) {
             return Err("this node is being drained".to_owned());
         }
         if !self.has_caught_up.load(Ordering::Relaxed) {
-            return Err("the replicas of this node are catching up with the others".to_owned());
+            return Err("the replicas on this node are catching up".to_owned());
         }
         let shards = node.cluster.meta().borrow().shards();
         let homeless: BTreeSet<u16> = node
@@ -140,7 +140,7 @@ fn is_home_in_vain(node: &Node, shard: u16) -> bool {
 /// misses most homes is on the wrong side of a broken network.
 fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
     let Some(first) = homeless.first() else { return Ok("ok".to_owned()) };
-    let missing = format!("{} of {shards} shards have no home that is known here, shard {first} among them", homeless.len());
+    let missing = format!("{} of {shards} shards have no known home, including shard {first}", homeless.len());
     if homeless.len() * 2 > usize::from(shards) { Err(missing) } else { Ok(format!("ok, but {missing}")) }
 }
 
@@ -152,9 +152,9 @@ mod tests {
     fn only_a_node_that_misses_most_homes_is_not_ready() {
         let missing = |number: u16| judge(&(0..number).collect(), 16);
         assert_eq!(missing(0).as_deref(), Ok("ok"));
-        assert_eq!(missing(1).as_deref(), Ok("ok, but 1 of 16 shards have no home that is known here, shard 0 among them"));
+        assert_eq!(missing(1).as_deref(), Ok("ok, but 1 of 16 shards have no known home, including shard 0"));
         assert!(missing(8).is_ok());
-        assert_eq!(missing(9).unwrap_err(), "9 of 16 shards have no home that is known here, shard 0 among them");
+        assert_eq!(missing(9).unwrap_err(), "9 of 16 shards have no known home, including shard 0");
         assert!(judge(&[0].into(), 1).is_err());
     }
 }

@@ -37,8 +37,7 @@ pub(super) fn get(address: SocketAddr, path: &str, max: Duration) -> io::Result<
             Err(cause) => return Err(cause),
         }
     }
-    understood(&String::from_utf8_lossy(&said))
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "that is no answer in HTTP"))
+    understood(&String::from_utf8_lossy(&said)).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "invalid HTTP response"))
 }
 
 fn understood(answer: &str) -> Option<Answered> {

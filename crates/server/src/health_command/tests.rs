@@ -82,11 +82,11 @@ fn each_reason_says_what_to_do() {
     let unknown_port = configured(dir.path(), "127.0.0.1:0");
     assert!(complaint(&unknown_port).starts_with("no node is running here: "));
     let silent = serves(dir.path(), Vec::new());
-    assert!(complaint(&silent).contains("give it the setting `http`"));
+    assert!(complaint(&silent).contains("has no monitoring address; set `http`"));
     let gone = tempdir().unwrap();
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let refused = complaint(&serves(gone.path(), vec![address]));
-    assert!(refused.starts_with(&format!("the node does not answer on http://{address}/healthz: ")), "{refused}");
+    assert!(refused.starts_with(&format!("no response from the node at http://{address}/healthz: ")), "{refused}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ const PAGE: &str = include_str!("page.html");
 /// changes the page has to change them, too: a test names the new ones.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'; style-src 'sha256-4tydqoic52/mqhaya+3G1uVprMpxMrQJb+4ejcg0bXE='; \
-                      script-src 'sha256-BSGKOqvswFpEkHL7pSZIHqIhXsg6tlNmB37chQe7S/o='";
+                      script-src 'sha256-BdsnAH7zRnpY34/8YqxreXAjNAquUaK2ZlB8MWQEk/c='";
 
 pub(super) fn answer() -> Response<Full<Bytes>> {
     let mut page = super::answer(StatusCode::OK, "text/html; charset=utf-8", PAGE);

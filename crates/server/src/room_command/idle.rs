@@ -12,7 +12,7 @@ use crate::listing;
 
 /// `garden@conference.example.org: last used on 2026-01-31`
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    listing::print(&rooms(days, node)?, form, "no room is idle for so long", |line| {
+    listing::print(&rooms(days, node)?, form, "no room has been idle that long", |line| {
         let time = Timestamp(line.used.saturating_mul(1000)).to_string();
         format!("{}: last used on {}", line.room, time.split('T').next().unwrap_or_default())
     })
@@ -39,7 +39,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
         }
     }
     if form.json || destroyed.is_empty() {
-        return listing::print(&destroyed, form, "no room is idle for so long", String::clone);
+        return listing::print(&destroyed, form, "no room has been idle that long", String::clone);
     }
     Ok(String::new())
 }

@@ -39,7 +39,7 @@ pub(super) fn affiliations(room: &str, node: &WhichNode, form: &AsJson) -> Resul
         _ => None,
     };
     let all = listing::all(node, ask, take, |line: &AffiliationLine| &line.jid)?;
-    listing::print(&all, form, "nobody has an affiliation with this room", |line| {
+    listing::print(&all, form, "this room has no affiliations", |line| {
         let nick = line.nick.as_ref().map_or_else(String::new, |nick| format!(", with the nick {nick}"));
         let reason = line.reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
         format!("{}: {}{}{nick}{reason}", line.jid, line.affiliation, until(line.until))
@@ -54,7 +54,7 @@ pub(super) fn occupants(room: &str, node: &WhichNode, form: &AsJson) -> Result<S
         _ => None,
     };
     let all = listing::all(node, ask, take, |line: &OccupantLine| &line.nick)?;
-    listing::print(&all, form, "nobody is in this room", |line| {
+    listing::print(&all, form, "this room has no occupants", |line| {
         let rank = if line.affiliation == "none" { String::new() } else { format!(", {}", line.affiliation) };
         format!("{}: {}, {}{}{rank}", line.nick, line.jid, line.role, until(line.until))
     })
@@ -68,9 +68,9 @@ pub(super) fn moderations(room: &str, node: &WhichNode, form: &AsJson) -> Result
         _ => None,
     };
     let all = listing::all(node, ask, take, |line: &ModerationLine| &line.id)?;
-    listing::print(&all, form, "nobody has moderated this room yet", |line| {
+    listing::print(&all, form, "the audit log of this room is empty", |line| {
         let given = match (&line.role, &line.affiliation) {
-            (Some(role), _) if role == "none" => "was removed".to_owned(),
+            (Some(role), _) if role == "none" => "was kicked".to_owned(),
             (Some(given), _) | (None, Some(given)) => format!("is {given}{} now", until(line.until)),
             (None, None) => "has changed".to_owned(),
         };

@@ -139,11 +139,11 @@ fn rooms_are_listed_and_shown() {
         - show --dir DIR nowhere
         not done: there is no room nowhere@conference.localhost; its home would be node 2 (shard 3, epoch 17)
         - show lost --dir DIR
-        not done: the home of lost@conference.localhost does not answer, so whether the room exists is not known; home: none at this moment (shard 3)
+        not done: cannot tell whether lost@conference.localhost exists: its home is not responding; home: none right now (shard 3)
         - show garden@localhost --dir DIR
-        not done: garden@localhost is no room of this server, whose rooms are at conference.localhost
+        not done: garden@localhost is not a room of this server, whose room domain is conference.localhost
         - show garden@conference.localhost/nick --dir DIR
-        not done: "garden@conference.localhost/nick" is no room: "garden@conference.localhost/nick" is not a JID: a resource does not belong here
+        not done: "garden@conference.localhost/nick" is not a valid room address: "garden@conference.localhost/nick" is not a JID: a resource does not belong here
         - show conference.localhost --dir DIR
         not done: there is no room conference.localhost@conference.localhost; its home would be node 2 (shard 3, epoch 17)
         - destroy r0001 --dir DIR
@@ -155,9 +155,9 @@ fn rooms_are_listed_and_shown() {
         - destroy r0001 --alternate meadow@rooms.example --dir DIR
         not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(meadow@rooms.example), password: None, reason: None, grave_until: None }, idle_days: None }
         - destroy r0001 --alternate r0002/nick --dir DIR
-        not done: "r0002/nick" is no room: "r0002/nick@conference.localhost" is not a JID: a resource does not belong here
+        not done: "r0002/nick" is not a valid room address: "r0002/nick@conference.localhost" is not a JID: a resource does not belong here
         - destroy garden@localhost --dir DIR
-        not done: garden@localhost is no room of this server, whose rooms are at conference.localhost
+        not done: garden@localhost is not a room of this server, whose room domain is conference.localhost
         - create r0001 roomname=a=b presencebroadcast=visitor presencebroadcast=none --owner Ann --affiliate b=x@h=admin --dir DIR
         not done: r0001@conference.localhost is asked to Create { options: {"presencebroadcast": ["visitor", "none"], "roomname": ["a=b"]}, affiliations: [(b=x@h, "admin"), (ann@localhost, "owner")] }
         - set r0001 roomname= --dir DIR
@@ -177,7 +177,7 @@ fn rooms_are_listed_and_shown() {
         - say r0001 hello --id 7 --dir DIR
         not done: r0001@conference.localhost is asked to Say { body: "hello", id: Some("7") }
         - invite r0001 ann@elsewhere --dir DIR
-        not done: ann@elsewhere is no account of this server, whose accounts are at localhost
+        not done: ann@elsewhere is not an account of this server, whose domain is localhost
         - idle 30 --dir DIR
     "#]].assert_eq(&said);
 }

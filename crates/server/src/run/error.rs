@@ -30,7 +30,7 @@ impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             StartError::Directory(path, cause) => {
-                write!(f, "the data directory {} cannot be made: {cause}; another one is set with `dir`", path.display())
+                write!(f, "cannot create the data directory {}: {cause}; set `dir` to use another one", path.display())
             }
             StartError::Cluster(cause) => cause.fmt(f),
             StartError::Failed(reason) => f.write_str(reason),
@@ -39,9 +39,10 @@ impl fmt::Display for StartError {
                 write!(f, "cannot listen on {address}: {cause}")?;
                 match cause.kind() {
                     io::ErrorKind::AddrInUse if address.ip().is_unspecified() => f.write_str(
-                        ". Another process has this port, or another of `c2s` and `c2s_tls` covers it: [::] is IPv4 too",
+                        ". Another process uses this port, or another address in `c2s` or `c2s_tls` overlaps it: [::] \
+                         includes IPv4",
                     ),
-                    io::ErrorKind::AddrInUse => f.write_str(". Another process has this port; end it, or choose another port"),
+                    io::ErrorKind::AddrInUse => f.write_str(". Another process uses this port; stop it, or choose another port"),
                     io::ErrorKind::PermissionDenied => f.write_str(". Ports below 1024 need privileges; choose another port"),
                     _ if address.is_ipv6() => f.write_str(". On a machine without IPv6, use 0.0.0.0 in place of [::]"),
                     _ => Ok(()),
@@ -49,16 +50,17 @@ impl fmt::Display for StartError {
             }
             StartError::Admin(path, cause) => {
                 let length = path.as_os_str().len();
-                write!(f, "the administration socket {} cannot be made: {cause}", path.display())?;
+                write!(f, "cannot create the admin socket {}: {cause}", path.display())?;
                 if length > 100 {
                     write!(
                         f,
-                        ". Its path has {length} bytes, and the system takes about 100: choose a data directory with a shorter one"
+                        ". Its path is {length} bytes long, and the system limit is about 100; choose a data directory \
+                         with a shorter path"
                     )?;
                 }
                 Ok(())
             }
-            StartError::Signals(cause) => write!(f, "cannot listen for the signals that end this process: {cause}"),
+            StartError::Signals(cause) => write!(f, "cannot install the signal handlers: {cause}"),
         }
     }
 }

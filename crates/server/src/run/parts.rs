@@ -58,7 +58,7 @@ pub(super) async fn start(
     let on_replica = move |shard, group, applied| drop(started.send((shard, group, applied)));
     let standing = health.standing.clone();
     let archives = Archives::start(settings.dir.join(archives::DIR))
-        .map_err(|cause| ClusterError::Failed(format!("the system gives no thread for the archives: {cause}")))?;
+        .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
     let keeper = Keeper::default();
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
         .add_service(keeper.service())
@@ -78,7 +78,7 @@ pub(super) async fn start(
     let accounts = Arc::new(Accounts::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
     let (bounces, bounced) = mpsc::channel(BOUNCES_MAX);
     let (cleared, deleted_accounts) = mpsc::channel(CLEARED_MAX);
-    vital::spawn("the end of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
+    vital::spawn("the cleanup of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
     let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta());
     let shard_shared = shard_task::Shared {
@@ -94,8 +94,8 @@ pub(super) async fn start(
         metrics: metrics.clone(),
         archives: archives.clone(),
     };
-    vital::spawn("what archives lack", archives.clone().fetch_missing(cluster.clone()));
-    vital::spawn("the start of replicas", async move {
+    vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone()));
+    vital::spawn("the replica starter", async move {
         while let Some((shard, group, applied)) = replicas_started.recv().await {
             shard_task::start(shard_shared.clone(), shard, group, applied);
         }
@@ -109,7 +109,7 @@ pub(super) async fn start(
         metrics.clone(),
         (letters, bounces, bounced),
     );
-    vital::spawn("the letters of rooms", letters::deliver(Arc::downgrade(&hub), letters_sent));
+    vital::spawn("the delivery of room letters", letters::deliver(Arc::downgrade(&hub), letters_sent));
     health::count(&metrics, &cluster, &replicas);
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, metrics })
 }
@@ -131,7 +131,7 @@ async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<C
         for ((account, number), shards) in shards {
             let cleared = Deletion { number, shards: shards.into_iter().collect() };
             if let Err(error) = cluster.ask(MetaRequest::Cleared { account, cleared }).await {
-                debug!("meta was not told that a deleted account is cleared, and will be: {error}");
+                debug!("cannot report the cleanup of a deleted account to meta: {error}; will retry");
             }
         }
     }
@@ -165,8 +165,8 @@ fn edges(
         metrics,
     };
     let hub = Hub::start(settings.domain.clone(), settings.service_domain.clone(), terms, (shards, keeper), shared, bounced);
-    vital::spawn("the watch over this node's life", live_on(cluster.me(), hub.clone()));
-    vital::spawn("the watch over what this node missed", bind_what_was_missed(missed, hub.clone()));
+    vital::spawn("the incarnation watcher", live_on(cluster.me(), hub.clone()));
+    vital::spawn("the session rebinding task", bind_what_was_missed(missed, hub.clone()));
     hub
 }
 

@@ -52,12 +52,12 @@ async fn what_keeps_a_node_from_starting_is_said() {
     let holder = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let taken = holder.local_addr().unwrap();
     let said = refusal(settings(dir.path(), &[("CONCLAVE_C2S", &taken.to_string())]), dir.path()).await;
-    expect!["cannot listen on ADDRESS: Address already in use (os error 98). Another process has this port; end it, or choose another port"].assert_eq(&said.replace(&taken.to_string(), "ADDRESS"));
+    expect!["cannot listen on ADDRESS: Address already in use (os error 98). Another process uses this port; stop it, or choose another port"].assert_eq(&said.replace(&taken.to_string(), "ADDRESS"));
     drop(holder);
 
     std::fs::write(dir.path().join("file"), "").unwrap();
     let said = refusal(settings(&dir.path().join("file/dir"), &[]), dir.path()).await;
-    expect!["the data directory DIR/file/dir cannot be made: Not a directory (os error 20); another one is set with `dir`"]
+    expect!["cannot create the data directory DIR/file/dir: Not a directory (os error 20); set `dir` to use another one"]
         .assert_eq(&said);
 
     let certificate = [("CONCLAVE_CERTIFICATE", "/nowhere.pem"), ("CONCLAVE_KEY", "/nowhere.pem")];
@@ -67,7 +67,7 @@ async fn what_keeps_a_node_from_starting_is_said() {
     let long = dir.path().join("d".repeat(100));
     let length = admin::socket(&long).as_os_str().len().to_string();
     let said = refusal(settings(&long, &[]), dir.path()).await;
-    expect!["the administration socket DIR/LONG/admin.sock cannot be made: path must be shorter than SUN_LEN. Its path has LENGTH bytes, and the system takes about 100: choose a data directory with a shorter one"].assert_eq(&said.replace(&"d".repeat(100), "LONG").replace(&length, "LENGTH"));
+    expect!["cannot create the admin socket DIR/LONG/admin.sock: path must be shorter than SUN_LEN. Its path is LENGTH bytes long, and the system limit is about 100; choose a data directory with a shorter path"].assert_eq(&said.replace(&"d".repeat(100), "LONG").replace(&length, "LENGTH"));
 }
 
 #[tokio::test]

@@ -48,7 +48,7 @@ async fn accounts_are_managed_beside_a_running_node() {
         said += &format!("> {words}\n{}", typed(words, dir.path()).await);
     }
     expect![[r#"
-        not done: no node is running here: nobody listens on DIR/admin.sock. Start one with `conclave serve`, or name the directory of one that runs with --dir
+        not done: no node is running here: nothing is listening on DIR/admin.sock. Start one with `conclave serve`, or pass the data directory of a running node with --dir
         > add romeo --password-file DIR/password --dir DIR
         romeo@localhost added
         > add Juliet@localhost --password-file DIR/password --config DIR/conclave.toml
@@ -60,7 +60,7 @@ async fn accounts_are_managed_beside_a_running_node() {
         > add tybalt --password-file DIR/empty --dir DIR
         not done: the password is empty
         > add tybalt --password-file DIR/absent --dir DIR
-        not done: the password cannot be read from DIR/absent: No such file or directory (os error 2)
+        not done: cannot read the password from DIR/absent: No such file or directory (os error 2)
         > --dir DIR list
         juliet@localhost
         romeo@localhost
@@ -75,7 +75,7 @@ async fn accounts_are_managed_beside_a_running_node() {
         > list --dir DIR
         juliet@localhost
         > list --dir DIR/elsewhere
-        not done: no node is running here: nobody listens on DIR/elsewhere/admin.sock. Start one with `conclave serve`, or name the directory of one that runs with --dir
+        not done: no node is running here: nothing is listening on DIR/elsewhere/admin.sock. Start one with `conclave serve`, or pass the data directory of a running node with --dir
     "#]].assert_eq(&said);
     let juliet = conclave_xmpp::BareJid::parse("juliet@localhost").unwrap();
     assert!(running.node.accounts.credentials(&juliet).unwrap().verify_plain("secret"));

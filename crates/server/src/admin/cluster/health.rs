@@ -51,7 +51,7 @@ impl ClusterStatus {
             let verb = if homeless.len() == 1 { "has" } else { "have" };
             self.say(
                 Health::Unavailable,
-                format!("{} {verb} no leader that answers: is a majority of the replicas running?", named(&homeless)),
+                format!("{} {verb} no reachable leader; check that a majority of the replicas is running", named(&homeless)),
             );
         }
     }
@@ -59,14 +59,15 @@ impl ClusterStatus {
     fn judge_nodes(&mut self) {
         let all_serve = !self.nodes.iter().any(NodeLine::is_away);
         if self.members() == 2 && all_serve {
-            let text = "there are two nodes: if either ends, nothing is served; a third one makes the death of any harmless";
+            let text =
+                "the cluster has only two nodes and loses quorum if either fails; add a third node to tolerate one failure";
             self.say(Health::Degraded, text.to_owned());
         }
         let said: Vec<String> = self.nodes.iter().filter_map(|line| self.against(line)).collect();
         said.into_iter().for_each(|text| self.say(Health::Degraded, text));
         if self.nodes.iter().any(|line| self.is_missed(line)) {
-            let text = "the missing nodes cannot be removed, because their shards have no majority that could decide it. Start them \
-                        again. If their disks are lost, `conclave backup salvage` saves what the others have";
+            let text = "the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If \
+                their disks are lost, recover the data of the other nodes with `conclave backup salvage`";
             self.say(Health::Unavailable, text.to_owned());
         }
     }
@@ -75,19 +76,19 @@ impl ClusterStatus {
     fn against(&self, line: &NodeLine) -> Option<String> {
         let node = line.node;
         Some(match line.stands {
-            NodeStands::Down if self.is_missed(line) => format!("node {node} is down: start it again"),
+            NodeStands::Down if self.is_missed(line) => format!("node {node} is down: restart it"),
             NodeStands::Silent if self.is_missed(line) => {
-                format!("node {node} does not answer: start it again if it does not run")
+                format!("node {node} is not responding: restart it if it is not running")
             }
             NodeStands::Down => {
-                format!("node {node} is down: start it again, or take it out with `conclave cluster remove {node}`")
+                format!("node {node} is down: restart it, or remove it with `conclave cluster remove {node}`")
             }
             NodeStands::Silent => {
-                format!("node {node} does not answer, and counts as living until the others agree that it is silent")
+                format!("node {node} is not responding; the other nodes have not declared it down yet")
             }
-            NodeStands::Drained => format!("node {node} is drained: it takes no clients until it is started again"),
+            NodeStands::Drained => format!("node {node} is drained: it accepts no clients until it is restarted"),
             NodeStands::Leaving => {
-                format!("node {node} is being removed: its replicas move to other nodes, and then it leaves this list")
+                format!("node {node} is being removed: it stays in this list until its replicas have moved to other nodes")
             }
             NodeStands::Invited | NodeStands::Serving | NodeStands::Draining => return None,
         })
@@ -114,7 +115,7 @@ impl ClusterStatus {
             self.say(
                 Health::Degraded,
                 format!(
-                    "{} {} fewer than {replicas} replicas; more are being made",
+                    "{} {} fewer than {replicas} replicas; more are being added",
                     named(&few),
                     if few.len() == 1 { "has" } else { "have" }
                 ),
@@ -124,7 +125,7 @@ impl ClusterStatus {
         let late = |group: &&GroupLine| group.behind.iter().any(|behind| behind.entries > BEHIND_MAX && is_up(behind.node));
         let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
         if !late.is_empty() {
-            self.say(Health::Degraded, format!("of {} a replica is more than {BEHIND_MAX} entries behind", named(&late)));
+            self.say(Health::Degraded, format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)));
         }
     }
 

@@ -35,8 +35,8 @@ fn health_is_as_bad_as_its_worst_reason() {
         &[well.clone(), group(Some(0), Some(1), &[1, 2], &[]), group(Some(1), Some(1), &[1, 2, 3], &[(3, 10_001)])],
         expect![[r#"
             Degraded
-            shard 0 has fewer than 3 replicas; more are being made
-            of shard 1 a replica is more than 10000 entries behind
+            shard 0 has fewer than 3 replicas; more are being added
+            a replica of shard 1 is more than 10000 entries behind
         "#]],
     );
     let one_down = [node(1, Serving), node(2, Serving), node(3, Down)];
@@ -45,7 +45,7 @@ fn health_is_as_bad_as_its_worst_reason() {
         &[group(None, Some(1), &[1, 2, 3], &[(3, 99_999)])],
         expect![[r#"
         Degraded
-        node 3 is down: start it again, or take it out with `conclave cluster remove 3`
+        node 3 is down: restart it, or remove it with `conclave cluster remove 3`
     "#]],
     );
     let homeless =
@@ -55,9 +55,9 @@ fn health_is_as_bad_as_its_worst_reason() {
         &homeless,
         expect![[r#"
             Unavailable
-            meta and the shards 0-1 have no leader that answers: is a majority of the replicas running?
-            node 3 is down: start it again
-            the missing nodes cannot be removed, because their shards have no majority that could decide it. Start them again. If their disks are lost, `conclave backup salvage` saves what the others have
+            meta and shards 0-1 have no reachable leader; check that a majority of the replicas is running
+            node 3 is down: restart it
+            the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If their disks are lost, recover the data of the other nodes with `conclave backup salvage`
         "#]],
     );
     let unheard = GroupLine { committed: None, applied: None, ..well.clone() };
@@ -66,8 +66,8 @@ fn health_is_as_bad_as_its_worst_reason() {
         &[GroupLine { voters: vec![1, 2], ..unheard }],
         expect![[r#"
             Unavailable
-            meta has no leader that answers: is a majority of the replicas running?
-            there are two nodes: if either ends, nothing is served; a third one makes the death of any harmless
+            meta has no reachable leader; check that a majority of the replicas is running
+            the cluster has only two nodes and loses quorum if either fails; add a third node to tolerate one failure
         "#]],
     );
     check(

@@ -26,12 +26,13 @@ impl ClusterStatus {
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
         self.warnings = self.of_nodes(time);
         if let Some(age) = last_backup.map(|last| time.saturating_sub(last)).filter(|age| *age >= BACKUP_AGE_MAX) {
-            let text = format!("the last backup is {} hours old: does the program that makes them still run?", age / HOUR);
+            let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
             self.warnings.push(text);
         }
         if let Some(next) = self.next_feature_level() {
-            let text =
-                format!("all nodes speak feature level {next}: `conclave cluster upgrade` raises it, and there is no way back");
+            let text = format!(
+                "all nodes support feature level {next}; enable it with `conclave cluster upgrade` (this cannot be undone)"
+            );
             self.warnings.push(text);
         }
     }
@@ -55,14 +56,14 @@ impl ClusterStatus {
 impl NodeFigures {
     fn warnings(&self, runs: &str, time: u64) -> Vec<String> {
         let installed = self.installed.as_deref().map(|installed| match installed {
-            "" => format!("another program is installed, and {runs} runs until the next start"),
-            same if same == runs => format!("{same} was installed again, and the program from before runs until the next start"),
-            other => format!("{other} is installed, {runs} runs until the next start"),
+            "" => format!("the binary was replaced; {runs} runs until the next restart"),
+            same if same == runs => format!("{same} was reinstalled; the previous binary runs until the next restart"),
+            other => format!("{other} is installed; {runs} runs until the next restart"),
         });
         let certificate = self.certificate_end.filter(|end| *end < time + CERTIFICATE_LEFT_MIN);
         let certificate = certificate.map(|end| match end.checked_sub(time) {
-            Some(left) => format!("the certificate ends on {}, in {} days", day(end), left / DAY),
-            None => format!("the certificate has ended on {}, and clients refuse it", day(end)),
+            Some(left) => format!("the certificate expires on {}, in {} days", day(end), left / DAY),
+            None => format!("the certificate expired on {}, and clients reject it", day(end)),
         });
         let disk = self.free_hundredths().filter(|free| *free < DISK_FREE_MIN);
         let disk = disk.map(|free| format!("only {free} % of the disk is free"));

@@ -102,7 +102,7 @@ fn tell(node: &Node, at: Instant, from: u32, why: Why, moves: &[Move]) {
     note(node, at, News { event, about: from, life: None, text });
 }
 
-/// `shard 3 is at home at node 2 now; node 1 died; nobody answered for 1.3 s`.
+/// `shard 3 moved to node 2; node 1 crashed; unavailable for 1.3 s`.
 fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     let mut shards: Vec<Option<u16>> = moves.iter().map(|one| Some(one.shard)).collect();
     shards.sort_unstable();
@@ -111,17 +111,16 @@ fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     if which.matches(',').count() >= RANGES_MAX {
         which = format!("{} shards", shards.len());
     }
-    let verb = if shards.len() == 1 { "is" } else { "are" };
+    let which = format!("{which} {}", if why == Why::Back { "recovered on" } else { "moved to" });
     let pause = moves.iter().map(|one| one.pause).max().unwrap_or_default();
     let (reason, pause) = match why {
         Why::HandedOver => (format!("node {from} handed over; "), seconds(pause)),
-        Why::Died => (format!("node {from} died; "), seconds(pause)),
+        Why::Died => (format!("node {from} crashed; "), seconds(pause)),
         // The others wait for so long before they elect another leader, and this node cannot know what was before.
-        Why::Silent => (format!("node {from} was silent; "), format!("at least {}", seconds(pause + silence()))),
+        Why::Silent => (format!("node {from} stopped responding; "), format!("at least {}", seconds(pause + silence()))),
         Why::Back => (String::new(), seconds(pause)),
     };
-    let now = if why == Why::Back { "again" } else { "now" };
-    format!("{which} {verb} at home at node {me} {now}; {reason}nobody answered for {pause}")
+    format!("{which} node {me}; {reason}unavailable for {pause}")
 }
 
 /// How long a leader is silent before the first follower stands for election.
@@ -164,11 +163,11 @@ mod tests {
             text(2, 2, Why::Back, &moves(&[0, 1], 20_000)),
         ];
         expect![[r#"
-            shard 3 is at home at node 2 now; node 1 died; nobody answered for 1.3 s
-            the shards 0-2, 7 are at home at node 2 now; node 1 died; nobody answered for 0.2 s
-            shard 3 is at home at node 2 now; node 1 was silent; nobody answered for at least 1.2 s
-            50 shards are at home at node 2 now; node 1 handed over; nobody answered for 99 ms
-            the shards 0-1 are at home at node 2 again; nobody answered for 20.0 s
+            shard 3 moved to node 2; node 1 crashed; unavailable for 1.3 s
+            shards 0-2, 7 moved to node 2; node 1 crashed; unavailable for 0.2 s
+            shard 3 moved to node 2; node 1 stopped responding; unavailable for at least 1.2 s
+            50 shards moved to node 2; node 1 handed over; unavailable for 99 ms
+            shards 0-1 recovered on node 2; unavailable for 20.0 s
         "#]]
         .assert_eq(&(all.join("\n") + "\n"));
     }

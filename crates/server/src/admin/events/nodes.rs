@@ -61,7 +61,7 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
             let (event, text) = arrival(*node, entry);
             say(event, text);
         } else if entry.drained && !was(|old| old.drained) {
-            say("node_drained", format!("node {node} is drained: it has handed over everything, and has no clients"));
+            say("node_drained", format!("node {node} is drained: it leads no shards and has no clients"));
         } else if was(NodeEntry::runs) && !entry.runs() {
             // Meta does not keep whether it said goodbye. The events of its homes tell more.
             say(NODE_ENDED, format!("node {node} is down"));
@@ -75,7 +75,7 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
     }
     let gone = before.iter().filter(|(node, _)| !after.contains_key(node));
     all.extend(gone.map(|(node, entry)| {
-        let text = format!("node {node} belongs to the cluster no more");
+        let text = format!("node {node} was removed from the cluster");
         News { event: "node_removed", about: *node, life: Some(entry.incarnation), text }
     }));
     all
@@ -113,13 +113,13 @@ mod tests {
         assert_eq!(told(None, Some(NodeEntry::invited(String::new()))), [""; 0]);
         assert_eq!(told(None, Some(lives.clone())), ["node 7 has joined the cluster, with version 0.2.0"]);
         assert_eq!(told(Some(lives.clone()), Some(draining.clone())), ["node 7 is being drained"]);
-        let handed_over = "node 7 is drained: it has handed over everything, and has no clients";
+        let handed_over = "node 7 is drained: it leads no shards and has no clients";
         assert_eq!(told(Some(draining), Some(drained.clone())), [handed_over]);
         assert_eq!(told(Some(drained), Some(ended.clone())), ["node 7 is down"]);
         assert_eq!(told(Some(lives), Some(entry(1, false))), ["node 7 is down"]);
         assert_eq!(told(Some(ended.clone()), Some(entry(2, true))), ["node 7 has started, with version 0.2.0"]);
         assert_eq!(told(Some(ended), Some(leaving.clone())), ["node 7 is being removed"]);
         assert_eq!(told(Some(leaving.clone()), Some(leaving.clone())), [""; 0]);
-        assert_eq!(told(Some(leaving), None), ["node 7 belongs to the cluster no more"]);
+        assert_eq!(told(Some(leaving), None), ["node 7 was removed from the cluster"]);
     }
 }

@@ -17,7 +17,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "say",
         verb: Verb::Post,
         path: "/rooms/{room}/messages",
-        summary: "Says something to all occupants, in the name of the room",
+        summary: "Send a message from the room to all occupants",
         command: "room say",
         right: ApiRight::Messages,
         query: &[],
@@ -26,7 +26,7 @@ pub(super) const CALLS: &[Call] = &[
             may(
                 "id",
                 Kind::Text(ID_CHARS_MAX),
-                "The id of the message. The room says nothing twice with one of its last ids, so a call can be repeated",
+                "The message id. The room drops a duplicate of a recent id, so the request is safe to retry",
                 r#""closing-2026-12-24""#,
             ),
         ],
@@ -38,7 +38,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "invite",
         verb: Verb::Post,
         path: "/rooms/{room}/invitations",
-        summary: "Invites somebody into a room; a members-only room makes the person a member",
+        summary: "Invite a user to a room; in a members-only room the user becomes a member",
         command: "room invite",
         // It may let somebody into a closed room.
         right: ApiRight::Rooms,

@@ -7,18 +7,19 @@ use crate::admin::Ask;
 use crate::api::fields::{Field, Kind, may, must};
 
 const ROOM: Field = must("room", Kind::Said, "The address of the room", r#""garden@conference.example.org""#);
-const OCCUPANTS: Field = may("occupants", Kind::Number(0, u64::MAX), "Nicks that are taken", "3");
+const OCCUPANTS: Field = may("occupants", Kind::Number(0, u64::MAX), "The number of occupants", "3");
 const DETACHED: Field =
-    may("detached", Kind::Number(0, u64::MAX), "Occupants whose connection broke a moment ago, and who may come back", "0");
-const PERSISTENT: Field = may("persistent", Kind::Flag, "Whether the room stays when all have left", "true");
+    may("detached", Kind::Number(0, u64::MAX), "The number of occupants who just lost their connection and may reconnect", "0");
+const PERSISTENT: Field = may("persistent", Kind::Flag, "Whether the room is kept after the last occupant leaves", "true");
 const TRAITS: Field = may(
     "traits",
     Kind::Texts,
-    "Of `members-only`, `moderated`, `password`, `hidden` and `locked` those that fit",
+    "Those of `members-only`, `moderated`, `password`, `hidden` and `locked` that apply",
     r#"["members-only"]"#,
 );
 const IDLE_DAYS: Kind = Kind::Number(1, 36_500);
-const OPTIONS_ABOUT: &str = "Fields of the room's form (XEP-0045 §10.2), with or without `muc#roomconfig_`";
+const OPTIONS_ABOUT: &str =
+    "Fields of the room configuration form (XEP-0045 §10.2), with or without the prefix `muc#roomconfig_`";
 const OPTIONS: &str = r#"{"roomname": "The garden", "persistentroom": true, "maxusers": 50}"#;
 
 pub(super) const CALLS: &[Call] = &[
@@ -26,13 +27,13 @@ pub(super) const CALLS: &[Call] = &[
         id: "list_rooms",
         verb: Verb::Get,
         path: "/rooms",
-        summary: "Lists rooms, by address: all, or those that nobody has used for some days",
+        summary: "List all rooms or only idle ones, sorted by JID",
         command: "room list",
         right: ApiRight::Rooms,
         query: &[
             AFTER,
             LIMIT,
-            may("idle_days", IDLE_DAYS, "Only rooms without occupants in which nothing has happened for so many days", ""),
+            may("idle_days", IDLE_DAYS, "Return only empty rooms that have had no activity for this number of days", ""),
         ],
         body: &[],
         gives: Gives::Object(&[
@@ -47,11 +48,12 @@ pub(super) const CALLS: &[Call] = &[
                     may(
                         "used",
                         Kind::Number(0, u64::MAX),
-                        "With `idle_days` only, and then alone: when something last happened, in seconds since 1970",
+                        "The time of the last activity, in Unix seconds. Only with `idle_days`; items then have only \
+                         `room` and `used`",
                         "",
                     ),
                 ]),
-                "As many as fit",
+                "One page of rooms",
                 r#"[{"room": "garden@conference.example.org", "occupants": 3, "detached": 0, "persistent": true, "traits": []}]"#,
             ),
             NEXT,
@@ -68,7 +70,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "create_room",
         verb: Verb::Post,
         path: "/rooms",
-        summary: "Makes a room with its options and affiliations at once; people can enter it then",
+        summary: "Create a room with its options and affiliations atomically; users can join it immediately",
         command: "room create",
         right: ApiRight::Rooms,
         query: &[],
@@ -77,7 +79,7 @@ pub(super) const CALLS: &[Call] = &[
             may(
                 "owner",
                 Kind::Jid,
-                "`romeo`, or a bare JID. Without an owner, only admins of the service run the room",
+                "`romeo`, or a bare JID. Without an owner, only service admins can manage the room",
                 r#""romeo@example.org""#,
             ),
             may("options", Kind::Options, OPTIONS_ABOUT, OPTIONS),
@@ -103,11 +105,11 @@ pub(super) const CALLS: &[Call] = &[
         id: "destroy_idle_rooms",
         verb: Verb::Delete,
         path: "/rooms",
-        summary: "Destroys rooms that nobody has used for some days",
+        summary: "Destroy idle rooms",
         command: "room idle",
         right: ApiRight::Rooms,
         query: &[
-            must("idle_days", IDLE_DAYS, "Rooms without occupants in which nothing has happened for so many days", "365"),
+            must("idle_days", IDLE_DAYS, "Destroy empty rooms that have had no activity for this number of days", "365"),
             AFTER,
             LIMIT,
             REASON,
@@ -128,7 +130,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "show_room",
         verb: Verb::Get,
         path: "/rooms/{room}",
-        summary: "Shows a room, its options and its home",
+        summary: "Show a room, its options and its home",
         command: "room show",
         right: ApiRight::Rooms,
         query: &[],
@@ -140,17 +142,22 @@ pub(super) const CALLS: &[Call] = &[
             PERSISTENT,
             TRAITS,
             must("shard", Kind::Number(0, 65_535), "The shard that the room is in", "3"),
-            may("home", Kind::Number(0, u32::MAX as u64), "The node that serves the room. Null: none at this moment", "1"),
+            may(
+                "home",
+                Kind::Number(0, u32::MAX as u64),
+                "The node that serves the room. Null: the room has no home right now",
+                "1",
+            ),
             may(
                 "epoch",
                 Kind::Number(0, u64::MAX),
-                "The log entry since which it does. Null: the node that was asked does not know",
+                "The log index at which that node became the home. Null: unknown to the node that answered",
                 "7",
             ),
             must(
                 "options",
                 Kind::OptionsShown,
-                "Fields of the room's form, as they can be given back",
+                "Fields of the room configuration form, in a format that requests accept",
                 r#"{"roomname": ["The garden"], "persistentroom": ["1"]}"#,
             ),
         ]),
@@ -161,7 +168,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "set_room_options",
         verb: Verb::Patch,
         path: "/rooms/{room}",
-        summary: "Changes options of a room; the others stay",
+        summary: "Change options of a room; other options keep their values",
         command: "room set",
         right: ApiRight::Rooms,
         query: &[],
@@ -174,7 +181,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "destroy_room",
         verb: Verb::Delete,
         path: "/rooms/{room}",
-        summary: "Destroys a room for ever, with everything that it keeps; its occupants are told",
+        summary: "Permanently destroy a room and all its data; its occupants are notified",
         command: "room destroy",
         right: ApiRight::Rooms,
         query: &[REASON, may("alternate", Kind::Jid, "The room that its occupants are told to join instead", r#""meadow""#)],
