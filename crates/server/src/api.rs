@@ -35,18 +35,18 @@ use tracing::{debug, info, warn};
 
 use serving::Api;
 
-/// How many connections are served at one time, and how many from one address, so that one program cannot take all places. Further
-/// ones are closed. Programs have a few each.
+/// The connection limits: in total, and per address so that one client cannot use them all. Further connections are closed. A
+/// client needs only a few.
 const CONNECTIONS_MAX: usize = 256;
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 64;
 
-/// How long a client may take for the TLS handshake, and for the head of a request. An idle connection is closed after it.
+/// The timeout for the TLS handshake and for the request headers. It also closes idle connections.
 const HEAD_MAX: Duration = Duration::from_secs(15);
 
-/// How long a connection lasts. A client that does not read its answer gives its place back then; others connect again.
+/// The maximum lifetime of a connection. It frees the slot of a client that never reads; other clients reconnect.
 const CONNECTION_MAX: Duration = Duration::from_secs(300);
 
-/// How long the last answer of a connection may take after that: longer than the cluster may take.
+/// The time left for the last response after that; longer than the timeout of a cluster request.
 const LAST_ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// The most bytes of a request's head: two of the longest addresses fit, also if all their characters are encoded.
@@ -55,7 +55,7 @@ const HEAD_BYTES_MAX: usize = 32 * 1024;
 /// The most header fields of a request. Proxies add some.
 const HEADERS_MAX: usize = 64;
 
-/// Answers on this socket until the node ends.
+/// Serves the API on this socket until the node shuts down.
 pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>) {
     let Ok(address) = listener.local_addr() else { return };
     let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
@@ -92,7 +92,7 @@ async fn accept(listener: TcpListener, api: Arc<Api>, tls: Option<watch::Receive
 
 async fn secure(stream: TcpStream, tls: Option<Tls>, api: Arc<Api>, place: Arc<Place>) {
     let Some(tls) = tls else { return converse(stream, &api, &place).await };
-    // This way into TLS does not ask for the protocol of XMPP.
+    // This acceptor does not require the XMPP ALPN protocol.
     match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
         Ok(Ok(stream)) => converse(stream, &api, &place).await,
         Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),

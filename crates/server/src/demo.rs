@@ -57,11 +57,11 @@ pub enum DemoError {
     Unexpected(String),
     /// A client did not do something in time. The text says what.
     Late(String),
-    /// A promise was not kept. The verdict, which is printed before, says which.
+    /// A guarantee was violated. The verdict, printed before, says which.
     Broken,
 }
 
-/// Runs the demo. Returns an error if a promise was not kept.
+/// Runs the demo. Returns an error if a guarantee was violated.
 pub async fn run() -> Result<(), DemoError> {
     let signals = Signals::new().map_err(|cause| DemoError::Nodes(DevError::Process(cause)))?;
     let dir = tempfile::tempdir().map_err(DemoError::Directory)?;

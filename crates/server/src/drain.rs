@@ -11,7 +11,7 @@ use conclave_node::node::HAND_OVER_MAX;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-/// The pause before this node tells the cluster again that it has no clients any more.
+/// The delay before this node retries reporting that it is drained.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Waits until this node is to be drained, and drains it.
@@ -35,7 +35,7 @@ pub async fn follow(node: Arc<Node>) {
     }
     node.cluster.hand_over(HAND_OVER_MAX).await;
     node.end_streams().await;
-    // Occupants that were connected to this node have the grace to come back through another one.
+    // Occupants that were connected to this node can reconnect through another one within the grace period.
     let incarnation = *me.borrow();
     while let Err(error) = node.cluster.ask(MetaRequest::End { incarnation, why: EndReason::Drained }).await {
         warn!(%error, "cannot report to the cluster that this node is drained; retrying");

@@ -51,7 +51,7 @@ fn meta_figures(cluster: &Cluster) -> ShardFigures {
     }
 }
 
-/// A leader without a majority commits nothing, and leads only by name.
+/// A leader without a quorum commits nothing, so it does not count as the leader.
 fn leads(group: &Group) -> bool {
     matches!(group.leader().now(), Leader::Us(_))
 }

@@ -15,16 +15,16 @@ use crate::admin::asking::{AskError, connect};
 use crate::admin::{Answer, Ask};
 use crate::args::WhichNode;
 
-/// How long the node may take to say where it listens. A node that is busy for longer is asked where its settings say.
+/// The timeout for asking the node for its addresses. After it, the address comes from the settings.
 const ASK_MAX: Duration = Duration::from_secs(1);
 
-/// How long `/healthz` may take. With [`ASK_MAX`] that is less than the five seconds that supervisors often give.
+/// The timeout for `/healthz`. Together with [`ASK_MAX`] it stays below the five seconds that supervisors often allow.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// Why the node does not count as alive.
 #[derive(Debug)]
 pub enum HealthError {
-    /// Nobody knows where it could be asked.
+    /// The node's monitoring address cannot be determined.
     Nowhere(AskError),
     /// It has no address for monitoring.
     Silent,
@@ -59,7 +59,7 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
     // The socket has longer limits of its own. The thread ends with the program.
     thread::spawn(move || {
         let answer = connect(&node).and_then(|mut client| client.obtain(&Ask::Status));
-        // Nobody hears an answer that is late.
+        // The receiver is gone if it has timed out.
         drop(said.send(answer));
     });
     match hears.recv_timeout(ASK_MAX) {

@@ -7,8 +7,7 @@ use crate::admin::{Answer, Ask};
 use crate::args::{AsJson, WhichNode};
 use crate::complaint::complain;
 
-/// Asks for page after page. `ask` gets the key of the last line, and `take` the lines of an answer with the word whether more
-/// follow.
+/// Fetches all pages. `ask` gets the key of the last item. `take` extracts the items of a response, and whether more follow.
 pub(crate) fn all<T>(
     node: &WhichNode,
     ask: impl Fn(Option<String>) -> Ask,

@@ -35,7 +35,7 @@ use signals::{closed, stdin_pipe};
 pub use error::StartError;
 pub use signals::Signals;
 
-/// How long a starting node waits for the homes of all shards. After that it takes clients all the same, and tells them to wait.
+/// How long a starting node waits for the homes of all shards. After that it accepts clients anyway, and tells them to wait.
 const HOMES_MAX: Duration = Duration::from_secs(10);
 
 /// The pause before the node looks for the homes again.
@@ -94,7 +94,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
             Err(StartError::Cluster(error)) if says_removed(&error.to_string()) => return over(&error),
             started => started?,
         },
-        // A node that still waits for others can be told to end, too.
+        // A node that still waits for its peers must react to a shutdown signal, too.
         () = &mut wanted => {
             notify::stopping();
             return Ok(());
@@ -110,7 +110,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     Ok(())
 }
 
-/// A node that was removed has done all that it should. If it ended with an error, a service manager would start it again.
+/// A removed node exits successfully. After an error, a service manager would restart it.
 fn over(reason: &dyn Display) -> Result<(), StartError> {
     warn!("{reason}");
     Ok(())
@@ -206,8 +206,8 @@ impl Running {
         Ok(running)
     }
 
-    /// Ends the node. Returns when the streams are closed, or have had their time. Other nodes take over first, if there are any.
-    /// Occupants that are connected to this node then have the grace to come back through another one.
+    /// Shuts the node down. Hands leadership to other nodes first, if there are any, and returns when the streams are closed or
+    /// have timed out. Occupants on this node can reconnect through another one within the grace period.
     pub async fn stop(self) {
         let node = &self.node;
         node.cluster.hand_over(HAND_OVER_MAX).await;

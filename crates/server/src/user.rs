@@ -70,7 +70,7 @@ fn done(client: &mut Client, ask: &Ask, what: &str, out: &mut impl Write) -> Res
     }
 }
 
-/// That the password does not fit is an error, so that scripts can ask by the exit status.
+/// A wrong password is an error, so that scripts can use the exit status.
 fn check(client: &mut Client, name: &str, ask: &Ask, out: &mut impl Write) -> Result<(), UserError> {
     match client.ask(ask).map_err(UserError::Client)? {
         Answer::Checked { fits: true } => writeln!(out, "the password of {name} is correct").map_err(UserError::Output),
@@ -119,7 +119,7 @@ fn not_done(answer: Answer) -> UserError {
     }
 }
 
-/// How often a password is typed. A new one is typed twice, because nobody sees it.
+/// How often a password is typed. A new one is typed twice, because it is not echoed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Typed {
     Once,

@@ -1,7 +1,7 @@
-//! The service acts in a room, for the people who run it: it asks the room's home as an owner does.
+//! Room operations on behalf of the server's operators: the service sends the room's home the requests that an owner would.
 //!
-//! It asks in its own name, from a session that lives as long as the request. Homes let the service do all that owners may, and the
-//! requests that only the service can make.
+//! Each request comes from a session of the service that lasts as long as the request. Homes allow the service everything that
+//! owners may do, and some requests of its own.
 
 use std::sync::Arc;
 
@@ -13,24 +13,24 @@ use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind
 
 use super::Reason;
 
-/// Why a room is as it was.
+/// Why a room operation failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NotDone {
     /// There is no such room.
     NoRoom,
-    /// The home says no. If it runs an older version, it may not know the request.
+    /// The home refused the request. A home that runs an older version may not know it.
     Refused {
-        /// As a stanza error has it.
+        /// The stanza error condition.
         condition: Condition,
-        /// For people.
+        /// The error message.
         text: String,
     },
-    /// There is no answer that can be read.
+    /// No valid response arrived, so the outcome is unknown.
     Unknown(String),
 }
 
 impl NotDone {
-    /// What administrators are told.
+    /// The reason reported to the administrator.
     pub fn reason(&self) -> Reason {
         match self {
             NotDone::NoRoom | NotDone::Refused { condition: Condition::ItemNotFound, .. } => Reason::Absent,
@@ -54,7 +54,7 @@ impl NotDone {
     }
 }
 
-/// Asks the home of a room. Returns what it says when that is committed.
+/// Sends a request to the home of a room. Returns its response once that is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
     let answer = exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| Ask::Room(room.clone(), stanza)).await?;
     let unread = || {
@@ -77,11 +77,11 @@ pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: El
     let head = Head { to: Some(to.clone()), ..Head::default() };
     let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads: vec![invitation] });
     let account = to.to_bare();
-    // Nothing comes back from a session that takes it.
+    // The response is empty if a session accepted the invitation.
     Ok(exchange(hub, room, &account, stanza, |stanza| Ask::User(to, stanza)).await?.is_empty())
 }
 
-/// Asks the shard of `of` in the name of `sender`, and returns the bytes that come back.
+/// Sends a request from `sender` to the shard of `of`, and returns the raw response.
 async fn exchange(
     hub: &Arc<Hub>,
     sender: &BareJid,
@@ -90,7 +90,7 @@ async fn exchange(
     ask: impl FnOnce(Stanza) -> Ask,
 ) -> Result<Vec<u8>, NotDone> {
     let unknown = |cause: &dyn std::fmt::Display| NotDone::Unknown(cause.to_string());
-    // People may type characters that XML does not have. A client that got them would end its stream.
+    // Operators can type characters that XML forbids. A client that received one would close its stream.
     let to = Jid::from(of.clone());
     let from = sender.with_resource("administration").map_err(|cause| unknown(&cause))?;
     let text = stanza.to_text(&from, stanza.head().to.as_ref().unwrap_or(&to));
@@ -104,7 +104,7 @@ async fn exchange(
 fn refusal(payloads: &[Element], room: &BareJid) -> Option<NotDone> {
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT))?;
     let condition = StanzaError::condition_of(error);
-    // The service says that there is no room. The room itself says that it lacks an occupant.
+    // `item-not-found` from the service means a missing room; from the room, it means a missing occupant.
     if condition == Condition::ItemNotFound && error.attribute("by") == Some(room.domain()) {
         return Some(NotDone::NoRoom);
     }

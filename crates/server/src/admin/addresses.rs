@@ -28,8 +28,8 @@ impl Domains {
         }
     }
 
-    /// Reads the address of somebody who can have an affiliation: an account, or a whole domain. A word without a dot is an account
-    /// of this server, because nobody means a domain by it.
+    /// Parses the subject of an affiliation: an account or a whole domain. A word without a dot is taken as a local account,
+    /// because it is unlikely to be a domain.
     pub fn person(&self, text: &str) -> Result<BareJid, String> {
         let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
         let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };

@@ -1,4 +1,4 @@
-//! One request to a node of this machine, and the reasons why it fails.
+//! One request to the local node, and its errors.
 
 use std::fmt;
 use std::io;
@@ -38,7 +38,7 @@ impl Client {
 }
 
 impl AskError {
-    /// The error for an answer that does not fit the request.
+    /// The error for a response of the wrong type.
     pub fn strange() -> AskError {
         AskError::Refused("unexpected response from the node; check that it runs the same version as this command".to_owned())
     }

@@ -1,7 +1,7 @@
 //! The node's end of a backup: its bytes go through the administration socket.
 //!
-//! They follow [`Answer::BackupFollows`], in the format of `proto/backup.proto`, so the reader sees whether the backup is whole. When
-//! the reader has stored it, it says [`KEPT`]. The node then notes the time in meta, and closes the connection.
+//! They follow [`Answer::BackupFollows`], in the format of `proto/backup.proto`, so the client can detect truncation. When the
+//! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -17,10 +17,10 @@ use tracing::{info, warn};
 use super::listener::{say, unavailable};
 use super::{Answer, line};
 
-/// The line by which the reader says that the backup is stored.
+/// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
 
-/// How long the reader may take nothing. What is behind it may be a slow line, or a disk that is busy.
+/// The timeout for a client that reads nothing. It may be writing to a slow network or a busy disk.
 pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// How many parts may wait for the reader. Most have 64 KiB.
@@ -55,7 +55,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
     }
 }
 
-/// Tells meta, so that all nodes can say how old the last backup is.
+/// Records the time in meta, so that every node can report the age of the last backup.
 async fn note(node: &Node, time: u64) {
     match node.cluster.ask(MetaRequest::BackedUp { seconds: time }).await {
         Ok(_) => info!(name: "backup_made", "cluster backup created"),
@@ -63,7 +63,7 @@ async fn note(node: &Node, time: u64) {
     }
 }
 
-/// The way of the parts from the thread that writes them to the socket.
+/// The channel from the thread that writes the backup to the socket.
 struct Parts(mpsc::Sender<Vec<u8>>);
 
 impl Write for Parts {

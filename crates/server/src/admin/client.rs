@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::{ANSWER_BYTES_MAX, Answer, Ask, socket};
 
-/// How long the node may take for one answer. It may have to derive keys for several administrators meanwhile.
+/// The timeout for one response. The node may be deriving password keys for several administrators at once.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// A connection to a node.
@@ -27,7 +27,7 @@ pub enum ClientError {
     Forbidden(PathBuf),
     /// The socket cannot be used.
     Unreachable(PathBuf, io::Error),
-    /// The node ended before it answered, or took too long.
+    /// The node closed the connection before it responded, or the request timed out.
     NoAnswer(PathBuf, io::Error),
     /// The answer cannot be read.
     Strange(PathBuf, String),
@@ -58,7 +58,7 @@ impl Client {
         serde_json::from_str(&line).map_err(|cause| ClientError::Strange(self.path.clone(), cause.to_string()))
     }
 
-    /// The connection itself, for answers that more follows.
+    /// The raw connection, for a response that is followed by more data.
     pub(crate) fn into_stream(self) -> BufReader<UnixStream> {
         self.stream
     }

@@ -1,4 +1,4 @@
-//! What has happened in the cluster lately. Each node keeps what it has seen in memory, and any node can gather all of it.
+//! Recent cluster events. Each node keeps the events that it observed in memory, and any node can collect them all.
 
 mod homes;
 mod nodes;
@@ -19,13 +19,13 @@ use nodes::Ended;
 /// The most events of one answer. They fit, because each text is short.
 const ANSWER_EVENTS_MAX: usize = 2000;
 
-/// The name of the event by which a node counts as ended.
+/// The name of the event for a node that is down.
 const NODE_ENDED: &str = "node_ended";
 
-/// The name of the event by which homes move because their node died or fell silent.
+/// The name of the event for homes that moved because their node crashed or stopped responding.
 const FAILOVER: &str = "failover";
 
-/// Keeps what happens, until the node ends.
+/// Records events until the node shuts down.
 pub async fn record(node: Arc<Node>) {
     let ended = Ended::default();
     let all = async { tokio::join!(nodes::follow(&node, &ended), homes::follow(&node, &ended)) };
@@ -36,7 +36,7 @@ pub(super) async fn answer(node: &Node) -> Answer {
     Answer::Events { events: gather(node, EVENTS_MAX).await }
 }
 
-/// The newest events of all nodes, at most so many of each, by time. Nodes that run and do not tell any are named at the end.
+/// The newest events of all nodes, at most `most` from each, by time. Running nodes that return none are listed at the end.
 pub async fn gather(node: &Node, most: usize) -> Vec<Event> {
     let (others, missing) = standing::gather_events(node.cluster.raft(), u32::try_from(most).unwrap_or(u32::MAX)).await;
     let mut all = merged(node.about.newest(most).into_iter().chain(others).collect());
@@ -49,13 +49,13 @@ pub async fn gather(node: &Node, most: usize) -> Vec<Event> {
     all
 }
 
-/// The events in which homes moved because their node died or fell silent: the last of them, the oldest first.
+/// The last `most` failover events, oldest first.
 pub fn failovers(events: &[Event], most: usize) -> Vec<Event> {
     let all: Vec<&Event> = events.iter().filter(|event| event.event == FAILOVER).collect();
     all.into_iter().rev().take(most).rev().cloned().collect()
 }
 
-/// Sorts events by time. All nodes see how the others come and go, and of those events the first one stays.
+/// Sorts events by time and drops duplicates: every node observes each join and stop, and the earliest record is kept.
 fn merged(mut events: Vec<Event>) -> Vec<Event> {
     events.sort_by_key(|event| event.time_ms);
     let mut lives: BTreeSet<(String, u32, u32)> = BTreeSet::new();
@@ -73,12 +73,12 @@ struct News {
     event: &'static str,
     /// The node that it is about.
     about: u32,
-    /// Which life of that node. All nodes tell this event of this life, and it counts once.
+    /// The incarnation of that node. Every node reports the event, and this identifies the duplicates.
     life: Option<u32>,
     text: String,
 }
 
-/// Keeps an event. It began at this moment.
+/// Records an event that began at `at`.
 fn note(node: &Node, at: Instant, news: News) {
     let passed = u64::try_from(at.elapsed().as_millis()).unwrap_or(0);
     let (time_ms, me) = (ticks::wall_clock().0.saturating_sub(passed), node.cluster.me().borrow().node);

@@ -27,14 +27,14 @@ use super::{
 /// How many administrators are served at one time; others wait. Deriving the keys of a password costs milliseconds of computing.
 const CONNECTIONS_MAX: usize = 8;
 
-/// How long an administrator may send nothing, or not take the answer.
+/// The timeout for an admin client that neither sends nor reads.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// How long the cluster may take for a request. It may have to elect a leader first. The administrator's end waits longer.
+/// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
-/// Makes the socket, which only this user can open. If a dead process left a socket, it is replaced: the caller holds the node's
-/// database, so no other node can be listening.
+/// Creates the socket, which only this user can open. A stale socket is replaced: the caller holds the node's database, so no
+/// other node can be listening.
 pub fn bind(path: &Path) -> io::Result<UnixListener> {
     match std::fs::remove_file(path) {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => return Err(cause),
@@ -57,7 +57,7 @@ impl Drop for SocketFile {
     }
 }
 
-/// Answers administrators until the node ends.
+/// Serves admin requests until the node shuts down.
 pub async fn serve(listener: UnixListener, node: Arc<Node>) {
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
@@ -201,7 +201,7 @@ pub(super) fn unavailable(text: String) -> Answer {
     Answer::Refused { reason: Reason::Unavailable, text }
 }
 
-/// Makes an answer of the accounts that fit. One account more tells that there are more.
+/// Builds one page of accounts. The caller passes one extra account to signal that more follow.
 pub(super) fn page(accounts: &[BareJid]) -> Answer {
     let more = accounts.len() > LIST_MAX;
     Answer::Accounts { accounts: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }

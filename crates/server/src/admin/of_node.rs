@@ -13,7 +13,7 @@ use super::events::{self, Event};
 use super::standing::{self, Gathered};
 use crate::health::PAUSE_MAX;
 
-/// The pause between two looks at the leaders.
+/// The interval for polling the leaders.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// How many of the last failovers the status has. `conclave cluster events` has the others.
@@ -59,7 +59,7 @@ async fn ask(node: &Node, request: MetaRequest) -> Result<(), String> {
     node.cluster.ask(request).await.map(|_| ()).map_err(|error| error.to_string())
 }
 
-/// Waits for leaders that are being replaced. A new one is there within a moment, or not at all.
+/// Waits briefly for running elections. An election either succeeds quickly or has no quorum.
 async fn cluster_status(node: &Node) -> ClusterStatus {
     let until = Instant::now() + PAUSE_MAX;
     loop {
@@ -71,7 +71,7 @@ async fn cluster_status(node: &Node) -> ClusterStatus {
     }
 }
 
-/// Adds what no machine of the cluster needs: the last failovers, who can be stopped, and what somebody should see to.
+/// Adds what only operators need: recent failovers, warnings, and the nodes that can be stopped.
 fn complete(mut status: ClusterStatus, node: &Node, events: &[Event]) -> ClusterStatus {
     let last_backup = node.cluster.meta().borrow().last_backup();
     status.look_ahead(ticks::wall_clock().0 / 1000, last_backup);
@@ -79,7 +79,7 @@ fn complete(mut status: ClusterStatus, node: &Node, events: &[Event]) -> Cluster
     status
 }
 
-/// The cluster as it is at this moment, and the newest events, at most so many of each node.
+/// The current cluster status, and the newest events, at most `events` from each node.
 pub async fn overview(node: &Node, events: usize) -> (ClusterStatus, Vec<Event>) {
     let (status, events) = tokio::join!(cluster_status_now(node), events::gather(node, events));
     (complete(status, node, &events), events)
@@ -112,7 +112,7 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
         NodeState::Invited => NodeStands::Invited,
         _ if !entry.runs() => NodeStands::Down,
         NodeState::Leaving => NodeStands::Leaving,
-        // Also a drained node may have died since. Without a majority nobody can put that into meta.
+        // A drained node may have crashed since, too. Without a quorum, meta cannot record that.
         _ if answer.is_none() => NodeStands::Silent,
         _ if entry.drained => NodeStands::Drained,
         _ if entry.draining => NodeStands::Draining,
@@ -123,8 +123,8 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
     NodeLine { node, stands, version, feature_level: entry.speaks(), incarnation, peer, clients_at, http, figures }
 }
 
-/// A group whose leader did not answer, as the replica of this node knows it. The leader is only hearsay, and how far the
-/// replicas are is not known.
+/// A group whose leader did not respond, as the local replica knows it. The leader is unconfirmed, and the lag of the replicas is
+/// unknown.
 fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> GroupLine {
     let (preferred, learners, behind) = (None, Vec::new(), Vec::new());
     let said = GroupLine { shard, leader: home, preferred, voters, learners, committed: None, applied: None, behind };

@@ -2,7 +2,7 @@
 
 use super::{Answer, Ask};
 
-/// The change that a request makes, in words; `None` for one that only looks, and for those that have a line of their own.
+/// Describes the change that a request makes. `None` for read-only requests and for those that are logged elsewhere.
 pub(super) fn of(ask: &Ask) -> Option<String> {
     Some(match ask {
         Ask::Invite { peer } => format!("invite a node at {peer}"),
@@ -29,7 +29,7 @@ pub(super) fn of(ask: &Ask) -> Option<String> {
     })
 }
 
-/// What came of it.
+/// The result, for the log.
 pub(super) fn outcome(answer: &Answer) -> &str {
     match answer {
         Answer::Refused { text, .. } => text,

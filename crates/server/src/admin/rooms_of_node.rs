@@ -80,7 +80,7 @@ impl Rooms for Node {
     }
 }
 
-/// Says so if the home of a room runs an older version, which may not know what was asked.
+/// An error message if the home of a room runs an older version, which may not know the request.
 fn older_home(node: &Node, room: &BareJid) -> Option<String> {
     let home = node.hub.home_of(node.hub.shard_of(room))?;
     let meta = node.cluster.meta();

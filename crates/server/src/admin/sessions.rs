@@ -14,10 +14,10 @@ use super::cluster::ranges;
 use super::listener::later;
 use super::{Answer, Ask, LIST_MAX, Reason};
 
-/// How long the nodes may take to end sessions. A client that does not read holds its stream open for some seconds.
+/// The timeout for closing sessions. A client that does not read keeps its stream open for a few seconds.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// The pause before the next look whether they have.
+/// The interval for polling whether they are closed.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// A session.
@@ -53,7 +53,7 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
     }
 }
 
-/// One session more tells that there are more.
+/// Builds one page of sessions. The caller passes one extra session to signal that more follow.
 fn page(sessions: Vec<BoundAt>) -> Answer {
     let more = sessions.len() > LIST_MAX;
     let line = |bound: BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node };
@@ -67,7 +67,7 @@ async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String
     })
 }
 
-/// Ends the sessions that there are now, and returns how many there were. Sessions that clients begin meanwhile stay.
+/// Closes the sessions that exist now, and returns their number. Sessions opened meanwhile are not affected.
 async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
     let which = || WhichSessions { of: Some(jid.clone()), behind: None, max: u32::MAX };
     let first = bound(node, which()).await?;
@@ -78,7 +78,7 @@ async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
             let nodes: Vec<String> = left.iter().map(|bound| format!("{} on node {}", bound.session.jid, bound.node)).collect();
             return Err(format!("timed out waiting for these sessions to close: {}", nodes.join(", ")));
         }
-        // The word to a node may be lost with its connection, so it is said until the session is gone.
+        // The request can be lost with the connection to a node, so retry until the session is gone.
         node.hub.end_sessions(left.into_iter().map(|bound| bound.session).collect()).await;
         sleep(LOOK_AGAIN).await;
         left = bound(node, which()).await?;

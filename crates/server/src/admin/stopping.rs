@@ -1,6 +1,6 @@
-//! Whether a node can be stopped without harm, and how it is drained as soon as it can.
+//! Whether a node can be stopped safely, and how to drain it as soon as it can.
 //!
-//! The leaders of the groups know whether they can do without the node. Meta lets one node go at a time, in one decision.
+//! The group leaders know whether they keep a quorum without the node. Meta lets only one node drain at a time.
 
 use std::sync::atomic::Ordering;
 
@@ -13,10 +13,10 @@ use super::listener::unavailable;
 use super::of_node::cluster_status_now;
 use super::{Answer, Ask};
 
-/// How many entries the others may lack. They get them within a moment.
+/// How many entries the other replicas may lag. They catch up on that many almost at once.
 const LAG_MAX: u64 = 100;
 
-/// Programs that speak this feature level know the request by which one node goes at a time. It writes nothing that is new.
+/// The first feature level whose nodes know `DrainWhenSafe`. The request writes no new record format.
 const SINCE_LEVEL: u32 = 3;
 
 pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
@@ -53,27 +53,27 @@ async fn drain(node: &Node, number: u32) -> Answer {
             let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
             Answer::Drains { waits, is_done }
         }
-        // Without a majority this node serves nothing that could be harmed. The others may have stopped with it.
+        // Without a quorum this node serves nothing, so stopping it is safe. The others may be shutting down as well.
         Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => Answer::Drains { waits: Vec::new(), is_done: true },
-        // Asking again does no harm. A command that gave up here would let the node be stopped at the worst moment.
+        // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
         Err(error @ MetaError::Late { .. }) => Answer::Drains { waits: vec![error.to_string()], is_done },
         Err(error) => unavailable(error.to_string()),
     }
 }
 
 impl ClusterStatus {
-    /// Why a node cannot be stopped without harm, in sentences for people. Empty: it can.
+    /// Why a node cannot be stopped safely. Empty if it can.
     pub fn against_stopping(&self, node: u32) -> Vec<String> {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters)
     }
 
-    /// Why a node should wait before it is drained. Two replicas always need each other, so there is no better moment than one in
-    /// which the other has everything.
+    /// Why a node should wait before it is drained. Two replicas always need each other for a quorum, so the best moment is when
+    /// the other one has caught up.
     fn worth_waiting_for(&self, node: u32) -> Vec<String> {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters || voters <= 2 && left + 1 == voters)
     }
 
-    /// `is_enough` judges how many of so many voters would be left with everything.
+    /// `is_enough` gets the number of up-to-date voters that would be left, and the number of all voters.
     fn reasons_to_stay(&self, node: u32, is_enough: fn(usize, usize) -> bool) -> Vec<String> {
         let Some(line) = self.nodes.iter().find(|line| line.node == node) else {
             return vec![format!("there is no node {node}")];
@@ -107,32 +107,32 @@ impl ClusterStatus {
         reasons
     }
 
-    /// Whether all is as it should be. That a cluster of two nodes would not survive the death of one is no reason to wait.
+    /// Whether there is nothing to wait for: the cluster is healthy, or is degraded only because it has two nodes.
     pub fn is_settled(&self) -> bool {
         let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
         let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);
         self.health == Health::Healthy || self.health == Health::Degraded && two_serve && self.reasons.len() == 1
     }
 
-    /// How many voters of a group would serve and have everything without a node.
+    /// How many serving, up-to-date voters a group would have without `node`.
     fn left_without(&self, node: u32, group: &GroupLine) -> usize {
         let is_behind = |voter: u32| group.behind.iter().any(|behind| behind.node == voter && behind.entries > LAG_MAX);
         let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.stands == NodeStands::Serving);
         group.voters.iter().filter(|voter| **voter != node && serves(**voter) && !is_behind(**voter)).count()
     }
 
-    /// Whether the nodes can decide anything.
+    /// Whether meta has a leader.
     fn is_meta_led(&self) -> bool {
         self.groups.iter().any(|group| group.shard.is_none() && group.is_led())
     }
 
-    /// How many entries a node lacks, of the group of which it lacks most.
+    /// The largest lag of a node in any group, in entries.
     pub fn lag_of(&self, node: u32) -> u64 {
         let behind = self.groups.iter().flat_map(|group| &group.behind).filter(|behind| behind.node == node);
         behind.map(|behind| behind.entries).max().unwrap_or(0)
     }
 
-    /// Whether a node serves, and has what the others have.
+    /// Whether a node is serving and its replicas are up to date.
     pub fn has_caught_up(&self, node: u32) -> bool {
         let serves = self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
         serves && self.are_leaders_heard() && self.lag_of(node) <= LAG_MAX

@@ -1,4 +1,4 @@
-//! What an administrator does to one node: another level of its log, and another look at its certificate.
+//! Admin requests to one node: change its log level, and reload its certificate.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tracing::info;
 use super::listener::unavailable;
 use super::{Answer, Ask, Reason};
 
-/// How long a look at the certificate may take. A disk that hangs keeps the node from other things, too.
+/// The timeout for reloading the certificate. A hung disk blocks the node's other work, too.
 const LOOK_MAX: Duration = Duration::from_secs(10);
 
 pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
@@ -61,7 +61,7 @@ fn log(level: String, seconds: Option<u64>, node: &Node) -> Answer {
     Answer::Obeyed { text }
 }
 
-/// A time in its largest unit that fits.
+/// A duration in the largest unit that divides it.
 fn words(seconds: u64) -> String {
     match seconds {
         seconds if seconds % 3600 == 0 => format!("{} h", seconds / 3600),

@@ -1,4 +1,4 @@
-//! Who calls: the token in `Authorization` (RFC 6750 §2.1).
+//! Authentication with the bearer token in `Authorization` (RFC 6750 §2.1).
 
 use conclave_cluster::meta::{ApiRight, Meta};
 use hyper::header::AUTHORIZATION;

@@ -18,7 +18,7 @@ pub const BODY_BYTES_MAX: usize = crate::admin::LINE_BYTES_MAX;
 /// How long a client may take to send its body.
 const BODY_MAX: Duration = Duration::from_secs(10);
 
-/// How much of a refused body is still taken. A client that cannot send all of it may not read the answer.
+/// How much of a rejected body is read and discarded. A client that cannot finish sending may not read the response.
 const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Reads a JSON text.
@@ -44,7 +44,7 @@ pub async fn read(headers: &HeaderMap, body: &mut Incoming) -> Result<Value, Pro
     }
 }
 
-/// Editors on Windows put a byte order mark in front, which may be passed over (RFC 8259 §8.1).
+/// Editors on Windows add a byte order mark, which a parser may ignore (RFC 8259 §8.1).
 fn parse(bytes: &Bytes) -> Result<Value, Problem> {
     let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let problem = |text: String| Problem::new(StatusCode::BAD_REQUEST, text);
@@ -54,7 +54,7 @@ fn parse(bytes: &Bytes) -> Result<Value, Problem> {
     serde_json::from_slice(text).map_err(|cause| problem(format!("the body is not valid JSON: {cause}")))
 }
 
-/// Takes the rest of a body that nobody needs, within bounds.
+/// Reads and discards the rest of a body, up to a size limit and a timeout.
 pub async fn pass_over(body: &mut Incoming) {
     let rest = async {
         let mut bytes = 0;

@@ -1,4 +1,4 @@
-//! The table of all calls. The router, the checks of requests and the description of the API all come from it.
+//! The table of all endpoints. Routing, request validation and the OpenAPI document are derived from it.
 
 mod accounts;
 mod cluster;
@@ -12,15 +12,15 @@ use super::fields::{Field, Kind, may, must};
 use super::given::Given;
 use crate::admin::Ask;
 
-/// The most lines of one answer: the node's own pages have as many.
+/// The maximum page size, equal to that of the admin socket.
 pub const LIMIT_MAX: usize = crate::admin::LIST_MAX;
 
-/// The lines of an answer if the client does not say how many it wants.
+/// The default page size.
 pub const LIMIT_DEFAULT: usize = 100;
 
 /// A call.
 pub struct Call {
-    /// Its name in programs that are made from the description.
+    /// The OpenAPI operation id.
     pub id: &'static str,
     pub verb: Verb,
     /// Below `/v1`. Names in braces are parameters, which [`PATH`] explains.
@@ -33,7 +33,7 @@ pub struct Call {
     /// The fields of the body. Empty: the call has no body.
     pub body: &'static [Field],
     pub gives: Gives,
-    /// What can go wrong beside what can go wrong in every call of its form.
+    /// The error statuses of this call, besides those that all calls of its form have.
     pub fails: &'static [u16],
     /// What the node has to do.
     pub work: fn(&Given) -> Work,
@@ -49,13 +49,13 @@ pub enum Verb {
     Delete,
 }
 
-/// What a client gets when all went well.
+/// The response on success.
 pub enum Gives {
     /// 204.
     Nothing,
     /// 200, and an object with these fields.
     Object(&'static [Field]),
-    /// 201, the path of what was made, and an object with these fields.
+    /// 201, the path of the new resource, and an object with these fields.
     Made(&'static [Field]),
 }
 
@@ -65,7 +65,7 @@ pub enum Work {
     Ask(Ask),
     /// It shows a room with its options.
     ShowRoom(String),
-    /// It destroys rooms that nobody has used for so many days, as many as a page has.
+    /// It destroys one page of rooms that have been idle for `days`.
     DestroyIdle { days: u32, behind: Option<String>, reason: Option<String> },
 }
 

@@ -1,16 +1,16 @@
-//! Fields of requests and answers: what each takes, for the check of a request and for the description of the API.
+//! Fields of requests and responses, with their types: for request validation and for the OpenAPI document.
 
 use serde_json::{Map, Value, json};
 
 use super::problem::Wrong;
 
-/// The most characters of an address. Longer ones are possible (RFC 7622), and nobody has one.
+/// The maximum length of a JID, in characters. RFC 7622 allows longer ones, but they do not occur in practice.
 const JID_CHARS_MAX: usize = 1_023;
 
-/// The most faults that one answer names.
+/// The maximum number of field errors in one response.
 const WRONG_MAX: usize = 10;
 
-/// A regular expression for what XML can carry (XML 1.0 §2.2), as every text ends in a stanza.
+/// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
 const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$";
 
 /// A field.
@@ -24,27 +24,27 @@ pub struct Field {
     pub example: &'static str,
 }
 
-/// What a field takes.
+/// The type of a field.
 pub enum Kind {
-    /// A text that is not empty, of so many characters.
+    /// A non-empty string of at most this many characters.
     Text(usize),
-    /// A password. It is a text, and no log may have it.
+    /// A string that must never be logged.
     Password,
     /// An address, or a part of one.
     Jid,
-    /// A text that the node says.
+    /// A string in a response.
     Said,
     /// One of these words.
     Word(&'static [&'static str]),
-    /// A whole number, from the first to the second.
+    /// An integer in this inclusive range.
     Number(u64, u64),
     Flag,
-    /// Texts that the node says.
+    /// An array of strings in a response.
     Texts,
     Numbers,
     /// Fields of a room's form by name, as people would write them in JSON.
     Options,
-    /// Fields of a room's form by name, each as a list of texts.
+    /// Fields of a room's form by name, each as an array of strings.
     OptionsShown,
     /// Affiliations by JID.
     Affiliations,
@@ -72,7 +72,7 @@ impl Field {
     }
 }
 
-/// Checks an object. `is_open` allows fields that are not known, as in answers, which newer versions make longer.
+/// Validates an object. `is_open` allows unknown fields, as in responses, to which newer versions add fields.
 pub fn check_object(fields: &[Field], value: &Value, at: &str, is_open: bool) -> Vec<Wrong> {
     let Value::Object(object) = value else { return vec![Wrong::body(at, "must be a JSON object, as in {\"name\": …}")] };
     let mut wrong = Vec::new();
@@ -95,7 +95,7 @@ pub fn check_object(fields: &[Field], value: &Value, at: &str, is_open: bool) ->
 }
 
 impl Kind {
-    /// Checks a value. The words of the complaint follow the name of the field.
+    /// Validates a value. Each error message is phrased to follow the name of the field.
     fn check(&self, value: &Value, at: &str, wrong: &mut Vec<Wrong>) {
         let complaint = match (self, value) {
             (Kind::Options, Value::Object(options)) => {
@@ -138,7 +138,7 @@ impl Kind {
         }
     }
 
-    /// Checks a text, which may come from a path or a query.
+    /// Validates a string, which may come from a path or a query.
     pub fn check_text(&self, text: &str) -> Result<(), String> {
         match self {
             Kind::Text(max) => check_text(text, *max),
@@ -249,7 +249,7 @@ fn escaped(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")
 }
 
-/// A whole number. To JSON Schema, 2.0 is one, too.
+/// An integer. JSON Schema counts 2.0 as one, too.
 pub fn whole(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_f64()?.to_string().parse().ok())
 }

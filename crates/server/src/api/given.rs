@@ -1,4 +1,4 @@
-//! What a client has given with a call: texts of the path, of the query and of the body, all checked.
+//! The validated arguments of a call, from its path, query and body.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use super::problem::{Problem, Wrong};
 /// The values of a call, by name.
 pub struct Given {
     values: Map<String, Value>,
-    /// What a log may have of them, as `room="garden"`.
+    /// The values that are safe to log, as in `room="garden"`.
     pub told: String,
 }
 
 impl Given {
-    /// Checks everything, and names all that is wrong.
+    /// Validates all arguments, and reports every error.
     pub fn check(call: &Call, path: Texts, query: Vec<(String, String)>, body: Option<Value>) -> Result<Given, Problem> {
         let (mut values, mut wrong) = (Map::new(), Vec::new());
         for field in call.in_path() {
@@ -46,12 +46,12 @@ impl Given {
         Ok(Given { values, told })
     }
 
-    /// A text that the table says has to be there.
+    /// A required string.
     pub fn text(&self, name: &str) -> String {
         self.find(name).unwrap_or_default()
     }
 
-    /// A text that may be absent.
+    /// An optional string.
     pub fn find(&self, name: &str) -> Option<String> {
         self.values.get(name)?.as_str().map(str::to_owned)
     }
@@ -60,13 +60,13 @@ impl Given {
         whole(self.values.get(name)?)?.try_into().ok()
     }
 
-    /// Texts by name.
+    /// A map of strings.
     pub fn texts(&self, name: &str) -> BTreeMap<String, String> {
         let texts = self.values.get(name).and_then(Value::as_object).into_iter().flatten();
         texts.filter_map(|(name, text)| Some((name.clone(), text.as_str()?.to_owned()))).collect()
     }
 
-    /// Fields of a room's form. The form knows only texts (XEP-0004 §3.2).
+    /// Fields of a room's form. Form values are always strings (XEP-0004 §3.2).
     pub fn options(&self, name: &str) -> BTreeMap<String, Vec<String>> {
         let text = |value: &Value| match value {
             Value::Bool(is_so) => if *is_so { "1" } else { "0" }.to_owned(),

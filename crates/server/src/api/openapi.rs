@@ -1,4 +1,4 @@
-//! The description of the API (OpenAPI 3.1), made from the table of calls.
+//! The OpenAPI 3.1 document, generated from the table of calls.
 
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
@@ -11,7 +11,7 @@ const ABOUT: &str = "Manage the rooms, messages, accounts and sessions of a Conc
 whole cluster. Each request needs a token with the permission that its description names; create one with `conclave token add \
 NAME --may RIGHTS --days DAYS`. A request that fails with 503 can be retried.";
 
-/// All that can go wrong.
+/// All error statuses.
 const FAILURES: &[u16] = &[400, 401, 403, 404, 408, 409, 413, 415, 422, 431, 500, 503];
 
 /// The whole document.
@@ -123,7 +123,7 @@ fn failure(status: u16) -> Value {
         500 => "Internal error; see the node's log",
         _ => "Temporarily unavailable, for example during a failover. Retry after the number of seconds in `Retry-After`",
     };
-    // The connection is given up before the request is understood.
+    // The connection is closed before the request is parsed, so there is no body.
     if status == 431 {
         return json!({"description": about});
     }

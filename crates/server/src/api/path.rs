@@ -1,4 +1,4 @@
-//! Paths and queries: which call is meant, and the texts in it.
+//! Routing, and decoding of path and query parameters.
 
 use std::borrow::Cow;
 
@@ -6,20 +6,20 @@ use super::calls::{Call, Verb, all};
 use super::problem::{Problem, Wrong};
 use hyper::{Method, StatusCode};
 
-/// What stands before every path.
+/// The prefix of every path.
 pub const BASE: &str = "/v1";
 
-/// The texts for the names in a path.
+/// The path parameters, by name.
 pub type Texts = Vec<(&'static str, String)>;
 
-/// The call of a request, and the texts in its path.
+/// The call that a request matches, and its path parameters.
 pub fn find(method: &Method, path: &str) -> Result<(&'static Call, Texts), Problem> {
     let there: Vec<_> = all().filter_map(|call| Some((call, matched(call.path, path.strip_prefix(BASE)?)?))).collect();
     if there.is_empty() {
         let text = "unknown path; /v1/openapi.json lists all endpoints. Encode a / within a name as %2F";
         return Err(Problem::new(StatusCode::NOT_FOUND, text));
     }
-    // An answer to HEAD is one to GET whose body stays away.
+    // HEAD is GET without the response body.
     let wanted = if method == Method::HEAD { "GET" } else { method.as_str() };
     let verbs = there.iter().map(|(call, _)| call.verb).collect::<Vec<_>>();
     match there.into_iter().find(|(call, _)| call.verb.name() == wanted) {
@@ -42,7 +42,7 @@ pub fn not_allowed(verbs: &[Verb]) -> Problem {
     Problem::new(StatusCode::METHOD_NOT_ALLOWED, text).with("allow", allowed)
 }
 
-/// The texts for the names of a template, still encoded. `None`: the path is another one.
+/// The path parameters, still percent-encoded. `None` if the path does not match the template.
 fn matched<'a>(template: &'static str, path: &'a str) -> Option<Vec<(&'static str, &'a str)>> {
     let (mut names, mut parts) = (Vec::new(), path.split('/'));
     for expected in template.split('/') {
@@ -56,7 +56,7 @@ fn matched<'a>(template: &'static str, path: &'a str) -> Option<Vec<(&'static st
     parts.next().is_none().then_some(names)
 }
 
-/// The texts of a query, by name.
+/// The query parameters, by name.
 pub fn query(raw: Option<&str>) -> Result<Vec<(String, String)>, Problem> {
     let pairs = raw.unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
     let text = |raw: &str| decoded(&raw.replace('+', " "));
@@ -92,7 +92,7 @@ fn decoded(raw: &str) -> Result<String, &'static str> {
     String::from_utf8(bytes).map_err(|_| "is not UTF-8")
 }
 
-/// A text as one part of a path.
+/// Percent-encodes a string as one path segment.
 pub fn encoded(text: &str) -> Cow<'_, str> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~@".contains(&byte);
     if text.bytes().all(is_plain) {

@@ -29,7 +29,7 @@ pub struct Wrong {
     detail: String,
 }
 
-/// How many seconds a client should wait before it tries again. A home that died is replaced within this time.
+/// The value of `Retry-After`, in seconds. A failover completes within this time.
 const RETRY_SECONDS: u32 = 2;
 
 impl Wrong {
@@ -71,12 +71,12 @@ impl Problem {
         Problem::new(status, text)
     }
 
-    /// It may go well in a moment.
+    /// A temporary error: a retry may succeed.
     pub fn later(text: String) -> Problem {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, text).with("retry-after", RETRY_SECONDS.to_string())
     }
 
-    /// The answer does not fit the request, or there is none.
+    /// The response is missing or of the wrong type.
     pub fn strange() -> Problem {
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the node's log")
     }

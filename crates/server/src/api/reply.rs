@@ -31,7 +31,7 @@ impl Reply {
         Reply { status: StatusCode::NO_CONTENT, body: None, ..Reply::json(Value::Null) }
     }
 
-    /// The response. Nobody may keep it, because it can hold names and messages.
+    /// The response. It must not be cached, because it can contain names and messages.
     pub fn response(self) -> Response<Full<Bytes>> {
         let text = self.body.map(|body| format!("{body}\n")).unwrap_or_default();
         let has_text = !text.is_empty();
@@ -83,7 +83,7 @@ fn page<T: Serialize>(name: &str, mut lines: Vec<T>, more: bool, limit: usize, k
     Ok(Reply::json(json!({name: lines, "next": next})))
 }
 
-/// Something was changed, or made.
+/// The reply to a successful change or creation.
 fn done(name: &str, among: &str, jid: &str, gives: &Gives) -> Reply {
     match gives {
         Gives::Made(_) => Reply {

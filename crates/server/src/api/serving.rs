@@ -23,8 +23,8 @@ use super::{bearer, body, openapi, path, work};
 use crate::admin::Ask;
 use crate::admin::tokens::now;
 
-/// How long a client without a good token waits for its refusal. It keeps its place for so long, also if it hangs up, so that
-/// nobody can try many tokens.
+/// The delay before a request without a valid token is rejected. The connection keeps its slot meanwhile, even if the client
+/// disconnects, which limits the rate of guessing tokens.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(250);
 
 /// How many calls the node works on at one time; others wait. Some make it compute for milliseconds.
@@ -54,7 +54,7 @@ pub async fn serve(request: Request<Incoming>, api: &Api, place: &Arc<Place>) ->
             problem.into()
         }
     };
-    // A client that asks before it sends its body keeps it, and one that was too slow has had its time.
+    // A client that sent `Expect` has not sent its body, and one that timed out gets no more time.
     if !head.headers.contains_key(EXPECT) && reply.status != StatusCode::REQUEST_TIMEOUT {
         body::pass_over(&mut body).await;
     }

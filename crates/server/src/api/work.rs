@@ -1,4 +1,4 @@
-//! What the node does for a call. It goes on when the client is gone, because a change must not be dropped half done.
+//! Executes a call. It continues if the client disconnects, because a change must not be left half done.
 
 use conclave_node::Node;
 use serde_json::json;
@@ -10,7 +10,7 @@ use super::reply::{Reply, reply, room};
 use crate::admin::listener::answer;
 use crate::admin::{Answer, Ask, Reason};
 
-/// Does it. `limit` bounds the lines of a list, `token` is the name of the caller's.
+/// Executes `work`. `limit` is the page size, and `token` is the name of the caller's token.
 pub async fn carry_out(work: Work, gives: &Gives, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
     match work {
         Work::Ask(ask) => reply(answer(ask, node).await, gives, limit),
@@ -54,7 +54,7 @@ async fn idle_rooms(
     }
 }
 
-/// Each room is judged again by its home, as somebody may have entered it meanwhile.
+/// The home checks again that each room is idle, because a user may have joined since it was listed.
 async fn destroy_idle(
     days: u32,
     rooms: Vec<String>,
@@ -74,7 +74,7 @@ async fn destroy_idle(
             // It was used or destroyed meanwhile.
             Answer::Refused { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. } => {}
             other if destroyed.is_empty() => return Err(refusal(other)),
-            // The client goes on behind the last room that is gone.
+            // The client continues after the last destroyed room.
             _ => {
                 next = destroyed.last().cloned();
                 break;

@@ -1,4 +1,4 @@
-//! `conclave backup check`: whether a backup is whole, and what is in it.
+//! `conclave backup check`: verifies a backup and shows what it contains.
 
 use std::io::Write;
 use std::path::Path;
@@ -21,7 +21,7 @@ pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), AskError> {
     Ok(())
 }
 
-/// Says what the archives lack.
+/// Reports the messages that are missing from the archives.
 pub(super) fn complain_of(contents: &Contents) {
     contents.lacks.iter().for_each(|lacks| complain(&format!("messages are missing from the archive: {lacks}")));
 }

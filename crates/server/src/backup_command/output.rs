@@ -1,4 +1,4 @@
-//! Where a new backup goes. A file appears under its name only when it is whole.
+//! The destination of a new backup. A file gets its final name only when it is complete.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -9,7 +9,7 @@ use tempfile::NamedTempFile;
 use super::{is_standard, refused};
 use crate::admin::asking::AskError;
 
-/// The place of a new backup. What was written goes when this is dropped before [`Output::keep`].
+/// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
 pub(super) struct Output {
     to: To,
     /// For people.
@@ -19,7 +19,7 @@ pub(super) struct Output {
 enum To {
     /// Standard output, or something like a pipe.
     Through(Box<dyn Write>),
-    /// A file with another name, which only its owner can read, and the name that it gets.
+    /// A temporary file that only its owner can read, and its final name.
     File(BufWriter<NamedTempFile>, PathBuf),
 }
 
@@ -34,7 +34,7 @@ impl Output {
         Ok(Output { to, name })
     }
 
-    /// Completes the file: the disk has it under its name when this returns.
+    /// Syncs the file to disk under its final name.
     pub fn keep(self) -> Result<(), AskError> {
         let name = self.name;
         let kept = match self.to {

@@ -12,7 +12,7 @@ use crate::complaint::complain;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), AskError> {
     let mut output = Output::open(file)?;
-    // A directory that is named twice would be held by its first use.
+    // A directory that is given twice would be locked by its first use.
     let mut dirs: Vec<PathBuf> = dirs.iter().map(|dir| dir.canonicalize().unwrap_or_else(|_| dir.clone())).collect();
     dirs.sort();
     dirs.dedup();

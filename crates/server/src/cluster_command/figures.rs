@@ -10,7 +10,7 @@ const DAY: u64 = 24 * HOUR;
 /// 1970.
 pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
     let Some(figures) = &node.figures else {
-        // Whether a node that does not run has figures is no question. One that runs and does not tell is of an older version.
+        // A node that is not running has no figures. A running node without figures has an older version.
         let answers =
             matches!(node.stands, NodeStands::Serving | NodeStands::Draining | NodeStands::Drained | NodeStands::Leaving);
         let word = if answers { "unknown" } else { "-" };

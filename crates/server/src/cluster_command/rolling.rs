@@ -30,8 +30,8 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     }
 }
 
-/// All nodes that belong to the cluster. Those that an earlier attempt has left drained or stopped come first, because the others
-/// wait for them. The leader of meta comes last: so meta moves once.
+/// All members of the cluster, in restart order. Nodes that an earlier attempt left drained or stopped come first, because the
+/// others wait for them. The meta leader comes last, so that meta moves only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
     let belongs = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);

@@ -57,7 +57,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     }
 }
 
-/// Asks until the node may go, for so many seconds if they are given, and says what it waits for.
+/// Retries until the node can be drained safely or the optional timeout expires, and prints what it waits for.
 pub(super) fn drain_when_safe(
     number: u32,
     seconds: Option<u64>,
@@ -130,7 +130,7 @@ fn not_caught_up(status: &ClusterStatus, number: Option<u32>) -> String {
     }
 }
 
-/// Looks at the cluster until it is healthy and `is_so`. The node that is asked may be restarting meanwhile.
+/// Polls until the cluster is healthy and `is_so` succeeds. The local node may restart meanwhile.
 pub(super) fn until(
     seconds: u64,
     which: &WhichNode,
@@ -170,7 +170,7 @@ fn asked_node(which: &WhichNode) -> Result<u32, ClusterError> {
     Ok(status(which)?.told_by)
 }
 
-/// Each request has a connection of its own, because the node closes those that are silent for a while.
+/// Each request opens a new connection, because the node closes idle ones.
 fn ask(which: &WhichNode, ask: &Ask) -> Result<Answer, ClusterError> {
     connect(which).and_then(|mut client| client.obtain(ask)).map_err(ClusterError::Ask)
 }

@@ -138,7 +138,7 @@ fn replicas(group: &GroupLine) -> String {
     voters.chain(learners).collect::<Vec<_>>().join(" ")
 }
 
-/// Of a node that is away, how much it lacks changes with every message. So the table only says that it is away.
+/// The lag of an unreachable node changes with every message, so the table says only that it is unreachable.
 fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     if group.committed.is_none() {
         return "unknown".to_owned();

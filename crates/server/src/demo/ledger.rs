@@ -17,7 +17,7 @@ pub struct Ledger {
     left: Vec<(&'static str, String)>,
 }
 
-/// Whether the promises were kept.
+/// Whether the guarantees held.
 #[derive(PartialEq, Eq, Debug, Default)]
 pub struct Verdict {
     /// Messages that every speaker who stayed must have heard.
@@ -30,7 +30,7 @@ pub struct Verdict {
     pub left: BTreeSet<String>,
     /// Messages that a speaker who stayed must have heard, and has not.
     pub lost: BTreeSet<String>,
-    /// Messages that somebody heard more than once.
+    /// Messages that a speaker received more than once.
     pub doubled: BTreeSet<String>,
     /// The speakers who heard another order than the first one who stayed.
     pub disordered: BTreeSet<&'static str>,
@@ -109,7 +109,7 @@ impl Ledger {
 }
 
 impl Verdict {
-    /// Whether all promises were kept.
+    /// Whether all guarantees held.
     pub fn holds(&self) -> bool {
         // One speaker is connected to the node that is killed.
         self.messages > 0

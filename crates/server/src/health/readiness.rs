@@ -1,4 +1,4 @@
-//! Whether a node lives, and whether clients may be sent to it. Both can be asked from its first moment on.
+//! Liveness and readiness of a node. Both can be queried from the moment it starts.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use super::{PAUSE_MAX, overview};
 use crate::admin::standing::{self, StandingService};
 use crate::http::{Answers, Board, Looking};
 
-/// How many entries a replica may lack and still count as caught up. It gets them within a moment.
+/// How many entries a replica may lag and still count as caught up.
 const LAG_MAX: u64 = 100;
 
 /// How long a node waits for the leaders of all groups, which know how far its replicas lag. A group that has lost its majority
@@ -130,14 +130,14 @@ impl Health {
     }
 }
 
-/// A home that has lost its majority commits nothing. It stays the home until another node is elected, which takes a majority.
+/// A home that has lost its quorum commits nothing. It stays the home until another node is elected, which needs a quorum.
 fn is_home_in_vain(node: &Node, shard: u16) -> bool {
     let leads = || node.cluster.group(shard).is_some_and(|group| matches!(group.leader().now(), Leader::Us(_)));
     node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
 }
 
-/// One shard without a home is no reason to send clients elsewhere, because no other node has a home for it, either. A node that
-/// misses most homes is on the wrong side of a broken network.
+/// One shard without a home is no reason to send clients elsewhere, because it is unavailable on every node. A node that knows no
+/// home for most shards is on the minority side of a network partition.
 fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
     let Some(first) = homeless.first() else { return Ok("ok".to_owned()) };
     let missing = format!("{} of {shards} shards have no known home, including shard {first}", homeless.len());

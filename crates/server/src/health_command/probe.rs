@@ -1,4 +1,4 @@
-//! One question by HTTP to a node of this machine, without a runtime.
+//! One blocking HTTP request to the local node.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -14,7 +14,7 @@ pub(super) struct Answered {
     pub text: String,
 }
 
-/// Asks, and waits at most so long for the whole answer.
+/// Sends a GET request. `max` is the timeout for the whole response.
 pub(super) fn get(address: SocketAddr, path: &str, max: Duration) -> io::Result<Answered> {
     let until = Instant::now() + max;
     let mut stream = TcpStream::connect_timeout(&address, max)?;
@@ -32,7 +32,7 @@ pub(super) fn get(address: SocketAddr, path: &str, max: Duration) -> io::Result<
             Ok(0) => break,
             Ok(count) => said.extend_from_slice(&piece[..count]),
             Err(cause) if cause.kind() == io::ErrorKind::Interrupted => {}
-            // So says a read that was given up.
+            // A read timeout is reported as `WouldBlock`.
             Err(cause) if cause.kind() == io::ErrorKind::WouldBlock => return Err(io::ErrorKind::TimedOut.into()),
             Err(cause) => return Err(cause),
         }

@@ -1,4 +1,4 @@
-//! The state of the cluster for all who look at it. However many there are, the nodes are asked once a second at most.
+//! A cache of the cluster status, so that the nodes are queried at most once a second however many viewers there are.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use tokio::sync::Mutex;
 
-/// How long an answer is given again.
+/// How long a cached status is served.
 const FRESH_MAX: Duration = Duration::from_secs(1);
 
 /// What can be seen at one moment.
@@ -32,7 +32,7 @@ impl Board {
         Board { look, last: Mutex::default() }
     }
 
-    /// What can be seen now, or could within the last second. While one viewer has the nodes asked, the others wait for that answer.
+    /// The status, at most a second old. Concurrent viewers wait for the same refresh.
     pub(super) async fn now(&self) -> Arc<View> {
         let mut last = self.last.lock().await;
         if let Some((at, view)) = &*last

@@ -18,7 +18,7 @@ pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String,
     })
 }
 
-/// Prints each room as soon as it is gone, so that nobody has to guess if a later one fails.
+/// Prints each room as soon as it is destroyed, so that the output is accurate even if a later one fails.
 pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl Write) -> Result<String, AskError> {
     let rooms = rooms(days, node)?;
     let mut client = connect(node)?;
@@ -32,7 +32,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
                 }
                 destroyed.push(room);
             }
-            // Somebody has entered or destroyed the room since it was listed.
+            // A user has joined or destroyed the room since it was listed.
             Answer::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
             Answer::Refused { text, .. } => return Err(AskError::Refused(text)),
             _ => return Err(AskError::strange()),

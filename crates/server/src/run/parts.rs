@@ -34,7 +34,7 @@ use crate::admin::standing::StandingServer;
 use crate::health;
 use crate::health::Health;
 
-/// They know each other by what is in them.
+/// The running parts of a node, wired to each other.
 pub(super) struct Parts {
     pub cluster: Cluster,
     pub accounts: Arc<Accounts>,
@@ -114,10 +114,10 @@ pub(super) async fn start(
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, metrics })
 }
 
-/// Letters of rooms that wait to be delivered, at most. Rooms write no more than their pace lets them.
+/// The capacity of the queue of room letters. Rate limits bound how fast rooms fill it.
 const LETTERS_MAX: usize = 1024;
 
-/// Shards that have cleared a deleted account and that meta has not been told of, at most. Homes repeat the others.
+/// The capacity of the queue of shards that have cleared a deleted account. Homes retry the reports that do not fit.
 const CLEARED_MAX: usize = 1024;
 
 /// Tells meta which shards have cleared which deleted accounts.
@@ -137,7 +137,8 @@ async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<C
     }
 }
 
-/// Stanzas that are on their way back to their senders, at most: their receivers do not read fast enough, or lost their node. The senders of others are not told.
+/// The capacity of the queue of stanzas that bounce because the recipient reads too slowly or lost its node. Further bounces are
+/// dropped.
 const BOUNCES_MAX: usize = 1024;
 
 fn edges(

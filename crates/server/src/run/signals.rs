@@ -1,4 +1,4 @@
-//! The signals and the pipe that end this process, and the signals that must not end it.
+//! The signals and the pipe that shut this process down, and the signals that must not.
 
 use std::future::pending;
 use std::io;
@@ -8,8 +8,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Signals that end a process unless it listens for them. SIGHUP asks a node to read its certificate again; the other two mean
-/// nothing to it.
+/// Signals that terminate a process without a handler. SIGHUP makes a node reload its certificate; it ignores the other two.
 const HARMLESS: [fn() -> SignalKind; 3] = [SignalKind::hangup, SignalKind::user_defined1, SignalKind::user_defined2];
 
 /// Keeps the harmless signals from ending the process. Their handler stays in place when no task listens any more.

@@ -2,14 +2,14 @@
 
 use super::{ClusterStatus, GroupLine, Health, NodeLine, NodeStands, named};
 
-/// How many entries a replica may lag before the status mentions it: some seconds of a busy shard.
+/// How many entries a replica may lag before the status reports it: a few seconds of traffic on a busy shard.
 const BEHIND_MAX: u64 = 10_000;
 
 /// How many voters a group should have, if there are as many nodes.
 const VOTERS: usize = 3;
 
 impl ClusterStatus {
-    /// Makes a status, and judges the health by the nodes and groups.
+    /// Builds a status, and derives the health from the nodes and groups.
     pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeLine>, groups: Vec<GroupLine>) -> ClusterStatus {
         let (health, reasons) = (Health::Healthy, Vec::new());
         let (time, last_backup, warnings, may_stop, failovers) = (0, None, Vec::new(), Vec::new(), Vec::new());
@@ -94,8 +94,8 @@ impl ClusterStatus {
         })
     }
 
-    /// Whether a node is away, and a group has no leader that could have one with this node. Such a node cannot be removed, because
-    /// its groups would have to agree to that.
+    /// Whether a node is unreachable and votes in a group that has no leader. Such a node cannot be removed, because that needs a
+    /// quorum in each of its groups.
     fn is_missed(&self, line: &NodeLine) -> bool {
         line.is_away() && self.groups.iter().any(|group| !group.is_led() && group.voters.contains(&line.node))
     }

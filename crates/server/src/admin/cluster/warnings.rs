@@ -1,4 +1,4 @@
-//! What somebody should see to before it does harm. The cluster is no less safe for it yet.
+//! Warnings: problems that need attention but do not reduce fault tolerance yet.
 
 use conclave_xmpp::Timestamp;
 
@@ -7,18 +7,18 @@ use super::{ClusterStatus, NodeFigures, NodeStands};
 const HOUR: u64 = 60 * 60;
 const DAY: u64 = 24 * HOUR;
 
-/// A backup that is made every day is this old, in seconds, when the next one has failed or is late by two hours.
+/// The age, in seconds, at which a daily backup has failed or is two hours late.
 const BACKUP_AGE_MAX: u64 = 26 * HOUR;
 
-/// How long before its end a certificate is mentioned, in seconds. Programs renew theirs earlier, and a person needs some working
-/// days.
+/// How many seconds before a certificate expires the warning starts. Automatic renewal happens earlier, and an operator needs a
+/// few working days.
 const CERTIFICATE_LEFT_MIN: u64 = 14 * DAY;
 
-/// A disk with less free space than this many hundredths is mentioned, as by the alerts.
+/// The percentage of free disk space below which there is a warning, as in the alerts.
 const DISK_FREE_MIN: u64 = 15;
 
 impl ClusterStatus {
-    /// Adds what is no matter of health: who can be stopped, and what somebody should see to. `time` is now, in seconds since 1970.
+    /// Adds the warnings and the nodes that can be stopped. `time` is now, in Unix seconds.
     pub fn look_ahead(&mut self, time: u64, last_backup: Option<u64>) {
         (self.time, self.last_backup) = (time, last_backup);
         let runs =
@@ -37,7 +37,7 @@ impl ClusterStatus {
         }
     }
 
-    /// The nodes of a cluster are often alike, so what is true of several is said once.
+    /// Nodes often have the same warning, so each is listed once, with all its nodes.
     fn of_nodes(&self, time: u64) -> Vec<String> {
         let mut said: Vec<(String, Vec<String>)> = Vec::new();
         for line in &self.nodes {

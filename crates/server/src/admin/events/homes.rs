@@ -1,4 +1,4 @@
-//! Homes that have moved to this node, why, and for how long nobody answered.
+//! Events for homes that moved to this node: the cause, and how long the shards were unavailable.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,16 +14,16 @@ use super::{FAILOVER, News, note};
 use crate::admin::cluster::named;
 use crate::admin::standing;
 
-/// Moves within this time are told together. The shards of a dead node are elsewhere by then, and those of a silent one, too.
+/// Moves within this time become one event. It covers the failover of all shards of a crashed or unresponsive node.
 const TOGETHER: Duration = Duration::from_millis(1500);
 
-/// A node that lives answers sooner. One that is silent has been so for a second already, or it would have kept its homes.
+/// A live node responds sooner. An unresponsive one has already been so for a second, or it would have kept its homes.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// A dead node counts as ended a second after its death is proven, and one that stops says so at once. This tells the two apart.
+/// Tells a crash from a shutdown: meta marks a crashed node down a second after the proof, and a node that shuts down at once.
 const GOODBYE_MAX: Duration = Duration::from_millis(900);
 
-/// A home that is there again after a shorter pause is not worth an event: the edge only had to attend again.
+/// A home that recovers sooner is not worth an event: the edge only had to subscribe again.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The most ranges of shards that a text has.
@@ -35,7 +35,7 @@ enum Why {
     HandedOver,
     Died,
     Silent,
-    /// It is where it was, and did not answer meanwhile.
+    /// The home did not move, but was unavailable for a while.
     Back,
 }
 
@@ -72,7 +72,7 @@ async fn why(node: &Node, ended: &Ended, moved: &Move) -> Why {
     if standing::answers(raft, moved.from, ANSWER_MAX).await {
         return Why::HandedOver;
     }
-    // The goodbye of a node, and the proof of its death, may still be on their way.
+    // The node's shutdown notice, or the proof that it crashed, may still be in flight.
     sleep(ANSWER_MAX).await;
     let said_goodbye = ended.of(moved.from).is_some_and(|at| at + GOODBYE_MAX > moved.lost && at < moved.lost + GOODBYE_MAX);
     let is_dead = raft.peers().iter().any(|peer| peer.node.0 == u64::from(moved.from) && peer.state == PeerState::Dead);

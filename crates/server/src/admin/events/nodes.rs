@@ -1,4 +1,4 @@
-//! Nodes that come and go, as meta tells it.
+//! Events for nodes that join, start, stop and leave, derived from meta.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -9,13 +9,13 @@ use conclave_node::Node;
 
 use super::{NODE_ENDED, News, note};
 
-/// When nodes ended, by meta. A node that stops says so before its process ends; a dead one counts as ended a second later at the
-/// earliest.
+/// When meta marked each node down. A node that shuts down reports it before it exits; a crashed one is marked a second later at
+/// the earliest.
 #[derive(Default)]
 pub(super) struct Ended(Mutex<BTreeMap<u32, Instant>>);
 
 impl Ended {
-    /// When the last life of a node ended, if it has ended since this node runs.
+    /// When a node last went down, if that happened since this node started.
     pub fn of(&self, node: u32) -> Option<Instant> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&node).copied()
     }
@@ -63,7 +63,7 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
         } else if entry.drained && !was(|old| old.drained) {
             say("node_drained", format!("node {node} is drained: it leads no shards and has no clients"));
         } else if was(NodeEntry::runs) && !entry.runs() {
-            // Meta does not keep whether it said goodbye. The events of its homes tell more.
+            // Meta does not record whether it was a shutdown or a crash. The events of its homes do.
             say(NODE_ENDED, format!("node {node} is down"));
         }
         if entry.draining && !was(|old| old.draining) {
@@ -81,7 +81,7 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
     all
 }
 
-/// What there is to say of a node that begins a life.
+/// The event for a new incarnation of a node.
 fn arrival(node: u32, entry: &NodeEntry) -> (&'static str, String) {
     match entry.incarnation {
         1 => ("node_joined", format!("node {node} has joined the cluster, with version {}", entry.version)),

@@ -1,4 +1,4 @@
-//! Calls that speak to people.
+//! Calls that send messages and invitations.
 
 use conclave_cluster::meta::ApiRight;
 
@@ -40,7 +40,7 @@ pub(super) const CALLS: &[Call] = &[
         path: "/rooms/{room}/invitations",
         summary: "Invite a user to a room; in a members-only room the user becomes a member",
         command: "room invite",
-        // It may let somebody into a closed room.
+        // An invitation can grant access to a members-only room.
         right: ApiRight::Rooms,
         query: &[],
         body: &[must("jid", Kind::Jid, "A bare JID", r#""juliet@example.org""#), REASON],
