@@ -148,7 +148,9 @@ impl Accounts {
             return Err(AccountError::Name(format!("\"{name}\" has no name before the @")));
         }
         if account.as_str().len() > ACCOUNT_BYTES_MAX {
-            return Err(AccountError::Name(format!("the name is too long: {ACCOUNT_BYTES_MAX} bytes, domain and all, at most")));
+            return Err(AccountError::Name(format!(
+                "the name is too long: the maximum is {ACCOUNT_BYTES_MAX} bytes, including the domain"
+            )));
         }
         Ok(account)
     }

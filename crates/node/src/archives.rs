@@ -141,16 +141,16 @@ impl Archives {
 
     /// Answers a question. An error says why nothing can be read.
     pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
-        let ends = || StanzaError::wait("this node ends");
+        let ends = || StanzaError::wait("this node is shutting down");
         let _turn = self.reading.acquire().await.map_err(|_| ends())?;
         let reader = self.ask(|reader| Job::Read { shard, reader }).await.ok_or_else(ends)?;
         let read = move || answer(&query, &Room { reader, room: &query.room, archive: query.archive });
         let read = tokio::task::spawn_blocking(read).await.map_err(|_| ends())?;
         read.map_err(|damage| {
             error!(name: "archive_damaged", shard, "an archive cannot be read: {damage}");
-            StanzaError::new(Condition::InternalServerError)
-                .kind(ErrorKind::Wait)
-                .text("this part of the archive is missing here or damaged; try again later, when another node may have given it")
+            StanzaError::new(Condition::InternalServerError).kind(ErrorKind::Wait).text(
+                "this part of the archive is missing here or damaged; retry later, after it has been fetched from another node",
+            )
         })
     }
 
@@ -176,7 +176,7 @@ struct Vital;
 impl Drop for Vital {
     fn drop(&mut self) {
         if thread::panicking() {
-            error!(name: "task_panicked", "the thread of the archives has panicked; this process ends");
+            error!(name: "task_panicked", "the archive thread panicked; aborting the process");
             std::process::abort();
         }
     }

@@ -71,11 +71,10 @@ fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {
         return None;
     }
     let error = match why {
-        Undelivered::Crowded => StanzaError::wait("the receiver is behind with reading; try again later"),
+        Undelivered::Crowded => StanzaError::wait("the recipient's queue is full; try again later"),
         // RFC 6121 §8.5.3.2.
-        Undelivered::Gone => {
-            StanzaError::new(Condition::ServiceUnavailable).text("the receiver has just left; whether it saw this is not known")
-        }
+        Undelivered::Gone => StanzaError::new(Condition::ServiceUnavailable)
+            .text("the recipient has just disconnected; whether the stanza was delivered is not known"),
     };
     let error = error.to_element();
     let stanza = match stanza {

@@ -91,7 +91,7 @@ pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
     let me = *shared.me.borrow();
     let driver = EdgeDriver::new(shard, me, ShardSessions { table: shared.sessions.clone(), shard }, ticks::now());
     let task = EdgeTask { shared, shard, driver, leader: None, waiting: BTreeMap::new(), streams: Streams::default() };
-    vital::spawn("a shard's edge", task.run(receiver));
+    vital::spawn("the edge task of a shard", task.run(receiver));
     inbox
 }
 
@@ -208,12 +208,12 @@ impl EdgeTask {
                 Output::Answered { session, number, verdict } => self.answered((session, number), verdict),
                 Output::Bounce(bounce) => {
                     if self.shared.bounces.try_send(bounce).is_err() {
-                        debug!(shard = self.shard, "too many stanzas go back at once; this sender is not told");
+                        debug!(shard = self.shard, "the bounce queue is full; dropping the error reply to a sender");
                     }
                 }
                 Output::Home(home) => self.shared.homes.note(self.shard, home),
                 Output::Hole(hole) => {
-                    warn!(name: "frames_missing", shard = self.shard, ?hole, "frames are missing; the edge attends again")
+                    warn!(name: "frames_missing", shard = self.shard, ?hole, "frames are missing; the edge is resubscribing")
                 }
                 Output::Missed => {
                     self.shared.missed.send_if_modified(|missed| missed.insert(self.shard));
@@ -291,7 +291,7 @@ fn poll(stream: &mut Stream, context: &mut Context<'_>) -> Poll<Option<ToEdge>> 
             Poll::Pending => return Poll::Pending,
             Poll::Ready(Ok(attending)) => *stream = Stream::Open(attending),
             Poll::Ready(Err(status)) => {
-                debug!(%status, "a replica cannot be attended");
+                debug!(%status, "cannot subscribe to a replica");
                 return Poll::Ready(None);
             }
         }

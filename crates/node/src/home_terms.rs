@@ -31,7 +31,7 @@ pub fn follow(settings: &Settings, secret: [u8; 32], mut meta: watch::Receiver<A
         (meta.service().clone(), meta.feature_level())
     };
     let (terms, followed) = watch::channel(HomeTerms::read(&last.0, last.1, &own, secret));
-    vital::spawn("the watch over the service's settings", async move {
+    vital::spawn("the task that watches the service settings", async move {
         while meta.changed().await.is_ok() {
             let now = {
                 let meta = meta.borrow_and_update();
@@ -52,8 +52,8 @@ impl HomeTerms {
         let (terms, complaints) = ServiceTerms::read(service, own);
         for complaint in complaints {
             warn!(
-                "this node cannot read a setting of the service, and uses its own instead: {complaint}; does it run an older \
-                 version than the others?"
+                "cannot parse a service setting; using this node's own value instead: {complaint}. Check whether this node runs \
+                 an older version than the others"
             );
         }
         let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
@@ -89,19 +89,19 @@ impl HomeTerms {
 fn say_what_is_overruled(settings: &Settings, meta: &Meta) {
     for (key, own, holds) in settings.overruled(meta.service(), meta.shards()) {
         let change = if meta.service().contains_key(key) {
-            "`conclave settings set` changes the cluster's value"
+            "Use `conclave settings set` to change the cluster's value"
         } else {
-            "The cluster's value never changes"
+            "The cluster's value cannot be changed"
         };
         warn!(
-            "`{key}` is {own:?} in this node's settings, but {holds:?} in the cluster, and the cluster's value holds: a node's own \
-             value counts only when the cluster is made. {change}"
+            "`{key}` is {own:?} in this node's settings, but {holds:?} in the cluster; using the cluster's value. A node's own \
+             value applies only when the cluster is created. {change}"
         );
     }
 }
 
 fn say_what_changed(before: &ServiceSettings, now: &ServiceSettings) {
     for (key, value) in now.iter().filter(|(key, value)| before.get(*key) != Some(value)) {
-        info!(name: "setting_changed", "the service's setting `{key}` is now {value:?}");
+        info!(name: "setting_changed", "service setting `{key}` is now {value:?}");
     }
 }

@@ -100,8 +100,11 @@ impl Hub {
             bounces: back,
         };
         let hub = Arc::new(hub);
-        vital::spawn("the way back of stanzas", bouncing::bounce(Arc::downgrade(&hub), bounces));
-        vital::spawn("the journal", telling::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id));
+        vital::spawn("the task that bounces stanzas", bouncing::bounce(Arc::downgrade(&hub), bounces));
+        vital::spawn(
+            "the task that replicates the session journal",
+            telling::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
+        );
         hub.peers.keeper.open(&hub);
         hub
     }

@@ -29,7 +29,10 @@ pub struct Posted {
 /// Hands a letter that no request waits for to [`deliver`].
 pub(crate) fn post(queue: &mpsc::Sender<Posted>, letter: Letter) {
     if let Err(refused) = queue.try_send(Posted { letter, id: None, _turn: None }) {
-        warn!(room = %refused.into_inner().letter.room, "too many letters of rooms are under way at once; one is lost");
+        warn!(
+            room = %refused.into_inner().letter.room,
+            "the queue of messages from rooms to accounts is full; dropping a message"
+        );
     }
 }
 
@@ -40,7 +43,7 @@ pub(crate) fn post_all(edge: &Shared, letters: &[Letter], (session, number): (u6
         let posted = Posted { letter, id: Some(numbers::of_letter(session, number, place)), _turn: Some(turn.clone()) };
         if let Err(refused) = edge.letters.try_send(posted) {
             let Letter { room, undelivered, .. } = refused.into_inner().letter;
-            warn!(%room, "too many letters of rooms are under way at once; one is not delivered");
+            warn!(%room, "the queue of messages from rooms to accounts is full; a message was not delivered");
             undelivered.inspect(|undelivered| _ = tell_here(&edge.sessions, &room, undelivered));
         }
     }
@@ -88,7 +91,7 @@ async fn is_taken(hub: &Arc<Hub>, room: &BareJid, id: u64, message: Message) -> 
         // Only errors come back.
         Ok(errors) => errors.is_empty(),
         Err(cause) => {
-            debug!(%room, "whether a letter of this room arrived is not known: {cause}");
+            debug!(%room, "cannot tell whether a message from this room to an account was delivered: {cause}");
             true
         }
     }

@@ -79,7 +79,7 @@ pub fn change_back(number: u64, directives: &str) -> bool {
 }
 
 fn set(directives: &str) -> Result<(), String> {
-    let levels = LEVELS.get().ok_or("this process does not log")?;
+    let levels = LEVELS.get().ok_or("logging is not initialized in this process")?;
     levels.reload(targets(directives)).map_err(|cause| cause.to_string())?;
     // Libraries that do not use `tracing` look at this level first.
     log::set_max_level(LevelFilter::current().to_string().parse().unwrap_or(log::LevelFilter::Trace));
@@ -110,7 +110,7 @@ pub fn check_directives(text: &str) -> Result<(), String> {
         let (target, level) = directive.split_once('=').unwrap_or(("conclave", directive));
         match level.parse::<LevelFilter>() {
             Ok(_) if !target.is_empty() && !level.is_empty() => Ok(()),
-            _ => Err(format!("\"{directive}\" is neither a level nor a target with one")),
+            _ => Err(format!("\"{directive}\" is neither a log level nor TARGET=LEVEL")),
         }
     })
 }

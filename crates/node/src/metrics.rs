@@ -149,14 +149,14 @@ impl Metrics {
 
     /// Sets the function that gives the end of the certificate that clients get now.
     pub fn register_certificate(&self, end: impl Fn() -> Option<SystemTime> + Send + Sync + 'static) {
-        let help = "When the certificate that clients get now ends, in seconds since 1970";
+        let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
         let end = move || Some(end()?.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
         self.asked.ask("certificate_expiry_timestamp", help, Some(Unit::Seconds), Box::new(end));
     }
 
     /// Sets the function that gives the time of the last backup, in seconds since 1970.
     pub fn register_backup(&self, last: impl Fn() -> Option<u64> + Send + Sync + 'static) {
-        let help = "When the last backup of the cluster was made, in seconds since 1970";
+        let help = "Time of the cluster's last backup, in seconds since the Unix epoch";
         self.asked.ask("backup_timestamp", help, Some(Unit::Seconds), Box::new(last));
     }
 
@@ -195,12 +195,12 @@ impl Metrics {
     fn register_gauges(&mut self) {
         self.registry.register("build", "The version of the program, and the cluster of this node", self.build.clone());
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        let (started, help) = (ConstGauge::new(now as i64), "When this node started, in seconds since 1970");
+        let (started, help) = (ConstGauge::new(now as i64), "Start time of this node, in seconds since the Unix epoch");
         self.registry.register_with_unit("node_started_timestamp", help, Unit::Seconds, started);
         for (name, help, gauge) in [
-            ("sessions", "Bound sessions with their connection at this node", &self.sessions),
+            ("sessions", "Bound sessions connected to this node", &self.sessions),
             ("rooms", "Rooms whose home is this node", &self.rooms),
-            ("occupants", "Occupants of the rooms whose home is this node, detached ones among them", &self.occupants),
+            ("occupants", "Occupants of the rooms whose home is this node, including detached ones", &self.occupants),
         ] {
             self.registry.register(name, help, gauge.clone());
         }
@@ -208,17 +208,17 @@ impl Metrics {
 
     fn register_counters(&mut self) {
         for (name, help, counter) in [
-            ("frames_sent", "Frames to other nodes", &self.frames_sent),
-            ("frames_received", "Frames from other nodes", &self.frames_received),
-            ("stanzas_in", "Stanzas from the clients of this node", &self.stanzas_in),
-            ("deliveries", "Stanzas put into the queues of sessions of this node", &self.deliveries),
+            ("frames_sent", "Frames sent to other nodes", &self.frames_sent),
+            ("frames_received", "Frames received from other nodes", &self.frames_received),
+            ("stanzas_in", "Stanzas received from the clients of this node", &self.stanzas_in),
+            ("deliveries", "Stanzas queued for the sessions of this node", &self.deliveries),
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
         ] {
             self.registry.register(name, help, counter.clone());
         }
         for (name, help, counter) in [
-            ("frame_sent", "Bytes of the frames to other nodes", &self.frame_bytes_sent),
-            ("frame_received", "Bytes of the frames from other nodes", &self.frame_bytes_received),
+            ("frame_sent", "Bytes of the frames sent to other nodes", &self.frame_bytes_sent),
+            ("frame_received", "Bytes of the frames received from other nodes", &self.frame_bytes_received),
         ] {
             self.registry.register_with_unit(name, help, Unit::Bytes, counter.clone());
         }
@@ -226,19 +226,19 @@ impl Metrics {
 
     fn register_reasons(&mut self) {
         let Metrics { refused, turned_away, sessions_ended, registry, .. } = self;
-        let help = "Stanzas that were refused although their senders did nothing wrong, or only too much";
+        let help = "Valid stanzas refused because of a limit, a full queue or an unavailable home";
         registry.register("refused", help, refused.clone());
-        let help = "Connections that ended before anybody had logged in on them";
+        let help = "Connections closed before the client logged in";
         registry.register("turned_away", help, turned_away.clone());
         registry.register("sessions_ended", "Sessions of this node that ended", sessions_ended.clone());
     }
 
     fn register_histograms(&mut self) {
         for (name, help, histogram) in [
-            ("commit", "From proposing an entry to having applied it, at its home", &self.commit_seconds),
+            ("commit", "Latency from proposing an entry to applying it, at the shard's home", &self.commit_seconds),
             (
                 "delivery",
-                "From the time of an entry, by its home's clock, to its stanzas being in the queues of this node's sessions",
+                "Latency from an entry's timestamp, by its home's clock, until its stanzas are queued for this node's sessions",
                 &self.delivery_seconds,
             ),
         ] {

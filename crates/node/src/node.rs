@@ -105,13 +105,16 @@ impl Node {
             (false, false) => self.hub.shards().collect(),
         };
         if others_stay && !ended.is_empty() {
-            warn!("not all homes know that the clients of this node are to come back; those in their rooms may notice");
+            warn!(
+                "could not tell all homes that this node's clients will reconnect; other occupants of their rooms may see them \
+                 leave"
+            );
         }
         self.hub.end_service(ended).await;
         self.sessions.end_all(End::Stopped);
         self.connections.close();
         if tokio::time::timeout(FAREWELL_MAX, self.connections.wait()).await.is_err() {
-            warn!("{} connections did not end in time", self.connections.len());
+            warn!("timed out waiting for {} connections to close", self.connections.len());
         }
     }
 }

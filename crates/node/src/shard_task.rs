@@ -103,7 +103,7 @@ pub fn start(shared: Shared, shard: u16, group: Group, applied: Applied) {
         rests: false,
         tend_at: Instant::now() + TEND,
     };
-    vital::spawn("a shard's replica", task.run(receiver, applied));
+    vital::spawn("the replica task of a shard", task.run(receiver, applied));
 }
 
 /// What has woken the task.
@@ -198,7 +198,7 @@ impl ShardTask {
         match event {
             Event::Refused(leadership) => {
                 if self.leadership == Some(leadership) {
-                    info!(shard = self.shard, %leadership, "the log refused a proposal, which ends this office");
+                    info!(shard = self.shard, %leadership, "the Raft log rejected a proposal; deactivating this home");
                 }
                 self.driver.refused(leadership, self.moment());
             }
@@ -255,7 +255,7 @@ impl ShardTask {
         self.streams.sweep().into_iter().for_each(|stream_id| self.driver.left(stream_id));
         let at = self.moment();
         if self.driver.is_stuck(at.now) {
-            warn!(name: "home_stuck", shard = self.shard, "the log has committed nothing for too long; this home begins again");
+            warn!(name: "home_stuck", shard = self.shard, "timed out waiting for the Raft log to commit; reactivating this home");
             self.proposed_at.clear();
         }
         self.driver.tick(at);
@@ -294,7 +294,7 @@ impl ShardTask {
             self.leadership = self.driver.leadership();
             self.proposed_at.clear();
             if let Some(leadership) = self.leadership {
-                info!(name: "home_taken", shard = self.shard, %leadership, "this node becomes the home");
+                info!(name: "home_taken", shard = self.shard, %leadership, "this node is becoming the shard's home");
             }
         }
         while let Some(output) = self.driver.next_output() {

@@ -9,7 +9,7 @@ pub fn spawn(what: &'static str, task: impl Future<Output = ()> + Send + 'static
     let running = tokio::spawn(task);
     tokio::spawn(async move {
         if running.await.is_err_and(|ended| ended.is_panic()) {
-            error!(name: "task_panicked", "{what} has panicked; this process ends");
+            error!(name: "task_panicked", "{what} panicked; aborting the process");
             std::process::abort();
         }
     });

@@ -41,7 +41,7 @@ pub async fn accept(listener: TcpListener, terms: Arc<Terms>, places: Places, fa
         match accepted {
             Ok((tcp, peer)) => admit(tcp, peer, &door, &connections),
             Err(error) => {
-                warn!(name: "accept_failed", %error, "could not accept the connection of a client; trying again");
+                warn!(name: "accept_failed", %error, "could not accept a client connection; retrying");
                 pause_if_exhausted(&error).await;
             }
         }

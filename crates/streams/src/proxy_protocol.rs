@@ -57,28 +57,28 @@ pub fn progress(header: &[u8]) -> Result<Progress, NoHeader> {
         None => Ok(Progress::Lacks(SIGNATURE.len() - header.len())),
         Some(SIGNATURE) => binary(header),
         Some(beginning) if beginning.starts_with(b"PROXY ") => text(header),
-        Some(_) => Err(NoHeader("it begins with something else")),
+        Some(_) => Err(NoHeader("the signature is missing")),
     }
 }
 
 fn text(header: &[u8]) -> Result<Progress, NoHeader> {
     let Some(line) = header.strip_suffix(b"\r\n") else {
         return match header {
-            _ if header.len() >= LINE_BYTES_MAX || header.contains(&b'\n') => Err(NoHeader("its line has no end")),
+            _ if header.len() >= LINE_BYTES_MAX || header.contains(&b'\n') => Err(NoHeader("the line does not end with CRLF")),
             [.., b'\r'] => Ok(Progress::Lacks(1)),
             _ => Ok(Progress::Lacks(2.min(LINE_BYTES_MAX - header.len()))),
         };
     };
-    let line = str::from_utf8(line).map_err(|_| NoHeader("its line is not ASCII"))?;
+    let line = str::from_utf8(line).map_err(|_| NoHeader("the line is not ASCII"))?;
     let words: Vec<&str> = line.split(' ').collect();
     let client = match words[..] {
         // Whatever follows has no meaning.
         ["PROXY", "UNKNOWN", ..] => return Ok(Progress::Client(None)),
         ["PROXY", "TCP4", client, balancer, port, other] => addresses::<Ipv4Addr>(client, balancer, port, other),
         ["PROXY", "TCP6", client, balancer, port, other] => addresses::<Ipv6Addr>(client, balancer, port, other),
-        _ => return Err(NoHeader("its line names neither TCP4 nor TCP6 with two addresses and two ports")),
+        _ => return Err(NoHeader("the line has neither TCP4 nor TCP6 with two addresses and two ports")),
     };
-    client.map(|client| Progress::Client(Some(client))).ok_or(NoHeader("an address or a port of its line is none"))
+    client.map(|client| Progress::Client(Some(client))).ok_or(NoHeader("an address or a port is invalid"))
 }
 
 /// All four must be good, although only the client's matter.
@@ -100,7 +100,7 @@ fn binary(header: &[u8]) -> Result<Progress, NoHeader> {
     let is_local = match version_and_command {
         0x20 => true,
         0x21 => false,
-        _ => return Err(NoHeader("its version or its command is unknown")),
+        _ => return Err(NoHeader("unknown version or command")),
     };
     let length = usize::from(u16::from_be_bytes([high, low]));
     if length > REST_BYTES_MAX {
@@ -119,7 +119,7 @@ fn binary(header: &[u8]) -> Result<Progress, NoHeader> {
         0x21 => v6(rest).map(Some),
         // Not specified, or a Unix socket on the balancer's machine.
         0x00 | 0x31 => Some(None),
-        _ => return Err(NoHeader("it is not about a TCP connection")),
+        _ => return Err(NoHeader("the transport protocol is not TCP")),
     };
     client.map(Progress::Client).ok_or(NoHeader("it is too short for its addresses"))
 }
@@ -139,7 +139,7 @@ fn v6(rest: &[u8]) -> Option<SocketAddr> {
 
 impl fmt::Display for NoHeader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "this is no header of the PROXY protocol: {}", self.0)
+        write!(f, "invalid PROXY protocol header: {}", self.0)
     }
 }
 

@@ -33,7 +33,7 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
         return for_service(requests, &to, stanza, rooms_max).await;
     }
     if to.domain() != hub.domain.domain() {
-        let text = format!("\"{}\" is not served here, and there is no way to other servers", to.domain());
+        let text = format!("\"{}\" is not served here, and federation is not supported", to.domain());
         return requests.reply(stanza.error_reply(&StanzaError::new(Condition::RemoteServerNotFound).text(text)));
     }
     if to.local().is_none() {

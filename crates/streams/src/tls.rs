@@ -106,21 +106,21 @@ impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TlsError::Unreadable(path, cause) => write!(f, "{} cannot be read: {cause}", path.display()),
-            TlsError::Utf16(path) => write!(f, "{} is a text in UTF-16; save it as UTF-8 or ASCII", path.display()),
+            TlsError::Utf16(path) => write!(f, "{} is encoded in UTF-16; save it as UTF-8 or ASCII", path.display()),
             TlsError::NotPem(path, pem::Error::MissingSectionEnd { .. }) => {
-                write!(f, "{} is not a PEM file: a section has no end; is the file complete?", path.display())
+                write!(f, "{} is not a PEM file: an END line is missing; check whether the file is truncated", path.display())
             }
             TlsError::NotPem(path, cause) => write!(f, "{} is not a PEM file: {cause}", path.display()),
             TlsError::NoCertificate(path) => {
-                write!(f, "{} holds no certificate; one begins with -----BEGIN CERTIFICATE-----", path.display())
+                write!(f, "{} holds no certificate; expected -----BEGIN CERTIFICATE-----", path.display())
             }
             TlsError::NoKey(path) => {
-                write!(f, "{} holds no private key; one begins with -----BEGIN PRIVATE KEY-----", path.display())
+                write!(f, "{} holds no private key; expected -----BEGIN PRIVATE KEY-----", path.display())
             }
             TlsError::EncryptedKey(path) => write!(
                 f,
-                "the private key in {0} is encrypted, and a server that starts by itself has nobody to ask for its password; write it without \
-                 one: openssl pkey -in {0} -out NEW-FILE",
+                "the private key in {0} is encrypted, which is not supported; decrypt it with: openssl pkey -in {0} -out \
+                 NEW-FILE",
                 path.display()
             ),
             TlsError::UnusableKey(path, cause) => write!(f, "the private key in {} cannot be used: {cause}", path.display()),
@@ -128,7 +128,7 @@ impl fmt::Display for TlsError {
                 write!(f, "the certificate in {} cannot be used: {cause}", path.display())
             }
             TlsError::KeyOfAnother(CertificateFiles { certificate, key }) => {
-                write!(f, "the private key in {} does not belong to the certificate in {}", key.display(), certificate.display())
+                write!(f, "the private key in {} does not match the certificate in {}", key.display(), certificate.display())
             }
         }
     }

@@ -58,10 +58,10 @@ impl Farewells {
         let client = client.to_canonical();
         let error = if why == TurnedAway::AddressMax {
             self.0.address_full.note((client, max), log_address_full);
-            (StreamCondition::PolicyViolation, "your address has all the connections that it may have; close one")
+            (StreamCondition::PolicyViolation, "too many connections from your address; close one")
         } else {
             self.0.full.note((client, max), log_full);
-            (StreamCondition::ResourceConstraint, "this server has all the connections that it can take; try again later")
+            (StreamCondition::ResourceConstraint, "the server has reached its maximum number of connections; try again later")
         };
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
         let (error, terms) = (StreamError::new(error.0).text(error.1), terms.clone());
@@ -103,8 +103,8 @@ fn log_address_full((address, max): &(IpAddr, usize), number: u64) {
         %address,
         setting = "connections_per_address_max",
         number,
-        "turned away: this address has {max} connections, as many as `connections_per_address_max` allows. If it is a balancer, \
-         let it send the PROXY protocol, and name it in `proxy_protocol_from`"
+        "connection rejected: this address has reached `connections_per_address_max` ({max}). If it is a load balancer, enable \
+         the PROXY protocol on it and add it to `proxy_protocol_from`"
     );
 }
 
@@ -114,7 +114,7 @@ fn log_full((address, max): &(IpAddr, usize), number: u64) {
         %address,
         setting = "connections_max",
         number,
-        "turned away: there are {max} connections, as many as `connections_max` allows"
+        "connection rejected: the node has reached `connections_max` ({max})"
     );
 }
 
@@ -124,6 +124,6 @@ fn log_no_header((address, cause): &(IpAddr, String), number: u64) {
         %address,
         setting = "proxy_protocol_from",
         number,
-        "turned away: `proxy_protocol_from` names this balancer, but its connection does not begin with the PROXY protocol: {cause}"
+        "connection rejected: this load balancer is in `proxy_protocol_from`, but did not send a PROXY protocol header: {cause}"
     );
 }

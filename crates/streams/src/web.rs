@@ -33,21 +33,21 @@ pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Re
             return Some(refusal(
                 "431 Request Header Fields Too Large",
                 "",
-                &format!("a request has at most {HEAD_BYTES_MAX} bytes"),
+                &format!("the request exceeds the maximum of {HEAD_BYTES_MAX} bytes"),
             ));
         }
-        Err(cause) => return Some(refusal("400 Bad Request", "", &format!("this is no request of HTTP/1.1: {cause}"))),
+        Err(cause) => return Some(refusal("400 Bad Request", "", &format!("invalid HTTP/1.1 request: {cause}"))),
     };
     Some(match (request.method, request.path.and_then(|path| path.split('?').next()).map(|path| path.trim_end_matches('/'))) {
         (Some("GET"), Some(PATH)) => upgrade(&request, length, settings),
         (Some("GET"), Some(path @ ("/.well-known/host-meta" | "/.well-known/host-meta.json"))) => {
             match settings.url.clone().or_else(|| url_at_host(&request, is_secure)) {
                 Some(url) => host_meta(&url, path.ends_with(".json")),
-                None => refusal("400 Bad Request", "", "Host: it is missing, or no host"),
+                None => refusal("400 Bad Request", "", "the Host header is missing or invalid"),
             }
         }
         (Some("GET"), _) => refusal("404 Not Found", "", &format!("XMPP clients connect to {PATH} by WebSocket")),
-        _ => refusal("405 Method Not Allowed", "Allow: GET\r\n", "there is only GET"),
+        _ => refusal("405 Method Not Allowed", "Allow: GET\r\n", "only GET is allowed"),
     })
 }
 
@@ -60,18 +60,18 @@ fn values<'a>(request: &'a Request, name: &'a str) -> impl Iterator<Item = &'a s
 fn upgrade(request: &Request, length: usize, settings: &WebSocket) -> Response {
     let has = |name, wanted: &str| values(request, name).any(|value| value.eq_ignore_ascii_case(wanted));
     if !(has("Upgrade", "websocket") && has("Connection", "upgrade") && has("Sec-WebSocket-Version", "13")) {
-        let text = "XMPP clients connect here by WebSocket, version 13. A proxy has to pass on Upgrade and Connection";
+        let text = "this endpoint requires WebSocket version 13. A proxy must forward the Upgrade and Connection headers";
         return refusal("426 Upgrade Required", "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n", text);
     }
     if !has("Sec-WebSocket-Protocol", "xmpp") {
-        return refusal("400 Bad Request", "", "Sec-WebSocket-Protocol: it has to name xmpp (RFC 7395)");
+        return refusal("400 Bad Request", "", "Sec-WebSocket-Protocol must include xmpp (RFC 7395)");
     }
     let is_listed = |origin: &str| settings.origins.iter().any(|listed| listed.eq_ignore_ascii_case(origin));
     if !settings.origins.is_empty() && !values(request, "Origin").all(is_listed) {
-        return refusal("403 Forbidden", "", "Origin: `websocket_origins` does not name the site of this page");
+        return refusal("403 Forbidden", "", "this Origin is not listed in `websocket_origins`");
     }
     let Some(accept) = values(request, "Sec-WebSocket-Key").next().and_then(web_socket::accept) else {
-        return refusal("400 Bad Request", "", "Sec-WebSocket-Key: it has to be 16 bytes in base64");
+        return refusal("400 Bad Request", "", "Sec-WebSocket-Key must be 16 bytes in base64");
     };
     let text = format!(
         "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
@@ -127,16 +127,20 @@ mod tests {
             ("", "", "101"),
             ("Origin:", "Other:", "101"),
             ("Ours", "ours.elsewhere", "403"),
-            (", xmpp", "", "has to name xmpp"),
+            (", xmpp", "", "must include xmpp"),
             ("13", "8", "426"),
             ("dGhl", "", "16 bytes"),
             ("GET", "POST", "405"),
-            ("GET", "<stream", "no request"),
+            ("GET", "<stream", "invalid HTTP/1.1 request"),
             ("xmpp-websocket", "", "404"),
             ("\r\n\r\n", &"a".repeat(HEAD_BYTES_MAX), "431"),
             ("xmpp-websocket", ".well-known/host-meta", "href='wss://h:1/xmpp-websocket'"),
             ("xmpp-websocket", ".well-known/host-meta.json", r#""href":"wss://h:1/xmpp-websocket""#),
-            ("xmpp-websocket?room=a HTTP/1.1\r\nHost: ", ".well-known/host-meta HTTP/1.1\r\nHost: '", "no host"),
+            (
+                "xmpp-websocket?room=a HTTP/1.1\r\nHost: ",
+                ".well-known/host-meta HTTP/1.1\r\nHost: '",
+                "Host header is missing or invalid",
+            ),
         ] {
             let response = respond(UPGRADE.replace(part, instead).as_bytes(), &settings, true).unwrap();
             assert!(response.text.contains(expected), "{expected}: {}", response.text);

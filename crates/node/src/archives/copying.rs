@@ -105,13 +105,14 @@ impl Archives {
 
     async fn replica(&self, raft: &Node, shard: u16, node: NodeId) -> Result<Replica, String> {
         if node == raft.id() {
-            let found = self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("no replica of this shard is here")?;
+            let found =
+                self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
             return Ok(Replica::here(node, found));
         }
-        let channel = raft.channel(node).ok_or("it is no peer any more")?;
+        let channel = raft.channel(node).ok_or("it is no longer a peer")?;
         let mut client = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
         let asked = timeout(ANSWER_MAX, client.list(wire::ListRequest { shard: shard.into() })).await;
-        let has = asked.map_err(|_| "no answer")?.map_err(|status| status.message().to_owned())?.into_inner();
+        let has = asked.map_err(|_| "request timed out")?.map_err(|status| status.message().to_owned())?.into_inner();
         Ok(Replica::of(node, Way::There(client), has))
     }
 }
@@ -187,7 +188,7 @@ impl<'a> Copying<'a> {
     async fn read(&mut self, at: usize, name: &str) -> Result<Vec<Record>, Unreceived> {
         let damaged = |why: String| Unreceived { why, is_damaged: true };
         let Replica { way, segments, .. } = &mut self.replicas[at];
-        let segment = segments.get(name).ok_or_else(|| damaged("it lacks it".to_owned()))?;
+        let segment = segments.get(name).ok_or_else(|| damaged("the segment is missing".to_owned()))?;
         let read = match way {
             Way::Here(reader) => {
                 let (reader, name) = (reader.clone(), name.to_owned());

@@ -64,9 +64,10 @@ pub(super) fn list(Found { reader, last }: &Found) -> wire::ListReply {
 
 impl Archives {
     async fn find_for_peer(&self, shard: u32) -> Result<Found, Status> {
-        let shard = u16::try_from(shard).map_err(|_| Status::not_found("there is no such shard"))?;
-        let found = self.ask(|found| Job::Find { shard, found }).await.ok_or_else(|| Status::unavailable("the node ends"))?;
-        found.ok_or_else(|| Status::not_found("no replica of this shard is here"))
+        let shard = u16::try_from(shard).map_err(|_| Status::not_found("unknown shard"))?;
+        let found =
+            self.ask(|found| Job::Find { shard, found }).await.ok_or_else(|| Status::unavailable("the node is shutting down"))?;
+        found.ok_or_else(|| Status::not_found("this node has no replica of the shard"))
     }
 
     /// Fetches what this node lacks, for as long as the node runs.
@@ -86,8 +87,9 @@ impl Archives {
                     if pause == PAUSE_MAX {
                         warn!(
                             name: "archive_unhealed", shard, damaged = ?lack.damaged, missing_upto = lack.upto,
-                            "no other node gives what the archive lacks. If none has it, stop the node that has the most, and run \
-                             `conclave cluster accept-loss --archives` there"
+                            "cannot fetch the missing or damaged part of the archive from any other node. If no node has it, \
+                             stop the node with the most complete archive and run `conclave cluster accept-loss --archives` \
+                             there"
                         );
                     }
                     pauses.insert(shard, (Instant::now() + pause, PAUSE_MAX.min(2 * pause)));
@@ -104,7 +106,7 @@ impl Archives {
             let Some(channel) = cluster.raft().channel(NodeId(node.into())) else { continue };
             match self.fetch(shard, lack, channel, &mut whole).await {
                 Ok(()) => {
-                    info!(name: "archive_fetched", shard, "the archive is whole again, with the help of node {node}");
+                    info!(name: "archive_fetched", shard, "the archive is complete again; fetched from node {node}");
                     return true;
                 }
                 Err(why) => debug!(shard, node, "cannot fetch the archive: {why}"),
@@ -118,9 +120,9 @@ impl Archives {
         // A piece is smaller than what the connection takes.
         let mut peer = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
         let asked = timeout(ANSWER_MAX, peer.list(wire::ListRequest { shard: shard.into() })).await;
-        let has = asked.map_err(|_| "no answer".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
+        let has = asked.map_err(|_| "request timed out".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
         check_reach(&has, lack)?;
-        let here = self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("no replica of this shard is here")?;
+        let here = self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
         let here: BTreeMap<String, u64> = here.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
@@ -129,11 +131,13 @@ impl Archives {
             let file = self.dir.join(format!("{shard}.fetched"));
             receive(&mut peer, shard, segment, &file).await.map_err(|unreceived| unreceived.why)?;
             let name = segment.name.clone();
-            self.ask(|adopted| Job::Adopt { shard, name, file, adopted }).await.ok_or("the node ends")??;
+            self.ask(|adopted| Job::Adopt { shard, name, file, adopted }).await.ok_or("the node is shutting down")??;
         }
         whole.extend(has.segments.iter().map(|segment| segment.name.clone()));
         check_all_came(&has, lack, whole)?;
-        self.ask(|done| Job::Complete { shard, upto: lack.upto, done }).await.ok_or_else(|| "the node ends".to_owned())
+        self.ask(|done| Job::Complete { shard, upto: lack.upto, done })
+            .await
+            .ok_or_else(|| "the node is shutting down".to_owned())
     }
 }
 
@@ -144,10 +148,10 @@ fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
 /// Whether the segments of a peer begin and end where they do on whole replicas, and reach far enough.
 fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
     if has.missing.is_some() {
-        return Err("it lacks a part itself".to_owned());
+        return Err("the peer's archive is incomplete too".to_owned());
     }
     if lack.upto.is_some_and(|upto| has.last < upto) {
-        return Err(format!("it has the archive up to {}", has.last));
+        return Err(format!("the peer's archive ends at entry {}", has.last));
     }
     Ok(())
 }
@@ -155,10 +159,10 @@ fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
 fn check_all_came(has: &wire::ListReply, lack: &Lack, whole: &BTreeSet<String>) -> Result<(), String> {
     let first = |name: &str| name.split('.').next().and_then(|first| first.parse().ok()).unwrap_or(0);
     if let Some(name) = has.damaged.iter().find(|name| is_wanted(lack, name, first(name)) && !whole.contains(*name)) {
-        return Err(format!("its {name} is damaged"));
+        return Err(format!("the peer's segment {name} is damaged"));
     }
     match lack.damaged.iter().find(|name| !whole.contains(*name)) {
-        Some(name) => Err(format!("it has no {name}")),
+        Some(name) => Err(format!("the peer has no segment {name}")),
         None => Ok(()),
     }
 }
@@ -187,14 +191,15 @@ pub(super) async fn receive(
     let mut offset = 0;
     while offset < segment.bytes {
         let request = wire::ReadRequest { shard: shard.into(), name: segment.name.clone(), offset };
-        let piece = timeout(ANSWER_MAX, peer.read(request)).await.map_err(|_| Unreceived::passing("no answer".to_owned()))?;
+        let piece =
+            timeout(ANSWER_MAX, peer.read(request)).await.map_err(|_| Unreceived::passing("request timed out".to_owned()))?;
         let refused =
             |status: Status| Unreceived { why: status.message().to_owned(), is_damaged: status.code() == Code::NotFound };
         let mut bytes = piece.map_err(refused)?.into_inner().bytes;
         // The newest segment has grown since.
         bytes.truncate(usize::try_from(segment.bytes - offset).unwrap_or(usize::MAX));
         if bytes.is_empty() {
-            let why = format!("{} ends at {offset}, and should have {} bytes", segment.name, segment.bytes);
+            let why = format!("{} is truncated at byte {offset}; expected {} bytes", segment.name, segment.bytes);
             return Err(Unreceived::passing(why));
         }
         file.write_all(&bytes).map_err(failed)?;
@@ -222,14 +227,17 @@ mod tests {
         let damaged = Lack { upto: None, damaged: vec![name(50)] };
         assert_eq!((check(&whole, &missing), check(&whole, &damaged)), (Ok(()), Ok(())));
         let lacks = |has: wire::ListReply, lack: &Lack| check(&has, lack).unwrap_err();
-        assert_eq!(lacks(wire::ListReply { missing: Some(3), ..whole.clone() }, &damaged), "it lacks a part itself");
-        assert_eq!(lacks(wire::ListReply { last: 59, ..whole.clone() }, &missing), "it has the archive up to 59");
+        assert_eq!(
+            lacks(wire::ListReply { missing: Some(3), ..whole.clone() }, &damaged),
+            "the peer's archive is incomplete too"
+        );
+        assert_eq!(lacks(wire::ListReply { last: 59, ..whole.clone() }, &missing), "the peer's archive ends at entry 59");
         let hurt = wire::ListReply { damaged: vec![name(1)], segments: whole.segments[1..].to_vec(), ..whole.clone() };
-        assert_eq!(lacks(hurt.clone(), &missing), format!("its {} is damaged", name(1)));
+        assert_eq!(lacks(hurt.clone(), &missing), format!("the peer's segment {} is damaged", name(1)));
         assert_eq!(check(&hurt, &damaged), Ok(()), "it still has what is damaged here");
         assert_eq!(check_all_came(&hurt, &missing, &[name(1), name(50)].into()), Ok(()), "another peer has given it");
         let shorter = wire::ListReply { segments: whole.segments[..1].to_vec(), ..whole.clone() };
-        assert_eq!(lacks(shorter, &damaged), format!("it has no {}", name(50)));
+        assert_eq!(lacks(shorter, &damaged), format!("the peer has no segment {}", name(50)));
         let forgotten = wire::ListReply { segments: Vec::new(), ..whole };
         assert_eq!(check(&forgotten, &missing), Ok(()), "everything was too old to be kept");
     }

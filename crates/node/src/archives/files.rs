@@ -36,7 +36,7 @@ impl Files {
         let (dir, archive) = self.of(shard);
         let has = archive.last().map_or(0, |(index, _)| index);
         if archived > has {
-            archive.set_missing(Some(archived)).unwrap_or_else(|cause| stop(dir, "mark what is missing in", &cause));
+            archive.set_missing(Some(archived)).unwrap_or_else(|cause| stop(dir, "record a gap in the archive in", &cause));
             info!(name: "archive_lacks", shard, "the archive ends at entry {has}; messages up to {archived} will be fetched");
         }
     }
@@ -60,9 +60,10 @@ impl Files {
     pub fn tend(&mut self, shard: u16, before: Option<Timestamp>) {
         let (dir, archive) = self.of(shard);
         if let Some(before) = before {
-            let gone = archive.forget_before(before.0).unwrap_or_else(|cause| stop(dir, "delete old archives in", &cause));
+            let gone =
+                archive.forget_before(before.0).unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
             if gone > 0 {
-                info!(shard, "{gone} files of the archive were older than `archive_days`, and are deleted");
+                info!(shard, "deleted {gone} archive files older than `archive_days`");
             }
         }
         // Damage is fetched again from another node.
@@ -121,7 +122,7 @@ impl Files {
         let (dir, archive) = self.of(shard);
         if upto.is_some() && archive.missing() == upto {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
-            archive.close_gap().unwrap_or_else(|cause| stop(dir, "mark an archive as whole in", &cause));
+            archive.close_gap().unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
         }
     }
 
@@ -138,6 +139,6 @@ impl Files {
 
 /// Ends the process, as for the log: after a write that failed nobody knows what is on the disk.
 fn stop(dir: &Path, what: &str, cause: &dyn Display) -> ! {
-    error!(name: "disk_failed", "could not {what} {}: {cause}; this process ends. Mend the disk, then start again", dir.display());
+    error!(name: "disk_failed", "could not {what} {}: {cause}; exiting. Repair the disk, then restart the node", dir.display());
     std::process::exit(EXIT_IO)
 }

@@ -73,7 +73,8 @@ async fn obtain<'a>(
     }
     let archived = state.pairs().find_map(|pair| pair.ok().and_then(|(key, value)| archived_in(&key, &value))).unwrap_or(0);
     let copying = archives.copy(raft, shard, &voters, (state.index(), archived)).await;
-    let copying = copying.map_err(|said| format!("no node gives the archive of {}: {said}. Try again", name_of(group)))?;
+    let copying = copying
+        .map_err(|said| format!("cannot read the archive of {} from any node: {said}. Retry the backup", name_of(group)))?;
     Ok((state, Some(copying)))
 }
 
@@ -95,8 +96,8 @@ async fn write<W: Write + Send + 'static>(
 
 fn leaderless(group: GroupId, said: &str) -> String {
     format!(
-        "{} cannot be read, because no node leads its group: {said}. Start the missing nodes, and try again; if most of them are lost \
-         for good, use `conclave backup salvage`",
+        "{} cannot be read, because its Raft group has no leader: {said}. Start the missing nodes and retry; if a majority is \
+         permanently lost, use `conclave backup salvage`",
         name_of(group)
     )
 }

@@ -56,10 +56,13 @@ pub(crate) const META: GroupId = GroupId(0);
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// It is something else.
-    #[error("is no backup of Conclave")]
+    #[error("is not a Conclave backup")]
     Strange,
     /// A later version made it.
-    #[error("was made by Conclave {version}, and this is Conclave {}: use that version, or a later one", env!("CARGO_PKG_VERSION"))]
+    #[error(
+        "was created by Conclave {version}, but this is Conclave {}: use that version or a later one",
+        env!("CARGO_PKG_VERSION")
+    )]
     Newer {
         /// The version.
         version: String,
@@ -73,13 +76,13 @@ pub enum BackupError {
         reason: String,
     },
     /// It has no end.
-    #[error("is not complete: it ends in {place}. Was it copied to the end?")]
+    #[error("is truncated: it ends in {place}. Check that it was copied completely")]
     Cut {
         /// A group, for people.
         place: String,
     },
     /// The node that made it could not go on.
-    #[error("is not complete: {0}")]
+    #[error("is incomplete: {0}")]
     Failed(String),
     /// The system does not let us.
     #[error("cannot be read: {0}")]

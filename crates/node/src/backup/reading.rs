@@ -56,7 +56,7 @@ impl<R: Read> Reader<R> {
     /// # Errors
     /// It is none, or one that this version cannot read.
     pub fn open(from: R) -> Result<(Head, Reader<R>), BackupError> {
-        let mut reader = Reader { from, digest: Sha256::new(), place: "its beginning".to_owned(), groups: 0 };
+        let mut reader = Reader { from, digest: Sha256::new(), place: "its header".to_owned(), groups: 0 };
         let magic = reader.read(MAGIC.len()).map_err(|error| match error {
             BackupError::Cut { .. } => BackupError::Strange,
             other => other,
@@ -64,7 +64,7 @@ impl<R: Read> Reader<R> {
         if magic != MAGIC {
             return Err(BackupError::Strange);
         }
-        let Part::Head(head) = reader.part()? else { return Err(reader.damaged("it does not begin with its head")) };
+        let Part::Head(head) = reader.part()? else { return Err(reader.damaged("the header is missing")) };
         if head.format > FORMAT || head.feature_level > FEATURE_LEVEL {
             return Err(BackupError::Newer { version: head.version });
         }
@@ -87,14 +87,14 @@ impl<R: Read> Reader<R> {
                 Ok(Some(Section::Group(Group { group: GroupId(group), index })))
             }
             Part::End(wire::End { groups }) if groups == self.groups => Ok(None),
-            Part::End(_) => Err(self.damaged("a group is missing after it")),
-            _ => Err(self.damaged("its parts are not in order")),
+            Part::End(_) => Err(self.damaged("the next group is missing")),
+            _ => Err(self.damaged("its parts are out of order")),
         }
     }
 
     fn record(&self, record: wire::Record) -> Result<Record, BackupError> {
         let wire::Record { index, part, time_ms, owner, kind, id_hash, body } = record;
-        let kind = u8::try_from(kind).map_err(|_| self.damaged("a record of the archive is of no known kind"))?;
+        let kind = u8::try_from(kind).map_err(|_| self.damaged("an archive record has an unknown kind"))?;
         Ok(Record { index, part, time_ms, owner, kind, id_hash, body: body.into() })
     }
 
@@ -115,7 +115,7 @@ impl<R: Read> Reader<R> {
                 }
                 Ok(Part::GroupEnd(said)) if said == end => None,
                 Ok(Part::GroupEnd(_)) => Some(vec![Err(self.damaged("some of its records are missing"))]),
-                Ok(_) => Some(vec![Err(self.damaged("its parts are not in order"))]),
+                Ok(_) => Some(vec![Err(self.damaged("its parts are out of order"))]),
                 Err(error) => Some(vec![Err(error)]),
             }
         });
@@ -127,7 +127,10 @@ impl<R: Read> Reader<R> {
         let mut more = [0];
         match self.from.read(&mut more) {
             Ok(0) => Ok(()),
-            Ok(_) => Err(BackupError::Damaged { place: "its end".to_owned(), reason: "something follows".to_owned() }),
+            Ok(_) => Err(BackupError::Damaged {
+                place: "its end".to_owned(),
+                reason: "unexpected data follows the end marker".to_owned(),
+            }),
             Err(cause) => Err(BackupError::Read(cause)),
         }
     }
@@ -137,15 +140,15 @@ impl<R: Read> Reader<R> {
         length.copy_from_slice(&self.read(4)?);
         let length = u32::from_be_bytes(length) as usize;
         if length > PART_BYTES_MAX {
-            return Err(self.damaged("a part is longer than any can be"));
+            return Err(self.damaged("a part exceeds the maximum length"));
         }
         let part = self.read(length)?;
         let digest = self.digest.clone().finalize();
         if self.read(DIGEST_BYTES)? != digest[..] {
-            return Err(self.damaged("a checksum is wrong"));
+            return Err(self.damaged("checksum mismatch"));
         }
         let part = wire::Part::decode(Bytes::from(part)).ok().and_then(|part| part.part);
-        match part.ok_or_else(|| self.damaged("a part cannot be read"))? {
+        match part.ok_or_else(|| self.damaged("a part cannot be decoded"))? {
             Part::Failed(why) => Err(BackupError::Failed(why)),
             part => Ok(part),
         }

@@ -19,21 +19,24 @@ use crate::membership::raft_dir;
 #[derive(Debug, thiserror::Error)]
 pub enum SalvageError {
     /// A node runs. It may have more than its directory shows.
-    #[error("a node runs with the directory {}: stop it first", .0.display())]
+    #[error("a running node is using the directory {}: stop it first", .0.display())]
     Runs(PathBuf),
     /// It may be the one that has the most.
-    #[error("{} cannot be read: {}. Is its disk mounted? To go on without it, leave it out", .0.display(), .1)]
+    #[error("{} cannot be read: {}. Is its disk mounted? To continue without it, leave it out", .0.display(), .1)]
     Unreadable(PathBuf, String),
     /// The directories do not belong together.
-    #[error("{} belongs to the cluster {}, and {} to {}: name only directories of one cluster", .0.display(), .1, .2.display(), .3)]
+    #[error(
+        "{} belongs to the cluster {}, and {} to {}: all directories must be from the same cluster",
+        .0.display(), .1, .2.display(), .3
+    )]
     Mixed(PathBuf, String, PathBuf, String),
     /// No directory can tell which accounts and shards there were.
     #[error("none of these directories has the accounts and settings")]
     NoMeta,
     /// Rooms would be lost.
     #[error(
-        "in none of these directories: {}. Look for the directories of those nodes; to go on without the rooms of these shards, add \
-         --without-shards {}",
+        "missing from all of these directories: {}. Add the directories of those nodes; to continue without the rooms of these \
+         shards, add --without-shards {}",
         .0.iter().map(|(shard, nodes)| format!("shard {shard}, which was on {nodes}")).collect::<Vec<_>>().join("; "),
         .0.keys().map(u16::to_string).collect::<Vec<_>>().join(",")
     )]
@@ -59,7 +62,7 @@ struct Found {
 pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn FnMut(String)) -> Result<(), SalvageError> {
     let found = open(dirs, say)?;
     let Folded { state: meta, index } = best(&found, META, say, folding::meta).ok_or(SalvageError::NoMeta)?;
-    say(format!("{}: to entry {index}", name_of(META)));
+    say(format!("{}: recovered up to entry {index}", name_of(META)));
     let shards = shards(&meta, &found);
     let is_lost = |shard: &u16| !found.iter().any(|found| found.stopped.replicas().contains_key(&group_of(*shard)));
     check_missing(&meta, without, shards.iter().copied().filter(is_lost))?;
@@ -70,13 +73,13 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
         let group = group_of(shard);
         match best(&found, group, say, folding::shard) {
             Some(FoldedShard { folded: Folded { state, index }, time, archived }) => {
-                say(format!("{}: to entry {index}, of {time}", name_of(group)));
+                say(format!("{}: recovered up to entry {index}, written at {time}", name_of(group)));
                 if meta.feature_level() >= archive::SINCE_LEVEL {
                     let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
                     let archive = (index, state.archived());
                     let damaged = write_archive(&mut writer, group, Remains::of(dirs)?, archive, &archived)?;
                     damaged.iter().for_each(|file| {
-                        say(format!("{} is damaged; another directory may have what is lost in it", file.display()))
+                        say(format!("{} is damaged; another directory may have the lost records", file.display()))
                     });
                 }
                 writer.group(group, index, folding::pairs(state.freeze()))?;
@@ -251,7 +254,13 @@ mod tests {
         assert!(refused.contains("shard 1, which was on node 7.") && refused.ends_with("--without-shards 1"), "{refused}");
         let (contents, said) = salvaged(&dirs, &[1]).unwrap();
         assert_eq!(contents.groups.into_iter().collect::<Vec<_>>(), [META, group_of(0)]);
-        assert_eq!(said, ["the accounts and settings: to entry 5", "shard 0: to entry 6, of 1970-01-01T00:00:00.000Z"]);
+        assert_eq!(
+            said,
+            [
+                "the accounts and settings: recovered up to entry 5",
+                "shard 0: recovered up to entry 6, written at 1970-01-01T00:00:00.000Z"
+            ]
+        );
     }
 
     #[test]

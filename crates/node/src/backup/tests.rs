@@ -85,12 +85,12 @@ fn faults_are_named_with_their_place() {
     let whole = written(&head());
     let mut flipped = whole.clone();
     flipped[whole.len() - 5000] ^= 1;
-    assert_eq!(said(&flipped), "is damaged in shard 1: a checksum is wrong. Use another backup");
-    assert_eq!(said(&whole[..whole.len() - 5000]), "is not complete: it ends in shard 1. Was it copied to the end?");
-    assert_eq!(said(b"PK"), "is no backup of Conclave");
-    assert_eq!(said(&[b'x'; 100]), "is no backup of Conclave");
+    assert_eq!(said(&flipped), "is damaged in shard 1: checksum mismatch. Use another backup");
+    assert_eq!(said(&whole[..whole.len() - 5000]), "is truncated: it ends in shard 1. Check that it was copied completely");
+    assert_eq!(said(b"PK"), "is not a Conclave backup");
+    assert_eq!(said(&[b'x'; 100]), "is not a Conclave backup");
     let newer = written(&Head { feature_level: 1000, ..head() });
-    assert!(said(&newer).starts_with("was made by Conclave 9.8.7, and this is Conclave "), "{}", said(&newer));
+    assert!(said(&newer).starts_with("was created by Conclave 9.8.7, but this is Conclave "), "{}", said(&newer));
     let mut told = Vec::new();
     Writer::begin(&mut told, &head()).unwrap().fail("nobody leads shard 1".to_owned()).unwrap();
     assert_eq!(said(&told), "is not complete: nobody leads shard 1");

@@ -67,13 +67,15 @@ impl Attending {
             let _ = shard.send(ToShard::Word { stream_id, edge: me, word: ToHome::Attend(attend) });
             return Ok(Attending::Here { shard, edge: me, stream_id, said });
         }
-        let channel = raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("this node does not know that node"))?;
+        let channel =
+            raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("the target node is not a known peer"))?;
         let (words, receiver) = mpsc::unbounded_channel();
         let _ = words.send(Bytes::from(ToHome::Attend(attend).encode()));
         let mut grpc = Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let request = tonic::Request::new(UnboundedReceiverStream::new(receiver));
         let call = grpc.streaming(request, PathAndQuery::from_static(ATTEND), BytesCodec);
-        let answer = timeout(ACCEPT_MAX, call).await.map_err(|_| Status::deadline_exceeded("the node does not answer"))??;
+        let answer =
+            timeout(ACCEPT_MAX, call).await.map_err(|_| Status::deadline_exceeded("the subscription request timed out"))??;
         Ok(Attending::There { words, said: Box::new(answer.into_inner()), metrics: metrics.clone() })
     }
 
@@ -93,7 +95,10 @@ impl Attending {
                         Some(said)
                     }
                     Err(undecodable) => {
-                        tracing::error!(%undecodable, "cannot read what a shard's home sent; does it run a newer version?");
+                        tracing::error!(
+                            %undecodable,
+                            "cannot decode a message from the shard's home; check whether that node runs a newer version"
+                        );
                         None
                     }
                 }

@@ -12,5 +12,5 @@ pub const SUBSCRIBED_MAX: usize = 20_000;
 /// The node that makes a call, as its connection proves.
 pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Result<u32, tonic::Status> {
     let node = request.extensions().get::<conclave_raft::Caller>().and_then(|caller| u32::try_from(caller.node.0).ok());
-    node.ok_or_else(|| tonic::Status::unauthenticated("only nodes make this call"))
+    node.ok_or_else(|| tonic::Status::unauthenticated("the caller is not a cluster node"))
 }

@@ -44,7 +44,7 @@ impl DeliveryService {
         let node = caller(&request)?;
         let mut words = request.into_inner();
         let Some(ToHome::Attend(attend)) = next_word(&mut words).await? else {
-            return Err(Status::invalid_argument("the first word of an edge is Attend"));
+            return Err(Status::invalid_argument("the first message from an edge must be Attend"));
         };
         let Some(shard) = self.replicas.get(attend.shard) else {
             let gone = ToEdge::NotHome { home: None };
@@ -78,7 +78,7 @@ async fn hear(mut words: Streaming<Bytes>, shard: mpsc::UnboundedSender<ToShard>
             Ok(Some(ToHome::Attend(_)) | None) => break,
             Ok(Some(word)) => word,
             Err(status) => {
-                debug!(%edge, %status, "the stream of an edge broke");
+                debug!(%edge, %status, "the stream from an edge failed");
                 break;
             }
         };
@@ -111,7 +111,7 @@ impl tower::Service<http::Request<Body>> for DeliveryService {
         let service = self.clone();
         Box::pin(async move {
             if request.uri().path() != ATTEND {
-                return Ok(Status::unimplemented("there is no such call").into_http());
+                return Ok(Status::unimplemented("unknown method").into_http());
             }
             let mut grpc = Grpc::new(BytesCodec).max_decoding_message_size(MESSAGE_BYTES_MAX);
             Ok(grpc.streaming(AttendCall(service), request).await)

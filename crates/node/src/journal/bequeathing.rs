@@ -27,7 +27,7 @@ pub(crate) async fn bequeath(hub: &Hub) {
         return journal.closed.cancel();
     }
     if !timeout(BEQUEATHING_MAX, find_heirs(hub)).await.unwrap_or(false) {
-        warn!("no other node has taken over all sessions that can be resumed; their clients have the grace to come back");
+        warn!("could not migrate all resumable sessions to another node; their clients must resume within `detach_grace_ms`");
     }
     let is_kept = timeout(LAST_BATCH_MAX, journal.flush()).await.is_ok() && journal.mode() != Mode::Alone;
     journal.closed.cancel();

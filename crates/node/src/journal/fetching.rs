@@ -57,7 +57,7 @@ impl Peers {
 
     pub(super) fn client(&self, node: u32) -> Result<KeeperClient<Channel>, Status> {
         let channel =
-            self.raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("this node does not know that node"))?;
+            self.raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("the target node is not a known peer"))?;
         Ok(KeeperClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX))
     }
 

@@ -119,10 +119,10 @@ impl Keeper {
                 journals.insert(told.process, Held { journal: Journal::default(), of, by, given: BTreeSet::new() });
             }
             Some((_, last)) if held == Some(last) => {}
-            _ => return Err(Status::aborted("a later stream has the journal")),
+            _ => return Err(Status::aborted("a newer stream has taken over the journal")),
         }
         let held = journals.get_mut(&told.process).filter(|held| held.by == by);
-        let held = held.ok_or_else(|| Status::aborted("the keeper was taken for dead meanwhile"))?;
+        let held = held.ok_or_else(|| Status::aborted("the standby has been declared dead since the stream began"))?;
         stream.last = Some((told.process, batch.number));
         for (session, _) in batch.pages.iter().filter(|(_, page)| page.is_none()) {
             held.given.remove(session);
@@ -153,7 +153,7 @@ impl Keeper {
     }
 
     fn hub(&self) -> Result<Arc<Hub>, Status> {
-        self.0.hub.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("this node does not serve yet"))
+        self.0.hub.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("this node is not serving yet"))
     }
 
     fn journals(&self) -> MutexGuard<'_, BTreeMap<u64, Held>> {
@@ -199,7 +199,7 @@ impl keeper_server::Keeper for Keeper {
     async fn inherit(&self, request: Request<wire::Bequest>) -> Result<Response<wire::Nothing>, Status> {
         let from = caller(&request)?;
         let sessions = request.into_inner().sessions.into_iter().map(read).collect::<Result<_, _>>()?;
-        let (refused, (done, is_done)) = (|| Status::unavailable("this node takes no clients"), oneshot::channel());
+        let (refused, (done, is_done)) = (|| Status::unavailable("this node is not accepting clients"), oneshot::channel());
         self.0.heir.get().ok_or_else(refused)?.send(Bequest { from, sessions, done }).await.map_err(|_| refused())?;
         is_done.await.map_err(|_| refused())?;
         Ok(Response::new(wire::Nothing {}))
@@ -207,6 +207,7 @@ impl keeper_server::Keeper for Keeper {
 }
 
 fn read(session: wire::Session) -> Result<Session, Status> {
-    let jid = FullJid::from_stored(&session.jid).ok_or_else(|| Status::invalid_argument("a session has a full JID"))?;
+    let jid = FullJid::from_stored(&session.jid)
+        .ok_or_else(|| Status::invalid_argument("the session's JID is not a valid full JID"))?;
     Ok(Session { jid, id: session.id })
 }

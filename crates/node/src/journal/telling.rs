@@ -104,7 +104,7 @@ impl Telling {
             }
             next = Instant::now() + BATCH_EVERY;
             if let Err(status) = self.tell(&candidates).await {
-                debug!(%status, "the keeper does not confirm the journal; trying the next node");
+                debug!(%status, "the standby did not acknowledge the session journal; trying the next node");
                 self.failed += 1;
                 if self.failed >= candidates.len() {
                     self.journal.set_mode(Mode::Late, &self.sessions);
@@ -145,7 +145,7 @@ impl Telling {
         };
         let Ok(link) = confirmed else {
             self.patience = (2 * self.patience).min(PATIENCE_MAX);
-            return Err(Status::deadline_exceeded(format!("node {} is late", keeper.node)));
+            return Err(Status::deadline_exceeded(format!("timed out waiting for node {}", keeper.node)));
         };
         self.link = Some(Link { positions, ..link? });
         marks.into_iter().for_each(|mark| mark.confirm());
@@ -166,7 +166,7 @@ impl Telling {
 
 /// Sends a batch, by a new stream if there is none, and waits until it is confirmed.
 async fn send(peers: &Peers, link: Option<Link>, keeper: Incarnation, told: wire::Told) -> Result<Link, Status> {
-    let ended = || Status::unavailable("the stream has ended");
+    let ended = || Status::unavailable("the stream is closed");
     let mut link = match link {
         Some(link) => link.batches.try_send(told).map(|()| link).map_err(|_| ended())?,
         None => {

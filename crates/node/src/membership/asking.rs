@@ -26,7 +26,7 @@ pub(super) async fn ask(inner: &Inner, request: &MetaRequest, limit: Duration) -
     match timeout_at(deadline, applied.wait_for(|applied| *applied >= count)).await {
         Ok(Ok(_)) => Ok(done),
         Ok(Err(_)) => Err(MetaError::Stopped),
-        Err(_) => Err(MetaError::Late { limit, why: "it is done, but this node has not received it yet".to_owned() }),
+        Err(_) => Err(MetaError::Late { limit, why: "the change is committed, but this node has not applied it yet".to_owned() }),
     }
 }
 
@@ -98,14 +98,14 @@ async fn attempt(inner: &Inner, request: &MetaRequest, asked: Option<NodeId>) ->
         Some(node) if node == inner.raft.id() => decide(inner, request).await,
         Some(node) => match timeout(ANSWER_MAX, call(inner, request, node)).await {
             Ok(outcome) => outcome,
-            Err(_) => Outcome::Unknown(format!("node {node} does not answer")),
+            Err(_) => Outcome::Unknown(format!("the request to node {node} timed out")),
         },
     }
 }
 
 async fn call(inner: &Inner, request: &MetaRequest, node: NodeId) -> Outcome {
     let Some(mut client) = super::calls::client(&inner.raft, node) else {
-        return Outcome::Unknown(format!("this node does not know node {node}"));
+        return Outcome::Unknown(format!("node {node} is not a known peer"));
     };
     match client.ask(wire::AskRequest { request: codec::encode_request(request) }).await {
         Ok(reply) => read(reply.into_inner()),

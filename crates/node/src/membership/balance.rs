@@ -84,7 +84,10 @@ pub(super) async fn hand_over(inner: &Arc<Inner>) {
     }
     while let Some(transferred) = transfers.join_next().await {
         if let Ok(Err(error)) = transferred {
-            info!(%error, "could not hand over the leadership of a group; if this node ends, its other nodes will elect a leader");
+            info!(
+                %error,
+                "could not transfer the leadership of a group; if this node stops, the other replicas will elect a leader"
+            );
         }
     }
 }
@@ -96,8 +99,8 @@ async fn transfer(inner: &Inner, group: &Group, to: u32) {
         return;
     }
     match group.transfer(Some(raft_id(to)), draining(&inner.meta())).await {
-        Ok(leader) => info!(group = %group.id(), %leader, "leadership was handed over"),
-        Err(error) => debug!(group = %group.id(), %error, "leadership was not handed over"),
+        Ok(leader) => info!(group = %group.id(), %leader, "leadership transferred"),
+        Err(error) => debug!(group = %group.id(), %error, "leadership transfer failed"),
     }
 }
 

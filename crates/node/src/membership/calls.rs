@@ -38,7 +38,7 @@ impl Service {
     }
 
     fn inner(&self) -> Result<Arc<Inner>, Status> {
-        self.0.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("the node is starting or ending"))
+        self.0.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("the node is starting or shutting down"))
     }
 }
 
@@ -99,5 +99,5 @@ impl wire::meta_server::Meta for Service {
 
 fn caller<T>(request: &Request<T>) -> Result<u32, Status> {
     let caller = request.extensions().get::<Caller>().and_then(|caller| number_of(caller.node));
-    caller.ok_or_else(|| Status::unauthenticated("the connection has no peer's name"))
+    caller.ok_or_else(|| Status::unauthenticated("the connection has no peer identity"))
 }

@@ -72,7 +72,7 @@ async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -
     let meta = inner.meta();
     // Other nodes may ask while the first node is still beginning the cluster.
     if !meta.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
-        return Outcome::Unknown("the first node has not begun the cluster yet".to_owned());
+        return Outcome::Unknown("the first node has not initialized the cluster yet".to_owned());
     }
     let decided = meta.decide(&with_wishes(inner, request));
     if let (MetaRequest::DrainWhenSafe { node, .. }, Ok(_)) = (request, &decided) {
@@ -114,7 +114,7 @@ async fn applied(inner: &Inner, count: u64) -> Result<(), Outcome> {
     let mut applied = inner.applied.clone();
     match timeout(APPLY_MAX, applied.wait_for(|applied| *applied >= count)).await {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(_)) => Err(Outcome::Unknown("the leader is being stopped".to_owned())),
-        Err(_) => Err(Outcome::Unknown(format!("the leader has not applied entry {count} of meta's log in time"))),
+        Ok(Err(_)) => Err(Outcome::Unknown("the leader is shutting down".to_owned())),
+        Err(_) => Err(Outcome::Unknown(format!("timed out waiting for the leader to apply entry {count} of the meta log"))),
     }
 }

@@ -19,14 +19,15 @@ pub enum ClusterError {
     #[error("cannot listen for other nodes on {0}: {1}. Choose another address with `peer_listen`")]
     Listen(SocketAddr, io::Error),
     /// The node cannot listen for new nodes.
-    #[error("cannot listen for new nodes on {0}: {1}. Choose another address with `enter_listen`")]
+    #[error("cannot listen for joining nodes on {0}: {1}. Choose another address with `enter_listen`")]
     EnterListen(SocketAddr, io::Error),
     /// New nodes cannot prove that they belong to the cluster.
     #[error(transparent)]
     Secret(#[from] SecretError),
     /// The directory is empty, and the node must not become a new one by itself.
     #[error(
-        "{} is empty, and `enter` is \"never\": is its disk mounted? To make this a new node, use `conclave cluster join`, or set `enter` to \"always\"",
+        "{} is empty, and `enter` is \"never\": is its disk mounted? To join as a new node, use `conclave cluster join`, or set \
+         `enter` to \"always\"",
         .0.display()
     )]
     NeverEnters(PathBuf),
@@ -37,10 +38,10 @@ pub enum ClusterError {
     #[error(transparent)]
     Group(#[from] conclave_raft::StartError),
     /// The cluster refuses to register the node.
-    #[error("the cluster does not register this node: {0}")]
+    #[error("the cluster refused to register this node: {0}")]
     Refused(MetaRefusal),
     /// Other nodes cannot connect to the address on which this node listens, and it has no other to tell them.
-    #[error("`peer_advertise` is missing: other nodes cannot connect to {0}; set a host and a port at which they can")]
+    #[error("`peer_advertise` is missing: other nodes cannot connect to {0}; set it to a HOST:PORT that they can reach")]
     Advertise(SocketAddr),
     /// A group failed while the node started.
     #[error("{0}")]
@@ -55,7 +56,7 @@ pub enum IdentityError {
     File(&'static str, PathBuf, io::Error),
     /// The content of a file is damaged.
     #[error(
-        "{path}: {1}. This file says who the node is, and cannot be made again: restore it, or let the node join again with an \
+        "{path}: {1}. This file holds the node's identity and cannot be regenerated: restore it, or let the node rejoin with an \
          empty directory",
         path = .0.display()
     )]
@@ -64,17 +65,16 @@ pub enum IdentityError {
     #[error("{} was written by a newer version of Conclave; start that version. Nothing was changed", .0.display())]
     Newer(PathBuf),
     /// The directory already belongs to a node.
-    #[error("{} is the directory of a node already; a new node needs an empty one", .0.display())]
+    #[error("{} already belongs to a node; a new node needs an empty directory", .0.display())]
     Taken(PathBuf),
     /// The directory has the data of a node, but does not say of which node.
     #[error(
-        "{} has data of a node, but lacks identity/node.json, which says of which node: restore that file, or use an empty \
-         directory",
+        "{} contains node data, but identity/node.json is missing: restore that file, or use an empty directory",
         .0.display()
     )]
     Orphaned(PathBuf),
     /// A certificate cannot be made.
-    #[error("a certificate cannot be made: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(rcgen::Error),
 }
 
@@ -82,7 +82,7 @@ pub enum IdentityError {
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     /// The text is not a token.
-    #[error("this is no token of `conclave cluster invite` ({0}); copy the whole line that the command printed")]
+    #[error("invalid join token ({0}); copy the whole line that `conclave cluster invite` printed")]
     Token(String),
     /// The identity could not be written, or the directory already has data.
     #[error(transparent)]
@@ -93,7 +93,7 @@ pub enum JoinError {
 #[derive(Debug, thiserror::Error)]
 pub enum InviteError {
     /// The text is not an address.
-    #[error("\"{0}\" is no address of a node: give a host and a port, such as \"10.0.0.2:7400\"")]
+    #[error("\"{0}\" is not a valid node address: expected HOST:PORT, such as \"10.0.0.2:7400\"")]
     Address(String),
     /// The cluster refused the invitation, or did not confirm it.
     #[error(transparent)]
@@ -111,8 +111,8 @@ pub enum MetaError {
     Refused(MetaRefusal),
     /// No leader has confirmed the request in time. It may still be done later.
     #[error(
-        "the cluster has not confirmed this within {} s: {why}. It may still be done: look before you try again, and check that \
-         most nodes of the cluster run",
+        "the cluster has not confirmed the request within {} s: {why}. It may still take effect: check before you retry, and \
+         make sure that a majority of the nodes is running",
         .limit.as_secs()
     )]
     Late {
@@ -122,6 +122,6 @@ pub enum MetaError {
         why: String,
     },
     /// This node is being stopped.
-    #[error("this node is being stopped")]
+    #[error("this node is shutting down")]
     Stopped,
 }

@@ -83,16 +83,17 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
             debug!(
                 shard,
                 ?step,
-                "the replica that is to go is the only one with the whole archive; it stays until another one has fetched it"
+                "the replica to be removed has the only complete archive; keeping it until another replica has fetched the \
+                 archive"
             );
             return Members::Voters;
         }
         match take(group, step).await {
-            Ok(()) => info!(group = %group.id(), ?step, "the group changes"),
+            Ok(()) => info!(group = %group.id(), ?step, "changed the group's membership"),
             // Another node leads now, and goes on.
             Err(NotCommitted::Refused(Refusal::NotLeader { .. })) => return Members::Voters,
             Err(error) => {
-                warn!(group = %group.id(), ?step, %error, "the group could not be changed; trying again");
+                warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
                 return Members::Voters;
             }
         }
@@ -168,7 +169,7 @@ async fn report(inner: &Inner, meta: &Meta, shard: Option<u16>, voters: &BTreeSe
     }
     let request = MetaRequest::Made { shard, voters: voters.iter().copied().collect() };
     if let Err(error) = asking::ask(inner, &request, ASK_MAX).await {
-        debug!(shard, %error, "could not tell meta which nodes vote in a shard's group; trying again");
+        debug!(shard, %error, "could not record the shard's voters in meta; retrying");
     }
     false
 }

@@ -183,7 +183,7 @@ fn parse<T: for<'de> Deserialize<'de>>(path: &Path, text: &str) -> Result<T, Ide
     match format {
         FORMAT => serde_json::from_str(text).map_err(content),
         newer if newer > FORMAT => Err(IdentityError::Newer(path.to_owned())),
-        other => Err(IdentityError::Content(path.to_owned(), format!("there is no format {other}"))),
+        other => Err(IdentityError::Content(path.to_owned(), format!("unknown format version {other}"))),
     }
 }
 

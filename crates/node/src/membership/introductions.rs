@@ -57,7 +57,7 @@ async fn ask_all(inner: &Inner) {
     inner.told.send_if_modified(|told| {
         let now = meta.introduced(told, &answers);
         for (node, peer) in now.iter().filter(|(node, _)| !told.contains_key(node)) {
-            info!(node, peer, "another node introduced a new node, which meta does not have here yet");
+            info!(node, peer, "learned of a new node from a peer; it is not in this node's replica of meta yet");
         }
         std::mem::replace(told, now.clone()) != now
     });

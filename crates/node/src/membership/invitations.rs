@@ -27,10 +27,10 @@ pub(super) async fn withdraw(inner: Arc<Inner>) {
                 // The node may have come while the request waited for its turn.
                 Outcome::Judged { .. } if inner.meta().nodes().contains_key(&node) => {}
                 Outcome::Judged { .. } => {
-                    info!(node, "an invited node has not come in time, and its invitation is withdrawn; invite it again")
+                    info!(node, "an invitation expired before the node joined; invite the node again")
                 }
                 // The next leader counts from the beginning. If this node still leads, it tries again at the next look.
-                other => debug!(node, ?other, "an invitation could not be withdrawn"),
+                other => debug!(node, ?other, "could not withdraw an expired invitation"),
             }
         }
     }

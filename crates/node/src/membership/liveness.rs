@@ -86,17 +86,17 @@ pub(super) async fn watch(inner: Arc<Inner>) {
 async fn end(inner: &Inner, incarnation: Incarnation, why: Silence) {
     let Incarnation { node, number } = incarnation;
     match why {
-        Silence::Dead => warn!(name: "node_dead", node, incarnation = number, "a node counts as dead: its process has ended"),
+        Silence::Dead => warn!(name: "node_dead", node, incarnation = number, "declaring a node dead: its process has exited"),
         Silence::For(silent) => {
             let silent = silent.as_millis();
-            warn!(name: "node_dead", node, incarnation = number, "a node counts as dead: it has been silent for {silent} ms");
+            warn!(name: "node_dead", node, incarnation = number, "declaring a node dead: no heartbeat for {silent} ms");
         }
     }
     match decide(inner, &MetaRequest::End { incarnation, why: EndReason::Silent }).await {
         Outcome::Judged { .. } => {}
         // If another node leads now, it notices the silence, too. If this node still leads, it tries again at its next look.
         Outcome::NotLeader(_) | Outcome::Unknown(_) => {
-            info!(node, "could not end the incarnation of the dead node; trying again")
+            info!(node, "could not record in meta that the node is dead; retrying")
         }
     }
 }

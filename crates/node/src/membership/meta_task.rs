@@ -51,7 +51,7 @@ impl Fold {
             Step::Entry { index, proposal } => {
                 if let Some(bytes) = proposal {
                     let changes = codec::decode_entry(&bytes);
-                    let changes = changes.map_err(|cause| format!("cannot read entry {index} of meta's log: {cause}"))?;
+                    let changes = changes.map_err(|cause| format!("cannot read entry {index} of the meta log: {cause}"))?;
                     changes.iter().for_each(|change| self.meta.apply(change));
                 }
                 self.count = index + 1;

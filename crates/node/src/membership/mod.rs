@@ -194,7 +194,8 @@ impl Cluster {
     pub async fn hand_over(&self, limit: Duration) {
         if tokio::time::timeout(limit, balance::hand_over(&self.0)).await.is_err() {
             warn!(
-                "could not hand over all groups within {} ms; if this node ends, their other nodes will elect leaders",
+                "could not transfer the leadership of all groups within {} ms; if this node stops, the other replicas will \
+                 elect leaders",
                 limit.as_millis()
             );
         }
@@ -207,7 +208,7 @@ impl Cluster {
         let incarnation = *self.0.me.borrow();
         let request = MetaRequest::End { incarnation, why: EndReason::Stopped };
         if let Err(error) = asking::decided(&self.0, &request, FAREWELL_MAX).await {
-            warn!(%error, "could not tell the other nodes that this one ends; they will notice its silence");
+            warn!(%error, "could not announce this node's shutdown; the other nodes will detect it by the missing heartbeats");
         }
         self.0.tasks.close();
         self.0.raft.shutdown().await;

@@ -63,8 +63,8 @@ async fn open_anew(
     match open(settings, services, on_replica, waits).await {
         Err(error) if registering::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
             Err(ClusterError::Failed(format!(
-                "the invitation of this node ran out before it reached a majority of the others at their `peer_advertise`; its \
-                 identity in {} is deleted, and at its next start it enters as a new node",
+                "this node's invitation expired before it reached a majority of the other nodes at their `peer_advertise`; its \
+                 identity in {} was deleted, and at its next start it joins as a new node",
                 dir.display()
             )))
         }
@@ -96,7 +96,7 @@ async fn open(
     let listener = listen(&settings, &identity).await?;
     let listening = listener.local_addr().map_err(|cause| ClusterError::Listen(asked_for(&settings, &identity), cause))?;
     let advertised = advertised(&settings, &identity, listening)?;
-    info!(node = identity.record.node, "listening for other nodes on {listening}; they find this node at {advertised}");
+    info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");
     let service = Service::default();
     let services = services.add_service(MetaServer::new(service.clone()));
     let raft = conclave_raft::Node::open_with(raft_settings(&settings, &identity), listener, services).await?;
@@ -171,7 +171,7 @@ async fn new_identity(
         Some(entering) => entering::seek(settings, entering, new, waits).await?,
         None => {
             let dir = settings.dir.display();
-            info!(name: "cluster_founded", "{dir} has no identity yet: it becomes the first node of a new cluster");
+            info!(name: "cluster_founded", "{dir} has no identity yet: this becomes the first node of a new cluster");
             super::init(&settings.dir, None, None, None)?;
         }
     }
@@ -237,7 +237,8 @@ fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     inner.tasks.spawn(async move {
         if let Err(reason) = meta_task::run(steps, published).await {
             of_meta.fail(format!(
-                "{reason}. A node must not go on without the decisions of the others: does it run an older version than they do?"
+                "{reason}. This node cannot continue without applying the meta log; check whether it runs an older version than \
+                 the others"
             ));
         }
     });
@@ -284,7 +285,7 @@ async fn begin(inner: &Inner, founding: Founding) -> Result<(), ClusterError> {
             Ok(_) => break,
             // The cluster began in an earlier life of this node.
             Err(MetaError::Refused(_)) => break,
-            Err(error) => info!("waiting for the cluster to begin: {error}"),
+            Err(error) => info!("waiting for the cluster to be initialized: {error}"),
         }
     }
     Ok(identity::founded(&inner.settings.dir)?)

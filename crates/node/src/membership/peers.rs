@@ -92,7 +92,7 @@ pub(super) async fn watch_refusals(inner: Arc<Inner>) {
         let all: Option<Vec<_>> = refusals.into_iter().collect();
         match all.as_deref() {
             Some([why, ..]) if since.get_or_insert_with(Instant::now).elapsed() > REFUSED_MAX => {
-                return inner.fail(format!("all other nodes of the cluster refuse to talk to this one: {why}"));
+                return inner.fail(format!("all other nodes of the cluster reject this node's connections: {why}"));
             }
             Some([_, ..]) => {}
             Some([]) | None => since = None,

@@ -16,7 +16,7 @@ use super::identity::{NodeRecord, StoredIdentity};
 use super::{ASK_MAX, Cluster, Inner, Token};
 
 /// The reason that a removed node gives before it ends.
-const REMOVED: &str = "this node was removed from its cluster; it may be switched off, and its directory deleted";
+const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
 
 /// Whether a node ends for this reason because it was removed. Nothing is wrong then.
 pub fn says_removed(reason: &str) -> bool {
@@ -48,13 +48,13 @@ pub(super) async fn register(inner: &Inner, waits: &(dyn Fn(String) + Send + Syn
             Ok(decided) => break decided,
             Err(MetaError::Refused(refusal)) => return Err(ClusterError::Refused(refusal)),
             Err(error) => {
-                warn!(name: "node_waits", "waiting for a majority of the cluster's nodes, which has to register this one: {error}")
+                warn!(name: "node_waits", "waiting for a majority of the cluster's nodes to register this node: {error}")
             }
         }
     };
     let mut applied = inner.applied.clone();
     while tokio::time::timeout(ATTEMPT_MAX, applied.wait_for(|applied| *applied >= count)).await.is_err() {
-        info!("registered; waiting until this node has received the state of the cluster");
+        info!("registered; waiting to receive the cluster state");
     }
     match done {
         MetaDone::Registered(incarnation) => Ok(incarnation),
@@ -97,7 +97,7 @@ pub(super) async fn stay_registered(inner: Arc<Inner>) {
             // A drained node has ended its incarnation itself, because it has no clients any more.
             None if entry.draining => {}
             None => {
-                warn!(name: "taken_for_dead", "the others took this node for dead; it registers again");
+                warn!(name: "taken_for_dead", "the cluster declared this node dead; registering again");
                 match register(&inner, &|_| {}).await {
                     Ok(incarnation) => adopt(&inner, incarnation),
                     Err(error) => return inner.fail(error.to_string()),
@@ -127,7 +127,7 @@ pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<Token, 
 }
 
 fn strange() -> InviteError {
-    InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "the answer does not fit the request".to_owned() })
+    InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "unexpected response".to_owned() })
 }
 
 /// Makes a key and a certificate for a node that was invited. Only the first directory that uses one of them becomes the node.

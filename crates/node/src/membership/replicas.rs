@@ -58,7 +58,7 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), StartError> {
         return Ok(());
     }
     let (group, applied) = made_or_started(inner, shard).await?;
-    info!(name: "replica_placed", shard, "a replica of this shard runs here");
+    info!(name: "replica_placed", shard, "started a replica of this shard");
     inner.spawn(governing::govern(inner.clone(), group.clone(), Some(shard)));
     (inner.on_replica)(shard, group, applied);
     Ok(())
@@ -90,7 +90,7 @@ async fn leave(inner: &Inner, group: GroupId) {
     // The stopped replica can take nothing more. Ask again, because the group may have taken it back in the meantime.
     if let_go(inner, group).await {
         inner.raft.forget(group).await;
-        info!(name: "replica_removed", %group, "the replica of this group moved to another node; its data here are deleted");
+        info!(name: "replica_removed", %group, "the replica of this group moved to another node; deleted its local data");
     }
 }
 
@@ -113,6 +113,6 @@ async fn let_go(inner: &Inner, group: GroupId) -> bool {
             return !reply.nodes.contains(&inner.raft.id().0);
         }
     }
-    warn!(%group, "this node is to delete its replica of this group, but cannot ask the group's leader; trying again");
+    warn!(%group, "cannot reach the group's leader to confirm that the local replica may be deleted; retrying");
     false
 }

@@ -159,7 +159,7 @@ fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &Arch
 fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64>, RestoreError> {
     let Some((of, mut archive)) = archive else { return Ok(None) };
     if of != group {
-        return Err(unreadable(of, &"its archive is there, and its state is not"));
+        return Err(unreadable(of, &"the backup has its archive, but not its state"));
     }
     // A message may come from one replica, and its retraction from another.
     archives::repeat_wipes(&mut archive)
@@ -210,9 +210,9 @@ impl Unfinished {
 
     /// Gives the new directory to the owner of the old one, since it is often root who restores. Then moves its parts.
     fn put_in_place(&self) -> Result<(), RestoreError> {
-        let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("look at", &self.dir))?);
-        if fs::metadata(&made).map_err(failed("look at", &made))?.uid() != owner.uid() {
-            give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of what is in", &made))?;
+        let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
+        if fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
+            give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }
         let has_archives = made.join(archives::DIR).exists();
         let moved = if has_archives { fs::rename(made.join(archives::DIR), self.dir.join(archives::DIR)) } else { Ok(()) };

@@ -25,10 +25,10 @@ pub(super) async fn follow(inner: Arc<Inner>) {
         let Some(node) = inner.meta().succeeded() else { continue };
         match decide(&inner, &MetaRequest::Remove { node }).await {
             Outcome::Judged { outcome: Ok(_), .. } => {
-                info!(node, "a new node has the address of this one, which does not run any more; it is removed");
+                info!(node, "removed a stopped node, because a new node has taken over its address");
             }
             // Its shards may lack a majority now.
-            other => debug!(node, ?other, "a succeeded node cannot be removed yet"),
+            other => debug!(node, ?other, "cannot remove a replaced node yet"),
         }
     }
 }

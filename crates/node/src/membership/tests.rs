@@ -124,7 +124,7 @@ async fn a_node_whose_invitation_ran_out_before_it_registered_may_enter_again() 
             join(&dir, &token.to_string()).unwrap();
         }
         let error = trial.try_start(2).await.err().expect("its number is gone").to_string();
-        assert_eq!(error.contains("at its next start it enters as a new node"), entered_by_itself, "{error}");
+        assert_eq!(error.contains("at its next start it joins as a new node"), entered_by_itself, "{error}");
         assert_eq!(identity::check_free(&dir).is_ok(), entered_by_itself);
     }
     trial.end_all().await;

@@ -53,12 +53,12 @@ impl Token {
     pub fn parse(text: &str) -> Result<Token, JoinError> {
         let text = text.trim();
         if text.len() > BYTES_MAX {
-            return Err(JoinError::Token(format!("it has {} bytes, and a token has at most {BYTES_MAX}", text.len())));
+            return Err(JoinError::Token(format!("it has {} bytes, but the maximum is {BYTES_MAX}", text.len())));
         }
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|cause| JoinError::Token(cause.to_string()))?;
         let token: Token = serde_json::from_slice(&bytes).map_err(|cause| JoinError::Token(cause.to_string()))?;
         if token.format != FORMAT {
-            let text = format!("it has format {}, and this version of the program knows {FORMAT}", token.format);
+            let text = format!("it has format {}, but this version supports only format {FORMAT}", token.format);
             return Err(JoinError::Token(text));
         }
         Ok(token)

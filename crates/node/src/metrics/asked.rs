@@ -32,8 +32,8 @@ impl Asked {
         let disk = |dir: PathBuf, bytes: fn(StatVfs) -> u64| Box::new(move || statvfs(&dir).ok().map(bytes));
         let free = disk(dir.clone(), |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
         let size = disk(dir, |disk| disk.f_blocks.saturating_mul(disk.f_frsize));
-        self.ask("disk_free", "Bytes that this node can still write to the disk of its data directory", Some(Unit::Bytes), free);
-        self.ask("disk_size", "Size of the disk that has the data directory", Some(Unit::Bytes), size);
+        self.ask("disk_free", "Bytes available to this node on the disk of its data directory", Some(Unit::Bytes), free);
+        self.ask("disk_size", "Size of the disk of the data directory", Some(Unit::Bytes), size);
     }
 }
 

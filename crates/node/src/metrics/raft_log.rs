@@ -30,18 +30,18 @@ impl Collector for RaftLog {
             None => return Ok(()),
         };
         for (name, help, unit, value) in [
-            ("disk", "Size of all segments of the log", Some(Unit::Bytes), stats.disk_bytes),
-            ("segments", "Files of the log", None, stats.segments),
-            ("memory", "Size of the entries that are in memory", Some(Unit::Bytes), stats.tail_bytes as u64),
-            ("queue", "Size of what waits for the log's writer", Some(Unit::Bytes), stats.queue_bytes as u64),
+            ("disk", "Size of all segments of the Raft log", Some(Unit::Bytes), stats.disk_bytes),
+            ("segments", "Segment files of the Raft log", None, stats.segments),
+            ("memory", "Size of the Raft log entries held in memory", Some(Unit::Bytes), stats.tail_bytes as u64),
+            ("queue", "Size of the data queued for the Raft log writer", Some(Unit::Bytes), stats.queue_bytes as u64),
         ] {
             // No disk has 2^63 bytes.
             one(&mut encoder, name, help, unit.as_ref(), &ConstGauge::new(value as i64))?;
         }
         for (name, help, value) in [
-            ("syncs", "Batches of the log that were synced to disk", stats.syncs),
-            ("frames", "Frames written to the log", stats.frames),
-            ("entries", "Entries written to the log", stats.entries),
+            ("syncs", "Batches of the Raft log synced to disk", stats.syncs),
+            ("frames", "Frames written to the Raft log", stats.frames),
+            ("entries", "Entries written to the Raft log", stats.entries),
         ] {
             one(&mut encoder, name, help, None, &ConstCounter::new(value))?;
         }

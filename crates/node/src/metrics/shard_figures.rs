@@ -36,13 +36,13 @@ type Ask = Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>;
 type Row = (&'static str, &'static str, fn(&ShardFigures) -> Option<u64>);
 
 const ROWS: [Row; 7] = [
-    ("leader", "The node that leads the shard; 0 for none that is known of", |shard| Some(shard.leader.unwrap_or(0).into())),
-    ("home", "1 where this node is the shard's home, else 0", |shard| Some(shard.is_home.into())),
-    ("epoch", "Index of the entry with which the shard's home began to serve", |shard| shard.epoch),
-    ("applied_index", "Index of the last entry applied here", |shard| shard.applied),
-    ("committed_index", "Index of the last entry that is known here to be on a majority", |shard| shard.committed),
-    ("rooms", "Rooms of the shard's replica here", |shard| shard.shard.map(|_| shard.rooms)),
-    ("occupants", "Occupants of the shard's replica here, detached ones among them", |shard| {
+    ("leader", "The node that leads the shard; 0 if no leader is known", |shard| Some(shard.leader.unwrap_or(0).into())),
+    ("home", "1 if this node is the shard's home, else 0", |shard| Some(shard.is_home.into())),
+    ("epoch", "Index of the entry at which the shard's home began to serve", |shard| shard.epoch),
+    ("applied_index", "Index of the last entry applied on this node", |shard| shard.applied),
+    ("committed_index", "Index of the last entry that this node knows to be committed", |shard| shard.committed),
+    ("rooms", "Rooms in this node's replica of the shard", |shard| shard.shard.map(|_| shard.rooms)),
+    ("occupants", "Occupants in this node's replica of the shard, including detached ones", |shard| {
         shard.shard.map(|_| shard.occupants)
     }),
 ];

@@ -27,73 +27,73 @@ fn every_metric_has_a_name_a_type_and_a_help() {
     expect![[r#"
         # HELP conclave_build The version of the program, and the cluster of this node.
         # TYPE conclave_build info
-        # HELP conclave_node_started_timestamp_seconds When this node started, in seconds since 1970.
+        # HELP conclave_node_started_timestamp_seconds Start time of this node, in seconds since the Unix epoch.
         # TYPE conclave_node_started_timestamp_seconds gauge
         # UNIT conclave_node_started_timestamp_seconds seconds
-        # HELP conclave_sessions Bound sessions with their connection at this node.
+        # HELP conclave_sessions Bound sessions connected to this node.
         # TYPE conclave_sessions gauge
         # HELP conclave_rooms Rooms whose home is this node.
         # TYPE conclave_rooms gauge
-        # HELP conclave_occupants Occupants of the rooms whose home is this node, detached ones among them.
+        # HELP conclave_occupants Occupants of the rooms whose home is this node, including detached ones.
         # TYPE conclave_occupants gauge
-        # HELP conclave_frames_sent Frames to other nodes.
+        # HELP conclave_frames_sent Frames sent to other nodes.
         # TYPE conclave_frames_sent counter
-        # HELP conclave_frames_received Frames from other nodes.
+        # HELP conclave_frames_received Frames received from other nodes.
         # TYPE conclave_frames_received counter
-        # HELP conclave_stanzas_in Stanzas from the clients of this node.
+        # HELP conclave_stanzas_in Stanzas received from the clients of this node.
         # TYPE conclave_stanzas_in counter
-        # HELP conclave_deliveries Stanzas put into the queues of sessions of this node.
+        # HELP conclave_deliveries Stanzas queued for the sessions of this node.
         # TYPE conclave_deliveries counter
         # HELP conclave_commits Entries that this node proposed and that were committed.
         # TYPE conclave_commits counter
-        # HELP conclave_frame_sent_bytes Bytes of the frames to other nodes.
+        # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.
         # TYPE conclave_frame_sent_bytes counter
         # UNIT conclave_frame_sent_bytes bytes
-        # HELP conclave_frame_received_bytes Bytes of the frames from other nodes.
+        # HELP conclave_frame_received_bytes Bytes of the frames received from other nodes.
         # TYPE conclave_frame_received_bytes counter
         # UNIT conclave_frame_received_bytes bytes
-        # HELP conclave_commit_seconds From proposing an entry to having applied it, at its home.
+        # HELP conclave_commit_seconds Latency from proposing an entry to applying it, at the shard's home.
         # TYPE conclave_commit_seconds histogram
         # UNIT conclave_commit_seconds seconds
-        # HELP conclave_delivery_seconds From the time of an entry, by its home's clock, to its stanzas being in the queues of this node's sessions.
+        # HELP conclave_delivery_seconds Latency from an entry's timestamp, by its home's clock, until its stanzas are queued for this node's sessions.
         # TYPE conclave_delivery_seconds histogram
         # UNIT conclave_delivery_seconds seconds
-        # HELP conclave_refused Stanzas that were refused although their senders did nothing wrong, or only too much.
+        # HELP conclave_refused Valid stanzas refused because of a limit, a full queue or an unavailable home.
         # TYPE conclave_refused counter
-        # HELP conclave_turned_away Connections that ended before anybody had logged in on them.
+        # HELP conclave_turned_away Connections closed before the client logged in.
         # TYPE conclave_turned_away counter
         # HELP conclave_sessions_ended Sessions of this node that ended.
         # TYPE conclave_sessions_ended counter
-        # HELP conclave_shard_leader The node that leads the shard; 0 for none that is known of.
+        # HELP conclave_shard_leader The node that leads the shard; 0 if no leader is known.
         # TYPE conclave_shard_leader gauge
-        # HELP conclave_shard_home 1 where this node is the shard's home, else 0.
+        # HELP conclave_shard_home 1 if this node is the shard's home, else 0.
         # TYPE conclave_shard_home gauge
-        # HELP conclave_shard_epoch Index of the entry with which the shard's home began to serve.
+        # HELP conclave_shard_epoch Index of the entry at which the shard's home began to serve.
         # TYPE conclave_shard_epoch gauge
-        # HELP conclave_shard_applied_index Index of the last entry applied here.
+        # HELP conclave_shard_applied_index Index of the last entry applied on this node.
         # TYPE conclave_shard_applied_index gauge
-        # HELP conclave_shard_committed_index Index of the last entry that is known here to be on a majority.
+        # HELP conclave_shard_committed_index Index of the last entry that this node knows to be committed.
         # TYPE conclave_shard_committed_index gauge
-        # HELP conclave_shard_rooms Rooms of the shard's replica here.
+        # HELP conclave_shard_rooms Rooms in this node's replica of the shard.
         # TYPE conclave_shard_rooms gauge
-        # HELP conclave_shard_occupants Occupants of the shard's replica here, detached ones among them.
+        # HELP conclave_shard_occupants Occupants in this node's replica of the shard, including detached ones.
         # TYPE conclave_shard_occupants gauge
-        # HELP conclave_log_disk_bytes Size of all segments of the log.
+        # HELP conclave_log_disk_bytes Size of all segments of the Raft log.
         # TYPE conclave_log_disk_bytes gauge
         # UNIT conclave_log_disk_bytes bytes
-        # HELP conclave_log_segments Files of the log.
+        # HELP conclave_log_segments Segment files of the Raft log.
         # TYPE conclave_log_segments gauge
-        # HELP conclave_log_memory_bytes Size of the entries that are in memory.
+        # HELP conclave_log_memory_bytes Size of the Raft log entries held in memory.
         # TYPE conclave_log_memory_bytes gauge
         # UNIT conclave_log_memory_bytes bytes
-        # HELP conclave_log_queue_bytes Size of what waits for the log's writer.
+        # HELP conclave_log_queue_bytes Size of the data queued for the Raft log writer.
         # TYPE conclave_log_queue_bytes gauge
         # UNIT conclave_log_queue_bytes bytes
-        # HELP conclave_log_syncs Batches of the log that were synced to disk.
+        # HELP conclave_log_syncs Batches of the Raft log synced to disk.
         # TYPE conclave_log_syncs counter
-        # HELP conclave_log_frames Frames written to the log.
+        # HELP conclave_log_frames Frames written to the Raft log.
         # TYPE conclave_log_frames counter
-        # HELP conclave_log_entries Entries written to the log.
+        # HELP conclave_log_entries Entries written to the Raft log.
         # TYPE conclave_log_entries counter
         # HELP process_cpu_seconds Total user and system CPU time spent in seconds.
         # TYPE process_cpu_seconds counter
@@ -128,7 +128,7 @@ fn what_was_counted_is_said() {
     let said =
         lines(&metrics, "conclave_sessions") + &lines(&metrics, "conclave_frame_sent") + &lines(&metrics, "conclave_frames_sent");
     expect![[r##"
-        # HELP conclave_sessions Bound sessions with their connection at this node.
+        # HELP conclave_sessions Bound sessions connected to this node.
         # TYPE conclave_sessions gauge
         conclave_sessions 1
         # HELP conclave_sessions_ended Sessions of this node that ended.
@@ -142,11 +142,11 @@ fn what_was_counted_is_said() {
         conclave_sessions_ended_total{why="ended"} 0
         conclave_sessions_ended_total{why="stopped"} 0
         conclave_sessions_ended_total{why="moved"} 0
-        # HELP conclave_frame_sent_bytes Bytes of the frames to other nodes.
+        # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.
         # TYPE conclave_frame_sent_bytes counter
         # UNIT conclave_frame_sent_bytes bytes
         conclave_frame_sent_bytes_total 300
-        # HELP conclave_frames_sent Frames to other nodes.
+        # HELP conclave_frames_sent Frames sent to other nodes.
         # TYPE conclave_frames_sent counter
         conclave_frames_sent_total 1
     "##]]
@@ -160,7 +160,7 @@ fn durations_are_counted_up_to_and_with_their_bound() {
         metrics.commit_seconds.observe(Duration::from_micros(micros));
     }
     expect![[r##"
-        # HELP conclave_commit_seconds From proposing an entry to having applied it, at its home.
+        # HELP conclave_commit_seconds Latency from proposing an entry to applying it, at the shard's home.
         # TYPE conclave_commit_seconds histogram
         # UNIT conclave_commit_seconds seconds
         conclave_commit_seconds_sum 111.000502
@@ -206,28 +206,28 @@ fn shards_and_log_are_asked_at_every_reading() {
     }));
     assert!(lines(&metrics, "conclave_shard_applied_index").contains("conclave_shard_applied_index{shard=\"3\"} 90\n"));
     expect![[r##"
-        # HELP conclave_shard_leader The node that leads the shard; 0 for none that is known of.
+        # HELP conclave_shard_leader The node that leads the shard; 0 if no leader is known.
         # TYPE conclave_shard_leader gauge
         conclave_shard_leader{shard="3"} 2
         conclave_shard_leader{shard="4"} 0
-        # HELP conclave_shard_home 1 where this node is the shard's home, else 0.
+        # HELP conclave_shard_home 1 if this node is the shard's home, else 0.
         # TYPE conclave_shard_home gauge
         conclave_shard_home{shard="3"} 1
         conclave_shard_home{shard="4"} 0
-        # HELP conclave_shard_epoch Index of the entry with which the shard's home began to serve.
+        # HELP conclave_shard_epoch Index of the entry at which the shard's home began to serve.
         # TYPE conclave_shard_epoch gauge
         conclave_shard_epoch{shard="3"} 7
-        # HELP conclave_shard_applied_index Index of the last entry applied here.
+        # HELP conclave_shard_applied_index Index of the last entry applied on this node.
         # TYPE conclave_shard_applied_index gauge
         conclave_shard_applied_index{shard="3"} 91
-        # HELP conclave_shard_committed_index Index of the last entry that is known here to be on a majority.
+        # HELP conclave_shard_committed_index Index of the last entry that this node knows to be committed.
         # TYPE conclave_shard_committed_index gauge
         conclave_shard_committed_index{shard="3"} 91
-        # HELP conclave_shard_rooms Rooms of the shard's replica here.
+        # HELP conclave_shard_rooms Rooms in this node's replica of the shard.
         # TYPE conclave_shard_rooms gauge
         conclave_shard_rooms{shard="3"} 4
         conclave_shard_rooms{shard="4"} 0
-        # HELP conclave_shard_occupants Occupants of the shard's replica here, detached ones among them.
+        # HELP conclave_shard_occupants Occupants in this node's replica of the shard, including detached ones.
         # TYPE conclave_shard_occupants gauge
         conclave_shard_occupants{shard="3"} 12
         conclave_shard_occupants{shard="4"} 0
@@ -235,28 +235,28 @@ fn shards_and_log_are_asked_at_every_reading() {
     .assert_eq(&lines(&metrics, "conclave_shard_"));
     metrics.register_log(Box::new(|| LogStats { disk_bytes: 4096, syncs: 17, ..LogStats::default() }));
     expect![[r#"
-        # HELP conclave_log_disk_bytes Size of all segments of the log.
+        # HELP conclave_log_disk_bytes Size of all segments of the Raft log.
         # TYPE conclave_log_disk_bytes gauge
         # UNIT conclave_log_disk_bytes bytes
         conclave_log_disk_bytes 4096
-        # HELP conclave_log_segments Files of the log.
+        # HELP conclave_log_segments Segment files of the Raft log.
         # TYPE conclave_log_segments gauge
         conclave_log_segments 0
-        # HELP conclave_log_memory_bytes Size of the entries that are in memory.
+        # HELP conclave_log_memory_bytes Size of the Raft log entries held in memory.
         # TYPE conclave_log_memory_bytes gauge
         # UNIT conclave_log_memory_bytes bytes
         conclave_log_memory_bytes 0
-        # HELP conclave_log_queue_bytes Size of what waits for the log's writer.
+        # HELP conclave_log_queue_bytes Size of the data queued for the Raft log writer.
         # TYPE conclave_log_queue_bytes gauge
         # UNIT conclave_log_queue_bytes bytes
         conclave_log_queue_bytes 0
-        # HELP conclave_log_syncs Batches of the log that were synced to disk.
+        # HELP conclave_log_syncs Batches of the Raft log synced to disk.
         # TYPE conclave_log_syncs counter
         conclave_log_syncs_total 17
-        # HELP conclave_log_frames Frames written to the log.
+        # HELP conclave_log_frames Frames written to the Raft log.
         # TYPE conclave_log_frames counter
         conclave_log_frames_total 0
-        # HELP conclave_log_entries Entries written to the log.
+        # HELP conclave_log_entries Entries written to the Raft log.
         # TYPE conclave_log_entries counter
         conclave_log_entries_total 0
     "#]]

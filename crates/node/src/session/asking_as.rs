@@ -17,7 +17,7 @@ pub enum Unanswered {
     #[error(transparent)]
     Address(#[from] conclave_xmpp::JidError),
     /// The node ends.
-    #[error("the node ends; whether it was done is not known")]
+    #[error("the node is shutting down; the outcome of the request is not known")]
     NodeEnds,
     /// The answer cannot be read.
     #[error(transparent)]

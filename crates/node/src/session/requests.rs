@@ -88,7 +88,7 @@ impl Requests {
         let shard = self.hub.shard_of(&room);
         if !self.list(shard).await {
             return self
-                .reply(stanza.error_reply(&StanzaError::wait("the other servers cannot be reached at the moment; try again")));
+                .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
         let answer = self.ask(shard, Ask::Room(room, stanza)).await;
         self.entering.extend(enters.then_some(answer));

@@ -1,4 +1,4 @@
-//! Settings that are being put together.
+//! The settings while they are read from their sources, before the checks that involve several keys.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -59,7 +59,7 @@ pub(super) struct Draft {
     pub log_format: LogFormat,
     pub limits: Limits,
     given: BTreeSet<&'static str>,
-    /// Keys with a wrong value. The error does not call them missing, too.
+    /// Keys with an invalid value. They are not reported as missing as well.
     wrong: Vec<&'static str>,
 }
 
@@ -186,7 +186,7 @@ impl Draft {
         })
     }
 
-    /// What belongs to forming a cluster: all of it, or nothing.
+    /// The settings for joining through seeds. They are only valid together.
     fn entering(&self, complain: &mut impl FnMut(String)) -> Option<Entering> {
         let wrong =
             ["seeds", "cluster_secret_file", "enter_listen", "peer_advertise"].iter().any(|name| self.wrong.contains(name));
@@ -194,7 +194,7 @@ impl Draft {
             if !self.seeds.is_empty() && !wrong {
                 self.complain_of_absence("cluster_secret_file", complain);
             } else if self.enter_listen.is_some() && !wrong {
-                complain("`enter_listen` needs `cluster_secret_file`: without a secret, no node can enter".to_owned());
+                complain("`enter_listen` needs `cluster_secret_file`: without a secret, no node can join".to_owned());
             }
             return None;
         };
@@ -203,8 +203,8 @@ impl Draft {
         }
         if self.seeds.len() == 1 && self.initial_nodes != Some(1) && !wrong {
             complain(
-                "`seeds` has one node: if its disk is lost, it founds a second cluster beside the others. Name a majority of the nodes; \
-                 for a node that stays alone, set `initial_nodes` to 1"
+                "`seeds` has only one node: if it loses its disk, it creates a second cluster. List a majority of the nodes; \
+                 for a single-node cluster, set `initial_nodes` to 1"
                     .to_owned(),
             );
         }
@@ -221,7 +221,7 @@ impl Draft {
     fn check_api(&self, certificate: &Option<CertificateFiles>, complain: &mut impl FnMut(String)) {
         let open = self.api.iter().find(|address| !address.ip().is_loopback());
         if let Some(open) = open.filter(|_| certificate.is_none() && self.certificate.is_none() && self.key.is_none()) {
-            complain(format!("`api` is at {open}, which other machines reach: that needs `certificate` and `key`"));
+            complain(format!("`api` listens on {open}, which is not a loopback address: that needs `certificate` and `key`"));
         }
     }
 
@@ -248,15 +248,17 @@ impl Draft {
         }
         if !trial {
             complain(
-                "`certificate` and `key` must be set: clients of other machines need TLS. To try without, let `c2s` have loopback \
-                 addresses only, and set `plain_without_tls` to \"loopback\""
+                "`certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to \
+                 loopback addresses only and `plain_without_tls` to \"loopback\""
                     .to_owned(),
             );
         } else if !c2s_tls.is_empty() {
             complain("`c2s_tls` needs `certificate` and `key`".to_owned());
         } else if !self.websocket.is_behind_proxy && self.websocket.addresses.iter().any(|address| !address.ip().is_loopback()) {
             complain(
-                "other machines reach `websocket`: that needs `certificate` and `key`, or `websocket_behind_proxy`".to_owned(),
+                "`websocket` listens on an address other than loopback: that needs `certificate` and `key`, or \
+                 `websocket_behind_proxy`"
+                    .to_owned(),
             );
         }
     }
@@ -279,7 +281,7 @@ impl Draft {
     }
 }
 
-/// All addresses of this machine. On Linux this takes IPv4, too.
+/// The wildcard address. On Linux it accepts IPv4 connections too.
 fn everywhere(port: u16) -> SocketAddr {
     SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), port)
 }

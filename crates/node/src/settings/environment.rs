@@ -50,5 +50,5 @@ fn is_service_link(name: &str) -> bool {
 
 fn unknown() -> String {
     let names: Vec<String> = Key::all().map(Key::variable).collect();
-    format!("there is no such setting; there are: {}", names.join(", "))
+    format!("unknown setting; valid variables: {}", names.join(", "))
 }

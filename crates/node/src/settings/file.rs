@@ -33,7 +33,7 @@ impl File<'_> {
     fn read(mut self) {
         let (table, errors) = DeTable::parse_recoverable(self.text);
         for error in errors {
-            self.complain(error.span().unwrap_or(0..0), format!("this is not TOML: {}", error.message()));
+            self.complain(error.span().unwrap_or(0..0), format!("invalid TOML: {}", error.message()));
         }
         self.table(None, table.get_ref());
     }
@@ -57,7 +57,7 @@ impl File<'_> {
         self.given.push(Given { key, value: self.beside_the_file(key, to_value(value.get_ref())), place });
     }
 
-    /// A relative path in the file starts at the file's own directory, wherever the node is started.
+    /// A relative path in the file is relative to the file's directory, not to the working directory.
     fn beside_the_file(&self, key: &Key, value: Value) -> Value {
         match (&key.takes, self.path.parent(), value) {
             (Takes::Path { .. }, Some(directory), Value::Text(text)) if !text.is_empty() => {
@@ -86,14 +86,14 @@ impl File<'_> {
 fn unknown(table: Option<&str>, name: &str) -> String {
     if let Some(elsewhere) = Key::all().find(|key| key.name == name) {
         return match elsewhere.table {
-            Some(table) => format!("`{name}` belongs into the table [{table}]"),
-            None => format!("`{name}` belongs above all tables, at the top of the file"),
+            Some(table) => format!("`{name}` belongs in the table [{table}]"),
+            None => format!("`{name}` belongs at the top of the file, before any table header"),
         };
     }
     match table {
-        None if TABLES.contains(&name) => format!("`{name}` is a table; its keys stand below a line [{name}]"),
-        Some(table) => format!("there is no key `{name}` in [{table}]; there are: {}", Key::names(Some(table))),
-        None => format!("there is no key `{name}`; there are: {}, and the table [limits]", Key::names(None)),
+        None if TABLES.contains(&name) => format!("`{name}` is a table; put its keys below a [{name}] header"),
+        Some(table) => format!("unknown key `{name}` in [{table}]; valid keys: {}", Key::names(Some(table))),
+        None => format!("unknown key `{name}`; valid keys: {}, and the table [limits]", Key::names(None)),
     }
 }
 

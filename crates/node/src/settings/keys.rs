@@ -1,4 +1,4 @@
-//! The keys that are no limits.
+//! The settings outside the table `[limits]`.
 
 use std::net::SocketAddr;
 
@@ -10,7 +10,7 @@ use super::{AdminsInRooms, PlainWithoutTls, WhoMay};
 use crate::logging::{LogFormat, check_directives};
 use crate::membership::is_address;
 
-const ADDRESSES: &str = "a list of IP addresses with ports, such as \"[::]:5222\" (which is IPv4 too) or \"127.0.0.1:5222\"";
+const ADDRESSES: &str = "a list of IP addresses with ports, such as \"[::]:5222\" (which includes IPv4) or \"127.0.0.1:5222\"";
 
 const ADDRESSES_API: &str = "a list of IP addresses with ports, such as \"127.0.0.1:9280\" or \"[::]:9280\"";
 
@@ -28,10 +28,10 @@ pub(super) const DETACH_GRACE_MS_DEFAULT: u64 = 30_000;
 /// Longer than a busy machine stalls.
 pub(super) const NODE_SILENT_MS_DEFAULT: u64 = 5_000;
 
-/// If nodes reach each other directly, a refused connection means that the other process has ended.
+/// If nodes reach each other directly, a refused connection means that the other process has exited.
 pub(super) const ELECT_ON_DEATH_DEFAULT: bool = true;
 
-/// The rest of a URL of this scheme or its secure form. It has no character that XML or JSON would have to escape, but `&`.
+/// The URL after `scheme://` or its secure form. Except for `&`, it has no character that XML or JSON must escape.
 fn after_scheme<'a>(url: &'a str, scheme: &str) -> Result<&'a str, String> {
     let (named, rest) = url.split_once("://").unwrap_or_default();
     let is_plain = !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"'<>\\".contains(&byte));
@@ -39,7 +39,7 @@ fn after_scheme<'a>(url: &'a str, scheme: &str) -> Result<&'a str, String> {
     if is_plain && is_named { Ok(rest) } else { Err(String::new()) }
 }
 
-/// People copy an origin from the address bar, with a slash at its end.
+/// People copy an origin from the address bar, with a trailing slash.
 fn origin(text: &str) -> Result<String, String> {
     let origin = text.trim_end_matches('/');
     if after_scheme(origin, "http")?.contains('/') { Err(format!("\"{text}\" has a path")) } else { Ok(origin.to_owned()) }
@@ -56,7 +56,7 @@ pub(super) const KEYS: &[Key] = &[
             what: "the domain of the accounts, such as \"example.org\"",
             set: |draft, text| domain(text).map(|domain| draft.domain = Some(domain)),
         },
-        "The domain of the accounts",
+        "The XMPP domain of the accounts",
     ),
     key(
         "service_domain",
@@ -64,22 +64,22 @@ pub(super) const KEYS: &[Key] = &[
             what: "the domain of the rooms, such as \"conference.example.org\"",
             set: |draft, text| domain(text).map(|domain| draft.service_domain = Some(domain)),
         },
-        "The domain of the rooms [default: \"conference.\" and the domain]",
+        "The XMPP domain of the rooms [default: \"conference.\" followed by `domain`]",
     ),
     key(
         "dir",
-        Takes::Path { what: "a directory, which is made if it is missing", set: |draft, path| draft.dir = path },
-        "Where the node keeps its data and its administration socket [default: /var/lib/conclave]",
+        Takes::Path { what: "a directory, which is created if it is missing", set: |draft, path| draft.dir = path },
+        "The data directory, which also holds the administration socket [default: /var/lib/conclave]",
     ),
     key(
         "c2s",
         Takes::List { what: ADDRESSES, set: |draft, list| addresses(list).map(|list| draft.c2s = Some(list)) },
-        "Where clients connect, with STARTTLS [default: [::]:5222]",
+        "Addresses to listen on for clients that use STARTTLS [default: [::]:5222]",
     ),
     key(
         "c2s_tls",
         Takes::List { what: ADDRESSES, set: |draft, list| addresses(list).map(|list| draft.c2s_tls = Some(list)) },
-        "Where clients connect, with TLS from the first byte [default: [::]:5223 if there is a certificate]",
+        "Addresses to listen on for clients that use direct TLS (XEP-0368) [default: [::]:5223 if `certificate` is set]",
     ),
     key(
         "websocket",
@@ -87,15 +87,17 @@ pub(super) const KEYS: &[Key] = &[
             what: "a list of IP addresses with ports, such as \"[::]:5281\"",
             set: |draft, list| addresses(list).map(|list| draft.websocket.addresses = list),
         },
-        "Where clients connect by WebSocket, with TLS, at the path /xmpp-websocket [default: nowhere]",
+        "Addresses to listen on for WebSocket clients, with TLS, at the path /xmpp-websocket. The same port serves \
+         /.well-known/host-meta (XEP-0156) [default: none]",
     ),
     key(
         "websocket_url",
         Takes::Text {
-            what: "an address such as \"wss://chat.example.org/xmpp-websocket\"",
+            what: "a ws or wss URL, such as \"wss://chat.example.org/xmpp-websocket\"",
             set: |draft, text| after_scheme(text, "ws").map(|_| draft.websocket.url = Some(text.to_owned())),
         },
-        "The address that /.well-known/host-meta names to web clients [default: that of the host which the client has asked]",
+        "The WebSocket URL that /.well-known/host-meta advertises to web clients [default: derived from the request's Host \
+         header]",
     ),
     key(
         "websocket_origins",
@@ -106,23 +108,27 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The sites whose pages may connect by WebSocket. Clients outside of browsers name no site, and always may [default: all]",
+        "Origins whose pages may connect by WebSocket. Clients outside browsers send no Origin header and are always allowed \
+         [default: all origins]",
     ),
     key(
         "websocket_behind_proxy",
         Takes::Switch { default: false, set: |draft, is| draft.websocket.is_behind_proxy = is },
-        "A proxy ends TLS, and the node speaks none at `websocket`. Let only the proxy reach these addresses",
+        "Serve `websocket` without TLS, because a reverse proxy terminates it. Make sure that only the proxy can reach these \
+         addresses",
     ),
     key(
         "http",
         Takes::List { what: ADDRESSES_WATCHED, set: |draft, list| addresses(list).map(|list| draft.http = list) },
-        "Where /metrics, /healthz and /readyz are, without TLS: on an address that only monitoring reaches [default: nowhere]",
+        "Addresses to serve /metrics, /healthz and /readyz on, from the moment the node starts. There is no TLS: use an address \
+         that only monitoring can reach. Metrics are in the Prometheus text format, or in OpenMetrics for clients that accept it \
+         [default: none]",
     ),
     key(
         "api",
         Takes::List { what: ADDRESSES_API, set: |draft, list| addresses(list).map(|list| draft.api = list) },
-        "Where programs find the HTTP API, with tokens of `conclave token`. On other addresses than those of this machine it speaks \
-         TLS, with `certificate` [default: nowhere]",
+        "Addresses to serve the HTTP API on. Requests need a token from `conclave token`. On addresses other than loopback the \
+         API uses TLS, with `certificate` [default: none]",
     ),
     key(
         "proxy_protocol_from",
@@ -134,8 +140,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Balancers that name each client's address by the PROXY protocol, version 1 or 2. Every connection from there has to begin \
-         with it; others must not [default: none]",
+        "Load balancers that send the client's address by the PROXY protocol, version 1 or 2. Connections from these addresses \
+         must start with a PROXY header; all others must not [default: none]",
     ),
     key(
         "peer_listen",
@@ -146,10 +152,9 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The address on which the node listens for other nodes of the cluster. All nodes speak TLS 1.3 and prove themselves with \
-         certificates of the cluster's own authority, which come with `cluster invite` and `cluster join`; `certificate` and \
-         `key` are for clients only [default: the address that the node was invited with; else 127.0.0.1 at any port, which is \
-         enough for a node alone]",
+        "The address to listen on for other nodes of the cluster. Nodes use mutual TLS 1.3 with certificates from the cluster \
+         CA, which `cluster invite` and `cluster join` provide; `certificate` and `key` are for clients only [default: the \
+         address in the node's invitation; otherwise a free port on 127.0.0.1, which is enough for a single node]",
     ),
     key(
         "peer_advertise",
@@ -161,8 +166,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The address at which other nodes find this one, HOST:PORT; the node tells them at each of its starts [default: the one \
-         on which it listens; if that is everywhere, the one that it was invited with]",
+        "The HOST:PORT at which other nodes reach this one. The node announces it at every start [default: the address that it \
+         listens on; if that is a wildcard address, the one in its invitation]",
     ),
     key(
         "seeds",
@@ -170,24 +175,24 @@ pub(super) const KEYS: &[Key] = &[
             what: "a list of hosts with ports, such as \"node1.example.org:7401\"",
             set: |draft, list| {
                 let wrong = list.iter().find(|text| !is_address(text));
-                wrong.map_or(Ok(()), |text| Err(format!("\"{text}\" is none")))?;
+                wrong.map_or(Ok(()), |text| Err(format!("\"{text}\" is not HOST:PORT")))?;
                 draft.seeds = list.to_vec();
                 Ok(())
             },
         },
-        "Where nodes let new ones enter the cluster, HOST:PORT, the same list on all nodes. With it, nodes with empty directories \
-         form one cluster by themselves, and later ones enter it. Name a majority of the nodes: seeds that have all lost their disks \
-         found a new cluster. The host of a seed is that of its `peer_advertise` [default: none; the node founds a cluster, or was \
-         invited]",
+        "The HOST:PORT at which each seed node accepts joining nodes; use the same list on all nodes. Nodes with empty \
+         directories then form a cluster automatically, and later ones join it. List a majority of the nodes: if all seeds lose \
+         their disks, they create a new cluster. A seed's host must be the host of its `peer_advertise` [default: none; the node \
+         creates a cluster, or joins by invitation]",
     ),
     key(
         "cluster_secret_file",
         Takes::Path {
-            what: "a file whose lines are secrets of 32 bytes or more, as `openssl rand -hex 32` makes them",
+            what: "a file with one secret of at least 32 bytes per line, such as the output of `openssl rand -hex 32`",
             set: |draft, path| draft.cluster_secret_file = Some(path),
         },
-        "The secret by which nodes with `seeds` know each other. The node uses the first line, and accepts all. It reads the file \
-         again at each use",
+        "The file with the shared secret that authenticates nodes joining through `seeds`. The node uses the first line and \
+         accepts any line. It rereads the file at every use [default: none]",
     ),
     key(
         "enter_listen",
@@ -198,7 +203,7 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The address on which the node lets new nodes enter [default: [::]:7401 if there is a `cluster_secret_file`]",
+        "The address to listen on for joining nodes [default: [::]:7401 if `cluster_secret_file` is set]",
     ),
     key(
         "cluster",
@@ -209,8 +214,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The only cluster that this node may enter. With it, the node never founds one, even if all disks of the cluster are lost \
-         [default: any]",
+        "The name of the only cluster that this node may join. If set, the node never creates a cluster, even if all disks of \
+         the cluster are lost [default: any cluster]",
     ),
     key(
         "enter",
@@ -221,8 +226,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Whether a node with `seeds` and an empty directory may become a new node by itself: always or never. With never, a disk \
-         that is not mounted is no reason to begin anew [default: always]",
+        "Whether a node with `seeds` and an empty directory joins as a new node automatically: always or never. Use never so \
+         that an unmounted disk does not turn the node into a new one [default: always]",
     ),
     key(
         "initial_nodes",
@@ -232,8 +237,8 @@ pub(super) const KEYS: &[Key] = &[
             default: INITIAL_NODES_DEFAULT,
             set: |draft, number| draft.initial_nodes = Some(number as u32),
         },
-        "How many nodes must have joined before rooms are served; counts when the cluster is made. With `seeds`, as many as there \
-         are seeds",
+        "The number of nodes that must have joined before rooms are served. Applies only when the cluster is created. With \
+         `seeds`, the default is the number of seeds",
     ),
     key(
         "shards",
@@ -243,7 +248,8 @@ pub(super) const KEYS: &[Key] = &[
             default: SHARDS_DEFAULT,
             set: |draft, number| draft.shards = number as u16,
         },
-        "How many shards the rooms are spread over, for ever; counts when the cluster is made",
+        "The number of shards (Raft groups) that rooms and accounts are divided into. Applies only when the cluster is created, \
+         and cannot be changed later",
     ),
     key(
         "detach_grace_ms",
@@ -253,7 +259,8 @@ pub(super) const KEYS: &[Key] = &[
             default: DETACH_GRACE_MS_DEFAULT,
             set: |draft, number| draft.detach_grace_ms = number,
         },
-        "Milliseconds that the clients of a dead node have to come back before they leave their rooms",
+        "How long the clients of a dead or stopped node keep their seats in rooms. If a client resumes or rejoins in time, \
+         through any node, other occupants never see it leave",
     ),
     key(
         "node_silent_ms",
@@ -263,28 +270,28 @@ pub(super) const KEYS: &[Key] = &[
             default: NODE_SILENT_MS_DEFAULT,
             set: |draft, number| draft.node_silent_ms = number,
         },
-        "Milliseconds without a sign of life after which a node counts as dead; 1000 are enough if its process is proven to be \
-         gone. A node gives five signs of life in this time",
+        "How long a node may send no heartbeat before it is declared dead; only 1000 ms if its process is known to have exited. \
+         A node sends five heartbeats in this time",
     ),
     key(
         "elect_on_death",
         Takes::Switch { default: ELECT_ON_DEATH_DEFAULT, set: |draft, on| draft.elect_on_death = on },
-        "Whether a node counts as gone when its address refuses connections. Others then take over at once what it leads, and \
-         otherwise after about a second of silence. Set it to false on all nodes if something between them can refuse \
-         connections in their place, such as a firewall that resets them or a service mesh",
+        "Whether a node that refuses connections is treated as crashed. If true, failover starts at once; otherwise after about \
+         a second of silence. Set it to false on all nodes if something between them, such as a firewall or a service mesh, can \
+         refuse or reset connections to a running node",
     ),
     key(
         "certificate",
         Takes::Path {
-            what: "a PEM file with the certificate of `domain` first, then those that lead to its authority",
+            what: "a PEM file with the certificate of `domain` first, then the intermediate CA certificates",
             set: |draft, path| draft.certificate = Some(path),
         },
-        "The certificate and its chain, PEM",
+        "The TLS certificate chain for clients, PEM. The node reloads it when it changes [default: none]",
     ),
     key(
         "key",
         Takes::Path { what: "a PEM file with the private key of `certificate`", set: |draft, path| draft.key = Some(path) },
-        "The private key of the certificate, PEM",
+        "The private key of `certificate`, PEM [default: none]",
     ),
     key(
         "plain_without_tls",
@@ -296,7 +303,7 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Whether clients of this machine may log in without TLS, for trials: never or loopback [default: never]",
+        "Whether clients on loopback may log in without TLS, for testing: never or loopback [default: never]",
     ),
     key(
         "admins",
@@ -307,7 +314,7 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Accounts that run the service: they may create rooms when others may not, and manage all rooms",
+        "The service admins. They may create rooms even if others may not, and manage all rooms [default: none]",
     ),
     key(
         "admins_in_rooms",
@@ -318,7 +325,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "What the accounts of `admins` may do in every room: what its owners may, or what anyone may [default: owners]",
+        "The rights of `admins` in every room: those of owners, or only those of anyone. A change does not affect the roles of \
+         current occupants [default: owners]",
     ),
     key(
         "room_creation",
@@ -334,19 +342,19 @@ pub(super) const KEYS: &[Key] = &[
     key(
         "contacts",
         Takes::List {
-            what: "a list of purposes with URIs, such as \"abuse=mailto:abuse@example.org\"; the purposes are abuse, admin, feedback, \
-                   sales, security, status and support",
+            what: "a list of PURPOSE=URI entries, such as \"abuse=mailto:abuse@example.org\"; the purposes are abuse, admin, \
+                   feedback, sales, security, status and support",
             set: |draft, list| {
                 draft.contacts = Contacts::parse(list)?;
                 Ok(())
             },
         },
-        "How people reach those who run the service; every client can ask for these addresses [default: none]",
+        "Contact addresses of the service's operators. Any client can query them [default: none]",
     ),
     key(
         "web_chat",
         Takes::Text {
-            what: "an http or https address with {room} in it, such as \"https://chat.example.org/#{room}\"",
+            what: "an http or https URL that contains {room}, such as \"https://chat.example.org/#{room}\"",
             set: |draft, text| {
                 let is_address = ["http://", "https://"].iter().any(|scheme| text.starts_with(scheme));
                 let is_whole = text.chars().all(|char| char.is_ascii_graphic()) && text.contains("{room}");
@@ -355,7 +363,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Where a browser finds the rooms that everybody may enter; the room's address takes the place of {room} [default: nowhere]",
+        "The URL of a web client for rooms that are open to everyone; {room} is replaced with the room's address. Any client \
+         can query it [default: none]",
     ),
     key(
         "persistent_rooms",
@@ -366,7 +375,7 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Who may make a room of its own stay when everybody has left: anyone or admins [default: anyone]",
+        "Who may make their own rooms persistent: anyone or admins [default: anyone]",
     ),
     key(
         "public_rooms",
@@ -377,25 +386,28 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Who may put a room of its own into the public list: anyone or admins [default: anyone]",
+        "Who may list their own rooms in the public room list: anyone or admins [default: anyone]",
     ),
     key(
         "password_iterations",
         Takes::Number {
             range: ITERATIONS_MIN as u64..=10_000_000,
-            unit: "rounds of PBKDF2",
+            unit: "iterations",
             default: ITERATIONS_DEFAULT as u64,
             set: |draft, number| draft.password_iterations = number as u32,
         },
-        "Rounds of PBKDF2 for new passwords. With more rounds a stolen database is worth less, and logging in is slower",
+        "The PBKDF2 iteration count for new passwords. A higher count makes stolen credentials harder to crack, and logins \
+         slower",
     ),
     key(
         "log",
         Takes::Text {
-            what: "off, error, warn, info, debug or trace, and after a comma levels of targets, such as \"info,conclave_server=debug\"",
+            what: "off, error, warn, info, debug or trace, optionally followed by TARGET=LEVEL pairs, such as \
+                   \"info,conclave_server=debug\"",
             set: |draft, text| check_directives(text).map(|()| draft.log = text.to_owned()),
         },
-        "What is logged: off, error, warn, info, debug or trace; with commas also by target [default: info]",
+        "The log level: off, error, warn, info, debug or trace, optionally followed by comma-separated TARGET=LEVEL pairs \
+         [default: info]",
     ),
     key(
         "log_format",
@@ -406,13 +418,13 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The form of the log: human or json [default: human]",
+        "The log format: human or json [default: human]",
     ),
 ];
 
 fn domain(text: &str) -> Result<BareJid, String> {
     let jid = BareJid::parse(text).map_err(|cause| cause.to_string())?;
-    if jid.local().is_some() { Err("that is an account".to_owned()) } else { Ok(jid) }
+    if jid.local().is_some() { Err("this is an account, not a domain".to_owned()) } else { Ok(jid) }
 }
 
 fn account(text: &str) -> Result<BareJid, String> {
@@ -422,20 +434,20 @@ fn account(text: &str) -> Result<BareJid, String> {
     }
     // Names may have commas, domains have none: these are two accounts.
     if jid.domain().contains(',') {
-        return Err(format!("\"{text}\" has a comma in its domain; `conclave settings set` takes blanks between accounts"));
+        return Err(format!("\"{text}\" has a comma in its domain; `conclave settings set` separates accounts with spaces"));
     }
     Ok(jid)
 }
 
 fn addresses(list: &[String]) -> Result<Vec<SocketAddr>, String> {
-    list.iter().map(|text| text.parse().map_err(|_| format!("\"{text}\" is none"))).collect()
+    list.iter().map(|text| text.parse().map_err(|_| format!("\"{text}\" is not an IP address with a port"))).collect()
 }
 
 fn who_may(text: &str) -> Result<WhoMay, String> {
     one_of(text, [("anyone", WhoMay::Anyone), ("admins", WhoMay::Admins)])
 }
 
-/// Fails with an empty text, because the list of allowed values says enough.
+/// Fails with an empty string, because the list of allowed values says enough.
 fn one_of<T, const N: usize>(text: &str, choices: [(&str, T); N]) -> Result<T, String> {
     choices.into_iter().find(|(word, _)| *word == text).map(|(_, choice)| choice).ok_or_else(String::new)
 }

@@ -43,60 +43,65 @@ fn for_all(limit: &impl ToString) -> String {
 }
 
 limits! {
-    /// Bytes of one stanza of a client that has logged in. The node buffers as many for each client. RFC 6120 §13.12 asks for at
+    /// Maximum size of a stanza from a logged-in client. The node buffers up to this much per client. RFC 6120 §13.12 requires at
     /// least 10000.
     stanza_bytes_max: usize = 262_144, 10_000..=16_777_216, "bytes";
-    /// Bytes of one groupchat stanza: every occupant gets a copy, and the history keeps it.
+    /// Maximum size of a groupchat stanza. Every occupant gets a copy, and the history stores it.
     groupchat_bytes_max: usize = 65_536, 10_000..=16_777_216, "bytes", for_all;
-    /// Bytes that a client may send before it has logged in, because it may be anyone.
+    /// Maximum number of bytes that a client may send before it has logged in.
     unauthenticated_bytes_max: usize = 8_192, 2_048..=1_048_576, "bytes";
-    /// Seconds that a client has to log in and bind a resource; blanks do not extend them.
+    /// Timeout for logging in and binding a resource. Whitespace keepalives do not extend it.
     unauthenticated_seconds_max: u32 = 30, 1..=3_600, "seconds";
-    /// How deep the elements of a stanza may be nested, because the server walks them by recursion.
+    /// Maximum nesting depth of the elements of a stanza. The server walks them recursively.
     depth_max: usize = 64, 16..=512, "elements";
-    /// Attributes of one element, because each is compared with all others.
+    /// Maximum number of attributes of one element. Each is compared with all the others.
     attributes_max: usize = 64, 16..=1_024, "attributes";
-    /// Connections of clients at one time; each needs an open file.
+    /// Maximum number of concurrent client connections. Each needs a file descriptor.
     connections_max: usize = 20_000, 1..=1_000_000, "connections";
-    /// Connections at one time from one address. A whole office may share one.
+    /// Maximum number of concurrent connections from one IP address. A whole office may share one address.
     connections_per_address_max: usize = 256, 0..=1_000_000, "connections; 0 for no limit";
-    /// Sessions of one account at one time: those of its devices, and forgotten ones.
+    /// Maximum number of concurrent sessions of one account, including stale ones that have not timed out yet.
     sessions_per_account_max: usize = 32, 1..=10_000, "sessions", for_all;
-    /// Rooms in which one session may be at one time. Each seat takes memory on three nodes, and an entry when the session ends.
+    /// Maximum number of rooms that one session may be in. Each seat takes memory on three nodes, and a log entry when the
+    /// session ends.
     rooms_per_session_max: usize = 1_000, 0..=10_000_000, "rooms; 0 for no limit";
-    /// Seconds of silence after which a client gets a ping (XEP-0199). Each ping wakes a sleeping phone.
+    /// Idle time after which a client is pinged (XEP-0199); at most 90 seconds over WebSocket. Each ping wakes a sleeping phone.
     ping_after_seconds: u32 = 300, 0..=86_400, "seconds; 0 for no pings";
-    /// Seconds in which a client has to send something after a ping. Otherwise its stream ends, and it leaves its rooms.
+    /// Timeout for a client to send anything after a ping; at most 45 seconds over WebSocket. After it, the connection is treated
+    /// as broken.
     ping_answer_seconds_max: u32 = 120, 1..=86_400, "seconds";
-    /// Bytes that may wait for a session. With more, it is cut off when it takes nothing for two seconds, or at eight times as
-    /// many.
+    /// Maximum number of bytes queued for a session. Above it, the session is closed if the client reads nothing for two seconds,
+    /// or if the queue reaches eight times this limit. Must be at least twice `stanza_bytes_max`.
     outbound_queue_bytes_max: usize = 4_194_304, 65_536..=1_073_741_824, "bytes";
-    /// Stanzas that may wait for a session. With more, it is cut off when it takes nothing for two seconds, or at eight times as
-    /// many. Joining a room sends one for each occupant.
+    /// Maximum number of stanzas queued for a session. Above it, the session is closed if the client reads nothing for two
+    /// seconds, or if the queue reaches eight times this limit. Joining a room queues one stanza per occupant.
     outbound_queue_stanzas_max: usize = 10_000, 100..=1_000_000, "stanzas";
-    /// Stanzas a second that a session may send in the long run; a faster one is read more slowly. Messages without a text, such
-    /// as chat states and markers, are counted apart from all others.
-    session_stanzas_per_second: u32 = 10, 0..=1_000_000, "stanzas a second; 0 for no limit";
-    /// Stanzas that a session may send at once before that rate holds. A client that starts joins all its rooms.
+    /// Sustained rate of stanzas that a session may send; a faster session is throttled. Messages without a body, such as chat
+    /// states and markers, are counted separately from all other stanzas.
+    session_stanzas_per_second: u32 = 10, 0..=1_000_000, "stanzas per second; 0 for no limit";
+    /// Number of stanzas that a session may send in a burst before `session_stanzas_per_second` applies. A client joins all its
+    /// rooms when it starts.
     session_stanzas_burst: u32 = 100, 1..=1_000_000, "stanzas";
-    /// Messages a second in one room, from all occupants together: each goes to all of them. A long message counts as several.
-    /// Four markers, reactions or changes of presence count as one, apart from the talk. Members, admins and owners are limited
-    /// only in their invitations and mentions.
-    room_messages_per_second: u32 = 200, 0..=1_000_000, "messages a second; 0 for no limit", for_all;
-    /// Rooms of the service.
+    /// Maximum rate of messages in one room, from all occupants together. A long message counts as several. Four markers,
+    /// reactions or presence changes count as one, separately from chat messages. For members, admins and owners only invitations
+    /// and mentions are limited.
+    room_messages_per_second: u32 = 200, 0..=1_000_000, "messages per second; 0 for no limit", for_all;
+    /// Maximum number of rooms in the service.
     rooms_max: usize = 10_000, 1..=10_000_000, "rooms", for_all;
-    /// Occupants of one room; a room's own limit can only be lower.
+    /// Maximum number of occupants of one room. A room's own limit can only be lower.
     occupants_per_room_max: u32 = 1_000, 2..=100_000, "occupants", for_all;
-    /// The most messages of history that a room may keep, and show to newcomers.
+    /// Maximum number of history messages that a room may keep and send to joining occupants.
     history_max: u32 = 100, 0..=10_000, "messages; 0 for none", for_all;
-    /// Days for which the archives of rooms keep messages. Older ones are hidden at once, and deleted with the file of their day.
-    archive_days: u32 = 90, 0..=36_500, "days; 0 for ever", for_all;
-    /// How many entries before its last checkpoint a shard keeps in the log. A replica that lags further gets the whole state
-    /// instead.
+    /// Retention period of room archives. Older messages are hidden at once, and deleted together with the archive file of their
+    /// day. Owners can limit their rooms to fewer days or messages.
+    archive_days: u32 = 90, 0..=36_500, "days; 0 for no expiry", for_all;
+    /// Number of Raft log entries that a shard keeps before its last checkpoint. A replica that lags further behind gets a
+    /// snapshot instead.
     log_entries_kept: u64 = 1_000, 0..=10_000_000, "entries";
-    /// Seconds for which a session whose connection broke waits for its client to resume it (XEP-0198). Meanwhile it stays in its
-    /// rooms, and its stanzas wait within the limits of its queue. If its node dies, it waits for `detach_grace_ms`.
+    /// How long a session can be resumed after its connection breaks (XEP-0198); 0 turns XEP-0198 off. Meanwhile the session
+    /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies, `detach_grace_ms` applies
+    /// instead.
     resume_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no resumption";
-    /// Seconds after which a new room that its creator does not configure opens as it is.
+    /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, 1..=86_400, "seconds", for_all;
 }

@@ -21,7 +21,7 @@ impl Network {
     }
 }
 
-/// Whether two numbers are the same but for their last bits.
+/// Whether two numbers are equal except for their last bits.
 fn same(one: u128, other: u128, last: u32) -> bool {
     (one ^ other).checked_shr(last).unwrap_or(0) == 0
 }
@@ -31,10 +31,10 @@ impl FromStr for Network {
 
     fn from_str(text: &str) -> Result<Network, String> {
         let (address, bits) = text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-        let address: IpAddr = address.trim().parse().map_err(|_| "is no IP address".to_owned())?;
+        let address: IpAddr = address.trim().parse().map_err(|_| "is not an IP address".to_owned())?;
         let (address, all) = (address.to_canonical(), if address.to_canonical().is_ipv4() { 32 } else { 128 });
-        let bits = bits.map_or(Ok(all), |bits| bits.trim().parse().map_err(|_| "has no number after the /".to_owned()))?;
-        if bits > all { Err(format!("has more than {all} bits")) } else { Ok(Network { address, bits }) }
+        let bits = bits.map_or(Ok(all), |bits| bits.trim().parse().map_err(|_| "has an invalid prefix length".to_owned()))?;
+        if bits > all { Err(format!("has a prefix of more than {all} bits")) } else { Ok(Network { address, bits }) }
     }
 }
 
@@ -50,7 +50,9 @@ mod tests {
         assert!(has("10.0.0.5", "::ffff:10.0.0.5") && has("::ffff:10.0.0.5", "10.0.0.5"));
         assert!(has("0.0.0.0/0", "192.0.2.1") && !has("0.0.0.0/0", "2001:db8::1") && has("::/0", "2001:db8::1"));
         assert!(has("2001:db8::/32", "2001:db8:1::1") && !has("2001:db8::/32", "2001:db9::1"));
-        for (text, said) in [("x", "no IP"), ("10.0.0.0/33", "more than 32"), ("10.0.0.0/", "no number"), ("", "no IP")] {
+        for (text, said) in
+            [("x", "not an IP"), ("10.0.0.0/33", "more than 32"), ("10.0.0.0/", "invalid prefix length"), ("", "not an IP")]
+        {
             assert!(text.parse::<Network>().unwrap_err().contains(said), "{text}");
         }
     }

@@ -1,5 +1,5 @@
-//! The settings of the service. The cluster keeps one set for all its nodes. The settings that a node itself was given count only
-//! when the cluster is made.
+//! The settings of the service. The cluster keeps one set for all its nodes. The settings that a node itself was given apply only
+//! when the cluster is created.
 
 use conclave_cluster::meta::ServiceSettings;
 use conclave_xmpp::{BareJid, Contacts};
@@ -10,7 +10,7 @@ use super::limits::SERVICE_LIMITS;
 use super::value::Value;
 use super::{AdminsInRooms, Limits, Settings, WhoMay};
 
-/// Keys of the service that are no limits, in the order in which people should read them.
+/// Keys of the service that are not limits, in the order in which people should read them.
 const KEYS: [&str; 11] = [
     "domain",
     "service_domain",
@@ -30,7 +30,7 @@ pub fn service_keys() -> impl Iterator<Item = &'static str> {
     KEYS.into_iter().chain(SERVICE_LIMITS.iter().map(|(name, _)| *name))
 }
 
-/// This setting never changes after the cluster was made.
+/// This setting never changes after the cluster is created.
 const SHARDS: &str = "shards";
 
 /// The settings of the service that every node goes by, with the same meaning as in [`Settings`]. The domains are missing,
@@ -89,7 +89,7 @@ impl ServiceTerms {
         let mut draft = Draft::default();
         let mut complaints = Vec::new();
         for (name, text) in own.iter().chain(service) {
-            // Pass over keys that only newer versions know.
+            // Skip keys that only newer versions know.
             if let Some(Err(complaint)) = find(name).map(|key| key.set(&value(key, text), &mut draft)) {
                 complaints.push(complaint);
             }
@@ -112,7 +112,7 @@ impl ServiceTerms {
         }
     }
 
-    /// The values by key, as the cluster keeps them. The accounts of a list are sorted and have blanks between them, because an
+    /// The values by key, as the cluster keeps them. The accounts of a list are sorted and separated by spaces, because an
     /// account may have a comma in its name.
     fn texts(&self) -> ServiceSettings {
         let mut admins: Vec<String> = self.admins.iter().map(ToString::to_string).collect();
@@ -147,15 +147,12 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
     let Some(key) = find(name) else {
         return Err(match Key::all().find(|key| key.name == name) {
             Some(_) if ["initial_nodes", SHARDS].contains(&name) => {
-                format!("`{name}` counts when the cluster is made, and cannot be changed afterwards")
+                format!("`{name}` applies only when the cluster is created, and cannot be changed afterwards")
             }
-            Some(_) => format!(
-                "`{name}` is each node's own setting: it is set in the node's settings file, and heeded at its next start"
-            ),
-            None => format!(
-                "there is no setting `{name}`; those of the service are {}",
-                service_keys().collect::<Vec<_>>().join(", ")
-            ),
+            Some(_) => format!("`{name}` is a per-node setting: change it in the node's settings file and restart the node"),
+            None => {
+                format!("unknown setting `{name}`; the service settings are {}", service_keys().collect::<Vec<_>>().join(", "))
+            }
         });
     };
     let mut draft = Draft::default();
@@ -166,7 +163,7 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
         _ => None,
     };
     let text = domain.map(|domain| domain.to_string()).or_else(|| ServiceTerms::of(draft).texts().remove(name));
-    text.ok_or_else(|| format!("`{name}` cannot be kept"))
+    text.ok_or_else(|| format!("`{name}` cannot be stored in the cluster"))
 }
 
 fn find(name: &str) -> Option<&'static Key> {

@@ -99,7 +99,7 @@ fn what_kubernetes_says_of_services_is_no_setting() {
     assert!(settings.given.iter().all(|key| ["domain", "certificate", "key"].contains(key)), "{:?}", settings.given);
     for unknown in ["CONCLAVE_CLIENTS_SERVICE", "CONCLAVE_PORTS", "CONCLAVE_HOST"] {
         let complaints = load(MINIMAL, &[(unknown, "1")], &[]).complaints();
-        assert!(complaints.contains(&format!("{unknown}: there is no such setting")), "{complaints}");
+        assert!(complaints.contains(&format!("{unknown}: unknown setting")), "{complaints}");
     }
 }
 
@@ -139,26 +139,26 @@ fn an_unknown_key_is_named_with_its_place_and_what_there_is() {
         &format!("{MINIMAL}\n  domian = \"x\"\n"),
         expect![[r#"
             the settings cannot be used
-              conclave.toml:5:3: there is no key `domian`; there are: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, password_iterations, log, log_format, and the table [limits]"#]],
+              conclave.toml:5:3: unknown key `domian`; valid keys: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, password_iterations, log, log_format, and the table [limits]"#]],
     );
     check_file(
         &format!("{MINIMAL}\n[limits]\nrooms = 3\n"),
         expect![[r#"
         the settings cannot be used
-          conclave.toml:6:1: there is no key `rooms` in [limits]; there are: stanza_bytes_max, groupchat_bytes_max, unauthenticated_bytes_max, unauthenticated_seconds_max, depth_max, attributes_max, connections_max, connections_per_address_max, sessions_per_account_max, rooms_per_session_max, ping_after_seconds, ping_answer_seconds_max, outbound_queue_bytes_max, outbound_queue_stanzas_max, session_stanzas_per_second, session_stanzas_burst, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, log_entries_kept, resume_seconds_max, room_lock_seconds_max"#]],
+          conclave.toml:6:1: unknown key `rooms` in [limits]; valid keys: stanza_bytes_max, groupchat_bytes_max, unauthenticated_bytes_max, unauthenticated_seconds_max, depth_max, attributes_max, connections_max, connections_per_address_max, sessions_per_account_max, rooms_per_session_max, ping_after_seconds, ping_answer_seconds_max, outbound_queue_bytes_max, outbound_queue_stanzas_max, session_stanzas_per_second, session_stanzas_burst, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, log_entries_kept, resume_seconds_max, room_lock_seconds_max"#]],
     );
     check_file(
         &format!("{MINIMAL}rooms_max = 3\n[limits]\nlog = \"info\"\n"),
         expect![[r#"
         the settings cannot be used
-          conclave.toml:4:1: `rooms_max` belongs into the table [limits]
-          conclave.toml:6:1: `log` belongs above all tables, at the top of the file"#]],
+          conclave.toml:4:1: `rooms_max` belongs in the table [limits]
+          conclave.toml:6:1: `log` belongs at the top of the file, before any table header"#]],
     );
     check_file(
         &format!("{MINIMAL}[tls]\nkey = \"x\"\n"),
         expect![[r#"
             the settings cannot be used
-              conclave.toml:4:2: there is no key `tls`; there are: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, password_iterations, log, log_format, and the table [limits]"#]],
+              conclave.toml:4:2: unknown key `tls`; valid keys: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, password_iterations, log, log_format, and the table [limits]"#]],
     );
 }
 
@@ -193,7 +193,7 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
             "[limits]\nsession_stanzas_per_second = -1",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:5:30: `session_stanzas_per_second` cannot be -1; it takes a number from 0 to 1000000 (stanzas a second; 0 for no limit)"#]],
+              conclave.toml:5:30: `session_stanzas_per_second` cannot be -1; it takes a number from 0 to 1000000 (stanzas per second; 0 for no limit)"#]],
         ),
         (
             "[limits]\nrooms_max = 0x7fffffffffff",
@@ -205,13 +205,13 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
             "[limits]\nrooms_max = 1.5",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:5:13: `rooms_max` cannot be of the type float; it takes a number from 1 to 10000000 (rooms)"#]],
+              conclave.toml:5:13: `rooms_max` cannot be a TOML float; it takes a number from 1 to 10000000 (rooms)"#]],
         ),
         (
             "limits = 3",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:1: `limits` is a table; its keys stand below a line [limits]"#]],
+              conclave.toml:4:1: `limits` is a table; put its keys below a [limits] header"#]],
         ),
         (
             "elect_on_death = \"no\"",
@@ -241,19 +241,19 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
             "contacts = [\"abuse=a@example.org\"]",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:12: `contacts` cannot be ["abuse=a@example.org"] ("a@example.org" is no URI; one begins with mailto:, xmpp: or https:); it takes a list of purposes with URIs, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support"#]],
+              conclave.toml:4:12: `contacts` cannot be ["abuse=a@example.org"] ("a@example.org" is no URI; one begins with mailto:, xmpp: or https:); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support"#]],
         ),
         (
             "web_chat = \"https://example.org\"",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:12: `web_chat` cannot be "https://example.org"; it takes an http or https address with {room} in it, such as "https://chat.example.org/#{room}""#]],
+              conclave.toml:4:12: `web_chat` cannot be "https://example.org"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}""#]],
         ),
         (
             "log = \"inof\"",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:7: `log` cannot be "inof" ("inof" is neither a level nor a target with one); it takes off, error, warn, info, debug or trace, and after a comma levels of targets, such as "info,conclave_server=debug""#]],
+              conclave.toml:4:7: `log` cannot be "inof" ("inof" is neither a log level nor TARGET=LEVEL); it takes off, error, warn, info, debug or trace, optionally followed by TARGET=LEVEL pairs, such as "info,conclave_server=debug""#]],
         ),
         (
             "log_format = \"xml\"",
@@ -265,13 +265,13 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
             "dir = \"\"",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:7: `dir` cannot be ""; it takes a directory, which is made if it is missing"#]],
+              conclave.toml:4:7: `dir` cannot be ""; it takes a directory, which is created if it is missing"#]],
         ),
         (
             "service_domain = \"rooms@example.org\"",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:18: `service_domain` cannot be "rooms@example.org" (that is an account); it takes the domain of the rooms, such as "conference.example.org""#]],
+              conclave.toml:4:18: `service_domain` cannot be "rooms@example.org" (this is an account, not a domain); it takes the domain of the rooms, such as "conference.example.org""#]],
         ),
         (
             "admins = [\"admin\"]",
@@ -289,19 +289,19 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
             "c2s = [\"localhost:5222\"]",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:7: `c2s` cannot be ["localhost:5222"] ("localhost:5222" is none); it takes a list of IP addresses with ports, such as "[::]:5222" (which is IPv4 too) or "127.0.0.1:5222""#]],
+              conclave.toml:4:7: `c2s` cannot be ["localhost:5222"] ("localhost:5222" is not an IP address with a port); it takes a list of IP addresses with ports, such as "[::]:5222" (which includes IPv4) or "127.0.0.1:5222""#]],
         ),
         (
             "c2s_tls = [5223]",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:11: `c2s_tls` cannot be [5223]; it takes a list of IP addresses with ports, such as "[::]:5222" (which is IPv4 too) or "127.0.0.1:5222""#]],
+              conclave.toml:4:11: `c2s_tls` cannot be [5223]; it takes a list of IP addresses with ports, such as "[::]:5222" (which includes IPv4) or "127.0.0.1:5222""#]],
         ),
         (
             "password_iterations = 1000",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:23: `password_iterations` cannot be 1000; it takes a number from 4096 to 10000000 (rounds of PBKDF2)"#]],
+              conclave.toml:4:23: `password_iterations` cannot be 1000; it takes a number from 4096 to 10000000 (iterations)"#]],
         ),
     ] {
         check_file(&format!("{MINIMAL}{lines}\n"), expected);
@@ -321,7 +321,7 @@ fn what_is_missing_or_does_not_go_together_is_said() {
             "domain = \"example.org\"",
             expect![[r#"
             the settings cannot be used
-              `certificate` and `key` must be set: clients of other machines need TLS. To try without, let `c2s` have loopback addresses only, and set `plain_without_tls` to "loopback""#]],
+              `certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to loopback addresses only and `plain_without_tls` to "loopback""#]],
         ),
         (
             "domain = \"example.org\"\ncertificate = \"c\"",
@@ -333,7 +333,7 @@ fn what_is_missing_or_does_not_go_together_is_said() {
             "domain = \"localhost\"\nplain_without_tls = \"loopback\"",
             expect![[r#"
             the settings cannot be used
-              `certificate` and `key` must be set: clients of other machines need TLS. To try without, let `c2s` have loopback addresses only, and set `plain_without_tls` to "loopback""#]],
+              `certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to loopback addresses only and `plain_without_tls` to "loopback""#]],
         ),
         (
             "domain = \"localhost\"\nplain_without_tls = \"loopback\"\nc2s = [\"127.0.0.1:1\"]\nc2s_tls = [\"127.0.0.1:2\"]",
@@ -373,14 +373,14 @@ fn what_is_not_toml_is_said_with_its_place() {
         "domain = \"example.org\nkey = 1",
         expect![[r#"
         the settings cannot be used
-          conclave.toml:1:22: this is not TOML: invalid basic string, expected `"`
+          conclave.toml:1:22: invalid TOML: invalid basic string, expected `"`
           conclave.toml:2:7: `key` cannot be 1; it takes a PEM file with the private key of `certificate`"#]],
     );
     check_file(
         &format!("{MINIMAL}domain = \"twice.org\""),
         expect![[r#"
         the settings cannot be used
-          conclave.toml:4:1: this is not TOML: duplicate key"#]],
+          conclave.toml:4:1: invalid TOML: duplicate key"#]],
     );
     let absent = Settings::load(Some(Path::new("/nowhere/conclave.toml")), [], &SettingFlags::default()).unwrap_err();
     expect![[r#"
@@ -398,8 +398,8 @@ fn everything_that_is_wrong_is_said_at_once_and_each_source_names_itself() {
         the settings cannot be used
           conclave.toml:4:14: `log_format` cannot be 1; it takes "human" or "json"
           conclave.toml:6:13: `depth_max` cannot be 1; it takes a number from 16 to 512 (elements)
-          CONCLAVE_C2S: `c2s` cannot be "5222" ("5222" is none); it takes a list of IP addresses with ports, such as "[::]:5222" (which is IPv4 too) or "127.0.0.1:5222"
-          CONCLAVE_DOMIAN: there is no such setting; there are: CONCLAVE_DOMAIN, CONCLAVE_SERVICE_DOMAIN, CONCLAVE_DIR, CONCLAVE_C2S, CONCLAVE_C2S_TLS, CONCLAVE_WEBSOCKET, CONCLAVE_WEBSOCKET_URL, CONCLAVE_WEBSOCKET_ORIGINS, CONCLAVE_WEBSOCKET_BEHIND_PROXY, CONCLAVE_HTTP, CONCLAVE_API, CONCLAVE_PROXY_PROTOCOL_FROM, CONCLAVE_PEER_LISTEN, CONCLAVE_PEER_ADVERTISE, CONCLAVE_SEEDS, CONCLAVE_CLUSTER_SECRET_FILE, CONCLAVE_ENTER_LISTEN, CONCLAVE_CLUSTER, CONCLAVE_ENTER, CONCLAVE_INITIAL_NODES, CONCLAVE_SHARDS, CONCLAVE_DETACH_GRACE_MS, CONCLAVE_NODE_SILENT_MS, CONCLAVE_ELECT_ON_DEATH, CONCLAVE_CERTIFICATE, CONCLAVE_KEY, CONCLAVE_PLAIN_WITHOUT_TLS, CONCLAVE_ADMINS, CONCLAVE_ADMINS_IN_ROOMS, CONCLAVE_ROOM_CREATION, CONCLAVE_CONTACTS, CONCLAVE_WEB_CHAT, CONCLAVE_PERSISTENT_ROOMS, CONCLAVE_PUBLIC_ROOMS, CONCLAVE_PASSWORD_ITERATIONS, CONCLAVE_LOG, CONCLAVE_LOG_FORMAT, CONCLAVE_STANZA_BYTES_MAX, CONCLAVE_GROUPCHAT_BYTES_MAX, CONCLAVE_UNAUTHENTICATED_BYTES_MAX, CONCLAVE_UNAUTHENTICATED_SECONDS_MAX, CONCLAVE_DEPTH_MAX, CONCLAVE_ATTRIBUTES_MAX, CONCLAVE_CONNECTIONS_MAX, CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX, CONCLAVE_SESSIONS_PER_ACCOUNT_MAX, CONCLAVE_ROOMS_PER_SESSION_MAX, CONCLAVE_PING_AFTER_SECONDS, CONCLAVE_PING_ANSWER_SECONDS_MAX, CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX, CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX, CONCLAVE_SESSION_STANZAS_PER_SECOND, CONCLAVE_SESSION_STANZAS_BURST, CONCLAVE_ROOM_MESSAGES_PER_SECOND, CONCLAVE_ROOMS_MAX, CONCLAVE_OCCUPANTS_PER_ROOM_MAX, CONCLAVE_HISTORY_MAX, CONCLAVE_ARCHIVE_DAYS, CONCLAVE_LOG_ENTRIES_KEPT, CONCLAVE_RESUME_SECONDS_MAX, CONCLAVE_ROOM_LOCK_SECONDS_MAX
+          CONCLAVE_C2S: `c2s` cannot be "5222" ("5222" is not an IP address with a port); it takes a list of IP addresses with ports, such as "[::]:5222" (which includes IPv4) or "127.0.0.1:5222"
+          CONCLAVE_DOMIAN: unknown setting; valid variables: CONCLAVE_DOMAIN, CONCLAVE_SERVICE_DOMAIN, CONCLAVE_DIR, CONCLAVE_C2S, CONCLAVE_C2S_TLS, CONCLAVE_WEBSOCKET, CONCLAVE_WEBSOCKET_URL, CONCLAVE_WEBSOCKET_ORIGINS, CONCLAVE_WEBSOCKET_BEHIND_PROXY, CONCLAVE_HTTP, CONCLAVE_API, CONCLAVE_PROXY_PROTOCOL_FROM, CONCLAVE_PEER_LISTEN, CONCLAVE_PEER_ADVERTISE, CONCLAVE_SEEDS, CONCLAVE_CLUSTER_SECRET_FILE, CONCLAVE_ENTER_LISTEN, CONCLAVE_CLUSTER, CONCLAVE_ENTER, CONCLAVE_INITIAL_NODES, CONCLAVE_SHARDS, CONCLAVE_DETACH_GRACE_MS, CONCLAVE_NODE_SILENT_MS, CONCLAVE_ELECT_ON_DEATH, CONCLAVE_CERTIFICATE, CONCLAVE_KEY, CONCLAVE_PLAIN_WITHOUT_TLS, CONCLAVE_ADMINS, CONCLAVE_ADMINS_IN_ROOMS, CONCLAVE_ROOM_CREATION, CONCLAVE_CONTACTS, CONCLAVE_WEB_CHAT, CONCLAVE_PERSISTENT_ROOMS, CONCLAVE_PUBLIC_ROOMS, CONCLAVE_PASSWORD_ITERATIONS, CONCLAVE_LOG, CONCLAVE_LOG_FORMAT, CONCLAVE_STANZA_BYTES_MAX, CONCLAVE_GROUPCHAT_BYTES_MAX, CONCLAVE_UNAUTHENTICATED_BYTES_MAX, CONCLAVE_UNAUTHENTICATED_SECONDS_MAX, CONCLAVE_DEPTH_MAX, CONCLAVE_ATTRIBUTES_MAX, CONCLAVE_CONNECTIONS_MAX, CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX, CONCLAVE_SESSIONS_PER_ACCOUNT_MAX, CONCLAVE_ROOMS_PER_SESSION_MAX, CONCLAVE_PING_AFTER_SECONDS, CONCLAVE_PING_ANSWER_SECONDS_MAX, CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX, CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX, CONCLAVE_SESSION_STANZAS_PER_SECOND, CONCLAVE_SESSION_STANZAS_BURST, CONCLAVE_ROOM_MESSAGES_PER_SECOND, CONCLAVE_ROOMS_MAX, CONCLAVE_OCCUPANTS_PER_ROOM_MAX, CONCLAVE_HISTORY_MAX, CONCLAVE_ARCHIVE_DAYS, CONCLAVE_LOG_ENTRIES_KEPT, CONCLAVE_RESUME_SECONDS_MAX, CONCLAVE_ROOM_LOCK_SECONDS_MAX
           CONCLAVE_ROOMS_MAX: `rooms_max` cannot be "many"; it takes a number from 1 to 10000000 (rooms)
           --admins: `admins` cannot be "a@example.org,b" ("b" has no @); it takes a list of accounts, such as "admin@example.org"
           --history-max: `history_max` cannot be "x"; it takes a number from 0 to 10000 (messages; 0 for none)"#]].assert_eq(&complaints);
@@ -440,24 +440,24 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
         admins = "a,b@example.org zoe@example.org"
         admins = ""
         `admins` cannot be ["a@example.org,b@example.org"] ("a@example.org,b@example.org" is not a JID: second @ found before parsing the resource); it takes a list of accounts, such as "admin@example.org"
-        `admins` cannot be ["a@example.org,b"] ("a@example.org,b" has a comma in its domain; `conclave settings set` takes blanks between accounts); it takes a list of accounts, such as "admin@example.org"
+        `admins` cannot be ["a@example.org,b"] ("a@example.org,b" has a comma in its domain; `conclave settings set` separates accounts with spaces); it takes a list of accounts, such as "admin@example.org"
         `admins` cannot be ["example.org"] ("example.org" has no @); it takes a list of accounts, such as "admin@example.org"
         room_creation = "admins"
         `room_creation` cannot be "nobody"; it takes "anyone" or "admins"
         contacts = "abuse=mailto:a@h abuse=xmpp:a@h support=https://h/?a=b"
-        `contacts` cannot be ["a@h"] ("a@h" has no =); it takes a list of purposes with URIs, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support
+        `contacts` cannot be ["a@h"] ("a@h" has no =); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support
         contacts = ""
         web_chat = "https://h/#{room}"
-        `web_chat` cannot be "https://h/"; it takes an http or https address with {room} in it, such as "https://chat.example.org/#{room}"
-        `web_chat` cannot be "chat.h/{room}"; it takes an http or https address with {room} in it, such as "https://chat.example.org/#{room}"
+        `web_chat` cannot be "https://h/"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}"
+        `web_chat` cannot be "chat.h/{room}"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}"
         web_chat = ""
         rooms_max = "7"
         `rooms_max` cannot be "0"; it takes a number from 1 to 10000000 (rooms)
         `rooms_max` cannot be "ten"; it takes a number from 1 to 10000000 (rooms)
         `detach_grace_ms` cannot be ""; it takes a number from 0 to 3600000 (milliseconds)
         domain = "example.org"
-        `log` is each node's own setting: it is set in the node's settings file, and heeded at its next start
-        there is no setting `limits.rooms_max`; those of the service are domain, service_domain, detach_grace_ms, node_silent_ms, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, groupchat_bytes_max, sessions_per_account_max, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, room_lock_seconds_max
+        `log` is a per-node setting: change it in the node's settings file and restart the node
+        unknown setting `limits.rooms_max`; the service settings are domain, service_domain, detach_grace_ms, node_silent_ms, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, groupchat_bytes_max, sessions_per_account_max, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, room_lock_seconds_max
     "#]].assert_eq(&all);
 }
 

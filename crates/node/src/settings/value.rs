@@ -16,7 +16,7 @@ pub(super) struct Given {
 /// A value as its source wrote it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Value {
-    /// From the environment or a flag. The key decides whether it is a text, a number, or a list with commas.
+    /// From the environment or a flag. The key decides whether it is a string, a number, or a comma-separated list.
     Words(String),
     /// A string of the file.
     Text(String),
@@ -31,7 +31,7 @@ pub(super) enum Value {
 }
 
 impl Value {
-    /// The text, if the value is one.
+    /// The string, if the value is one.
     pub(super) fn text(&self) -> Option<String> {
         match self {
             Value::Words(text) | Value::Text(text) => Some(text.clone()),
@@ -56,7 +56,7 @@ impl Value {
         }
     }
 
-    /// The texts, if the value is a list of them. Words have commas between them; no words are an empty list.
+    /// The strings, if the value is a list of strings. `Words` are separated by commas; blank `Words` are an empty list.
     pub(super) fn list(&self) -> Option<Vec<String>> {
         match self {
             Value::Words(words) if words.trim().is_empty() => Some(Vec::new()),
@@ -78,7 +78,7 @@ impl fmt::Display for Value {
                 let values: Vec<String> = values.iter().map(ToString::to_string).collect();
                 write!(f, "[{}]", values.join(", "))
             }
-            Value::Other(kind) => write!(f, "of the type {kind}"),
+            Value::Other(kind) => write!(f, "a TOML {kind}"),
         }
     }
 }

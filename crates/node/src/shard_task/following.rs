@@ -63,7 +63,7 @@ impl ShardTask {
         error!(
             shard = self.shard,
             index,
-            "cannot read a shard's log: {undecodable}; this process ends. Does it run an older version than the other nodes?"
+            "cannot decode a shard's log: {undecodable}; exiting. Check whether this node runs an older version than the others"
         );
         std::process::exit(1)
     }

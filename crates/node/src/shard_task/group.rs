@@ -88,7 +88,7 @@ impl Proposals {
                 },
                 () = &mut self.alarm, if due.is_some() => continue,
             };
-            debug!(group = %self.group.id().0, %why, "the log refused a proposal");
+            debug!(group = %self.group.id().0, %why, "the Raft log rejected a proposal");
             return leadership;
         }
     }

@@ -68,7 +68,10 @@ async fn upgrade(
     io.flush().await?;
     let Some(frames_at) = response.frames_at else {
         io.shutdown().await?;
-        return Err(io::Error::other(format!("no upgrade, but {}", response.text.lines().next().unwrap_or_default())));
+        return Err(io::Error::other(format!(
+            "no WebSocket upgrade; responded with {}",
+            response.text.lines().next().unwrap_or_default()
+        )));
     };
     let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), is_secure);
     stream.received(&request[frames_at..], out);

@@ -17,10 +17,12 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
         End::Miscounted => {
             stream_error(StreamCondition::Conflict, "another connection tried to resume this session with a wrong count")
         }
-        End::SlowReader => stream_error(StreamCondition::PolicyViolation, "you do not read what you are sent; connect again"),
-        End::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account is deleted"),
+        End::SlowReader => {
+            stream_error(StreamCondition::PolicyViolation, "the client reads too slowly and its queue overflowed; reconnect")
+        }
+        End::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account was deleted"),
         End::ByAdministrator => stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session"),
-        End::Stopped => stream_error(StreamCondition::SystemShutdown, "the server stops"),
+        End::Stopped => stream_error(StreamCondition::SystemShutdown, "the server is shutting down"),
         End::Moved => resumed_elsewhere(),
     }
 }
@@ -41,9 +43,9 @@ pub(crate) fn why_ended(handle: &SessionHandle, is_stopping: bool) -> Option<Ses
 /// The same for a client that is not bound yet.
 pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Instant) -> StreamError {
     tokio::select! {
-        () = shutdown.cancelled() => stream_error(StreamCondition::SystemShutdown, "the server stops"),
+        () = shutdown.cancelled() => stream_error(StreamCondition::SystemShutdown, "the server is shutting down"),
         () = sleep_until(deadline) => {
-            stream_error(StreamCondition::ConnectionTimeout, "logging in took too long; connect again")
+            stream_error(StreamCondition::ConnectionTimeout, "login timed out; reconnect")
         }
     }
 }
@@ -55,7 +57,7 @@ pub(super) fn resumed_elsewhere() -> StreamError {
 
 /// RFC 6120 §4.9.3.4.
 pub(super) fn ping_unanswered() -> StreamError {
-    stream_error(StreamCondition::ConnectionTimeout, "you did not answer a ping; connect again")
+    stream_error(StreamCondition::ConnectionTimeout, "the ping timed out; reconnect")
 }
 
 /// What the refusal of a resource counts as. A malformed one is the client's own mistake.
@@ -71,9 +73,9 @@ pub(super) fn why_not_bound(cause: &NotBound) -> Option<Refused> {
 pub(super) fn resource_refused(cause: NotBound) -> StanzaError {
     match cause {
         NotBound::Resource(error) => StanzaError::new(Condition::BadRequest).text(error.to_string()),
-        NotBound::TooMany => StanzaError::wait("this account has all the sessions that it may have; end one"),
+        NotBound::TooMany => StanzaError::wait("this account has reached its maximum number of sessions; close one"),
         NotBound::Behind(_) | NotBound::Unreachable => {
-            StanzaError::wait("the servers of this account cannot be reached at the moment; try again")
+            StanzaError::wait("the nodes that store this account cannot be reached at the moment; try again")
         }
     }
 }

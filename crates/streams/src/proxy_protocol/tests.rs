@@ -93,14 +93,14 @@ fn lines_of_version_1_are_taken_by_the_letter() {
     }
     let long = format!("PROXY UNKNOWN {}\r\n", "x".repeat(100));
     for (line, why) in [
-        ("<?xml version='1.0'?><stream:stream", "begins with something else"),
-        ("PROXY TCP4 192.0.2.7 10.0.0.1 56324 5222\n<stream:stream", "has no end"),
-        ("PROXY TCP4 192.0.2.7 10.0.0.1 70000 5222\r\n", "is none"),
-        ("PROXY TCP4 192.0.2.7 10.0.0.1 +7 5222\r\n", "is none"),
-        ("PROXY TCP4 ::1 10.0.0.1 7 5222\r\n", "is none"),
+        ("<?xml version='1.0'?><stream:stream", "signature is missing"),
+        ("PROXY TCP4 192.0.2.7 10.0.0.1 56324 5222\n<stream:stream", "does not end with CRLF"),
+        ("PROXY TCP4 192.0.2.7 10.0.0.1 70000 5222\r\n", "is invalid"),
+        ("PROXY TCP4 192.0.2.7 10.0.0.1 +7 5222\r\n", "is invalid"),
+        ("PROXY TCP4 ::1 10.0.0.1 7 5222\r\n", "is invalid"),
         ("PROXY TCP4 192.0.2.7  10.0.0.1 7 5222\r\n", "neither TCP4"),
         ("PROXY UDP4 192.0.2.7 10.0.0.1 7 5222\r\n", "neither TCP4"),
-        (&long, "has no end"),
+        (&long, "does not end with CRLF"),
     ] {
         let refused = of(line).unwrap_err();
         assert!(refused.contains(why), "{line}: {refused}");

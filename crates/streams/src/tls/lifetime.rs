@@ -71,8 +71,8 @@ impl Warnings {
         }
         self.last = Some(now);
         Some(match end.duration_since(now) {
-            Ok(left) => format!("ends on {}, in {} days", day_of(end), left.as_secs() / DAY.as_secs()),
-            Err(_) => format!("has ended on {}: clients refuse it", day_of(end)),
+            Ok(left) => format!("expires on {}, in {} days", day_of(end), left.as_secs() / DAY.as_secs()),
+            Err(_) => format!("expired on {}: clients reject it", day_of(end)),
         })
     }
 }
@@ -104,10 +104,10 @@ mod tests {
         let mut warnings = Warnings::of(Some(at(20_100)));
         let hour = Duration::from_secs(60 * 60);
         assert_eq!(warnings.due(at(20_086) - hour), None);
-        assert_eq!(warnings.due(at(20_086)).as_deref(), Some("ends on 2025-01-12, in 14 days"));
+        assert_eq!(warnings.due(at(20_086)).as_deref(), Some("expires on 2025-01-12, in 14 days"));
         assert_eq!(warnings.due(at(20_087) - hour), None);
-        assert_eq!(warnings.due(at(20_087)).as_deref(), Some("ends on 2025-01-12, in 13 days"));
-        assert_eq!(warnings.due(at(20_101)).as_deref(), Some("has ended on 2025-01-12: clients refuse it"));
+        assert_eq!(warnings.due(at(20_087)).as_deref(), Some("expires on 2025-01-12, in 13 days"));
+        assert_eq!(warnings.due(at(20_101)).as_deref(), Some("expired on 2025-01-12: clients reject it"));
         assert_eq!(warnings.due(at(20_101) + hour), None);
         assert_eq!(Warnings::of(None).due(at(20_101)), None);
     }

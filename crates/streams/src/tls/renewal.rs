@@ -95,8 +95,8 @@ impl Renewal {
             }
             Ok(tls) => {
                 let end = tls.end();
-                let until = end.map(|end| format!("; it ends on {}", day_of(end))).unwrap_or_default();
-                let text = format!("new connections get the certificate that is in {certificate} now{until}");
+                let until = end.map(|end| format!("; it expires on {}", day_of(end))).unwrap_or_default();
+                let text = format!("reloaded the certificate from {certificate} for new connections{until}");
                 info!(name: "certificate_taken", "{text}");
                 self.warnings = Warnings::of(end);
                 self.current.send_replace(tls);
@@ -105,7 +105,7 @@ impl Renewal {
                 Ok(text)
             }
             Err(cause) => {
-                let text = format!("new connections get the same certificate as before, as the new one cannot be used: {cause}");
+                let text = format!("keeping the previous certificate, because the new one cannot be used: {cause}");
                 warn!(name: "certificate_refused", "{text}");
                 self.refused = Some(cause);
                 Err(text)
@@ -119,7 +119,7 @@ impl Renewal {
         let Some(what) = self.warnings.due(now) else { return };
         let next = match &self.refused {
             Some(cause) => format!("The new one cannot be used: {cause}"),
-            None => "A new one is taken as soon as it is there".to_owned(),
+            None => "Replace the file; the node reloads it automatically".to_owned(),
         };
         warn!(name: "certificate_ends", "the certificate in {} {what}. {next}", self.files.certificate.display());
     }
@@ -128,7 +128,7 @@ impl Renewal {
         if !self.current.borrow().is_for(&self.domain) {
             warn!(
                 name: "certificate_of_another",
-                "the certificate in {} is not for {}; most clients will refuse it",
+                "the certificate in {} is not valid for {}; most clients will reject it",
                 self.files.certificate.display(),
                 self.domain
             );

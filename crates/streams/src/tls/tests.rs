@@ -61,18 +61,18 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
         .collect();
     expect![[r#"
         absent.pem cannot be read: No such file or directory (os error 2)
-        empty.pem holds no certificate; one begins with -----BEGIN CERTIFICATE-----
-        torn.pem is not a PEM file: a section has no end; is the file complete?
+        empty.pem holds no certificate; expected -----BEGIN CERTIFICATE-----
+        torn.pem is not a PEM file: an END line is missing; check whether the file is truncated
         the certificate in junk.pem cannot be used: invalid peer certificate: BadEncoding
-        key.pem holds no certificate; one begins with -----BEGIN CERTIFICATE-----
+        key.pem holds no certificate; expected -----BEGIN CERTIFICATE-----
         absent.pem cannot be read: No such file or directory (os error 2)
-        empty.pem holds no private key; one begins with -----BEGIN PRIVATE KEY-----
-        cert.pem holds no private key; one begins with -----BEGIN PRIVATE KEY-----
+        empty.pem holds no private key; expected -----BEGIN PRIVATE KEY-----
+        cert.pem holds no private key; expected -----BEGIN PRIVATE KEY-----
         the private key in junk-key.pem cannot be used: unexpected error: failed to parse private key as RSA, ECDSA, or EdDSA
-        the private key in other-key.pem does not belong to the certificate in cert.pem
-        wide.pem is a text in UTF-16; save it as UTF-8 or ASCII
-        the private key in encrypted.pem is encrypted, and a server that starts by itself has nobody to ask for its password; write it without one: openssl pkey -in encrypted.pem -out NEW-FILE
-        the private key in encrypted-rsa.pem is encrypted, and a server that starts by itself has nobody to ask for its password; write it without one: openssl pkey -in encrypted-rsa.pem -out NEW-FILE"#]]
+        the private key in other-key.pem does not match the certificate in cert.pem
+        wide.pem is encoded in UTF-16; save it as UTF-8 or ASCII
+        the private key in encrypted.pem is encrypted, which is not supported; decrypt it with: openssl pkey -in encrypted.pem -out NEW-FILE
+        the private key in encrypted-rsa.pem is encrypted, which is not supported; decrypt it with: openssl pkey -in encrypted-rsa.pem -out NEW-FILE"#]]
     .assert_eq(&said.join("\n"));
 }
 

@@ -77,7 +77,7 @@ impl Door {
             callers: Mutex::default(),
             complained: Mutex::default(),
         });
-        info!("new nodes enter at {listening}");
+        info!("listening for joining nodes on {listening}");
         let (answering, stop) = (door.clone(), stop.clone());
         tokio::spawn(async move { stop.run_until_cancelled(answering.answer_all(listener)).await });
         Ok(Some(door))
@@ -104,13 +104,13 @@ impl Door {
                     tokio::spawn(async move {
                         match timeout(CONNECTION_MAX, place.0.converse(stream, from)).await {
                             Ok(Ok(())) => {}
-                            Ok(Err(cause)) => debug!(%from, "the connection of a new node broke: {cause}"),
-                            Err(_) => debug!(%from, "a new node was too slow"),
+                            Ok(Err(cause)) => debug!(%from, "the connection from a joining node failed: {cause}"),
+                            Err(_) => debug!(%from, "the connection from a joining node timed out"),
                         }
                     });
                 }
                 Err(cause) => {
-                    warn!("could not accept the connection of a new node: {cause}; trying again");
+                    warn!("could not accept a connection from a joining node: {cause}; retrying");
                     sleep(Duration::from_millis(100)).await;
                 }
             }
@@ -121,7 +121,7 @@ impl Door {
         let secrets = match Secrets::read(&self.secret_file) {
             Ok(secrets) => secrets,
             Err(error) => {
-                warn!("no node can enter: {error}");
+                warn!("no node can join: {error}");
                 return Ok(());
             }
         };
@@ -134,7 +134,7 @@ impl Door {
         let answer = match question {
             Some(wire::question::Question::Who(_)) => self.who(),
             Some(wire::question::Question::Enter(new)) => self.enter(&from_wire(new)).await,
-            None => wire::answer::Answer::Wait("this node runs an older version, which does not know the question".to_owned()),
+            None => wire::answer::Answer::Wait("the seed runs an older version that does not support this request".to_owned()),
         };
         greeting::write(&mut stream, &wire::Answer { answer: Some(answer) }).await?;
         tokio::io::AsyncWriteExt::shutdown(&mut stream).await
@@ -145,7 +145,8 @@ impl Door {
         if last.is_none_or(|last| last.elapsed() >= COMPLAIN_EVERY) {
             *last = Some(Instant::now());
             warn!(
-                "{} wanted to enter the cluster with a wrong secret; if it is a node of yours, compare the files of `cluster_secret_file`",
+                "{} tried to join the cluster with a wrong secret; if it is one of your nodes, compare `cluster_secret_file` on \
+                 both",
                 from.ip()
             );
         }
@@ -165,7 +166,7 @@ impl Door {
         };
         let entered = match inner {
             Some(inner) => self.let_in(&inner, new).await,
-            None => Err("the seed is joining its cluster itself".to_owned()),
+            None => Err("the seed is still joining the cluster itself".to_owned()),
         };
         entered.map_or_else(wire::answer::Answer::Wait, wire::answer::Answer::Token)
     }
@@ -174,27 +175,29 @@ impl Door {
     async fn let_in(&self, inner: &Arc<Inner>, new: &Newcomer) -> Result<String, String> {
         let meta = inner.meta();
         if !meta.has_begun() {
-            return Err("the cluster has not begun yet".to_owned());
+            return Err("the cluster is not initialized yet".to_owned());
         }
         // What this node knows of the others is old then: lost ones seem to run.
         if inner.meta_group.leader().now() == Leader::Nobody {
-            return Err("no majority of the cluster's nodes runs, and without one nobody is let in: start the others again; \
-                        `conclave cluster status` at the seed shows which are missing"
-                .to_owned());
+            return Err(
+                "no majority of the cluster's nodes is running, so no node can join: restart the others; `conclave cluster \
+                 status` on the seed shows which are missing"
+                    .to_owned(),
+            );
         }
         if !is_address(&new.peer) {
-            return Err(format!("`peer_advertise` is {:?}, which is no host and port", new.peer));
+            return Err(format!("`peer_advertise` is {:?}, which is not HOST:PORT", new.peer));
         }
         for (key, theirs) in [("domain", &new.domain), ("service_domain", &new.service_domain)] {
             if let Some(ours) = meta.service().get(key).filter(|ours| *ours != theirs) {
-                return Err(format!("`{key}` is {theirs:?}, and the cluster is at {ours:?}"));
+                return Err(format!("`{key}` is {theirs:?} on this node, but {ours:?} in the cluster"));
             }
         }
         let token = match self.place(&meta, &new.peer, inner.settings.timing.succeed_after)? {
             Some(node) => certify(inner, node, new.peer.clone()).map_err(|error| error.to_string())?,
             None => registering::invite(&Cluster(inner.clone()), new.peer.clone()).await.map_err(|error| error.to_string())?,
         };
-        info!(name: "node_enters", node = token.node(), peer = new.peer, "a new node enters");
+        info!(name: "node_enters", node = token.node(), peer = new.peer, "a new node is joining");
         Ok(token.to_string())
     }
 
@@ -207,7 +210,7 @@ impl Door {
             return Ok(Some(*node));
         }
         if entry.runs() {
-            return Err(format!("node {node} is at {peer}, and runs as far as the cluster knows"));
+            return Err(format!("node {node} already has the address {peer}, and the cluster considers it running"));
         }
         let since = *held(&self.absences).entry((*node, entry.incarnation)).or_insert_with(Instant::now);
         let left = succeed_after.saturating_sub(since.elapsed());
@@ -215,7 +218,7 @@ impl Door {
             return Ok(None);
         }
         Err(format!(
-            "node {node} was at {peer}; this node takes its place when that one has been away for {} s",
+            "node {node} was at {peer}; this node will replace it once it has been down for {} s",
             succeed_after.as_secs_f32().ceil()
         ))
     }

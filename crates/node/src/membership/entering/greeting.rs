@@ -38,7 +38,7 @@ pub(super) async fn call(seed: &str, secrets: &Secrets) -> Result<client::TlsStr
     let tcp = TcpStream::connect(seed).await.map_err(|cause| cause.to_string())?;
     let name = ServerName::try_from(NAME).map_err(|cause| cause.to_string())?;
     let strange =
-        |cause: io::Error| format!("it does not speak as a node does there: {cause}; is the port that of `enter_listen`?");
+        |cause: io::Error| format!("the handshake failed: {cause}; check that this is the port of the seed's `enter_listen`");
     let mut stream = connector()?.connect(name, tcp).await.map_err(strange)?;
     let exported = stream.get_ref().1.export_keying_material([0; 32], EXPORTED, None).map_err(|cause| cause.to_string())?;
     let ours = proof(secrets.first(), Side::Caller, &exported);
@@ -63,7 +63,7 @@ pub(super) async fn take(
     let exported = stream.get_ref().1.export_keying_material([0; 32], EXPORTED, None).map_err(io::Error::other)?;
     let wire::Proof { mac } = read(&mut stream).await?;
     let Some(secret) = secrets.proved(Side::Caller, &exported, &mac) else {
-        let refused = "it does not accept our secret: compare the files of `cluster_secret_file`".to_owned();
+        let refused = "it does not accept our secret: compare `cluster_secret_file` on both nodes".to_owned();
         write(&mut stream, &wire::Welcome { mac: Vec::new(), refused }).await?;
         stream.shutdown().await?;
         return Ok(None);
@@ -83,7 +83,7 @@ pub(super) async fn write(stream: &mut (impl AsyncWrite + Unpin), message: &impl
 pub(super) async fn read<M: Message + Default>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<M> {
     let length = stream.read_u32().await?;
     if length > MESSAGE_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, format!("a message of {length} bytes")));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, format!("a message of {length} bytes exceeds the maximum size")));
     }
     let mut bytes = vec![0; length as usize];
     stream.read_exact(&mut bytes).await?;
@@ -123,7 +123,7 @@ impl ServerCertVerifier for Anybody {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(Error::General("only TLS 1.3 is spoken here".to_owned()))
+        Err(Error::General("only TLS 1.3 is supported".to_owned()))
     }
 
     fn verify_tls13_signature(

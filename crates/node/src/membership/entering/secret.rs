@@ -20,12 +20,12 @@ pub enum SecretError {
     File(PathBuf, io::Error),
     /// A line is too short.
     #[error(
-        "{path}:{1}: the secret has {2} bytes, and needs {BYTES_MIN} or more; `openssl rand -hex 32` makes one",
+        "{path}:{1}: the secret has {2} bytes, but the minimum is {BYTES_MIN}; generate one with `openssl rand -hex 32`",
         path = .0.display()
     )]
     Short(PathBuf, usize, usize),
     /// There is no line.
-    #[error("{} has no secret; `openssl rand -hex 32` makes one", .0.display())]
+    #[error("{} has no secret; generate one with `openssl rand -hex 32`", .0.display())]
     Empty(PathBuf),
 }
 
@@ -56,7 +56,7 @@ impl Secrets {
         let file = |cause| SecretError::File(path.to_owned(), cause);
         let length = std::fs::metadata(path).map_err(file)?.len();
         if length > FILE_BYTES_MAX {
-            return Err(file(io::Error::other(format!("it has {length} bytes, and {FILE_BYTES_MAX} are the most"))));
+            return Err(file(io::Error::other(format!("it has {length} bytes, but the maximum is {FILE_BYTES_MAX}"))));
         }
         Secrets::parse(path, &std::fs::read_to_string(path).map_err(file)?)
     }
@@ -109,7 +109,7 @@ mod tests {
         assert!(plain == parse(&format!("\u{feff}{one} \r\n\r\n{other}")).unwrap());
         assert_eq!(plain.first(), one);
         let short = parse(&format!("{one}\nsecret")).err().unwrap();
-        assert_eq!(short, "secret:2: the secret has 6 bytes, and needs 32 or more; `openssl rand -hex 32` makes one");
+        assert_eq!(short, "secret:2: the secret has 6 bytes, but the minimum is 32; generate one with `openssl rand -hex 32`");
         assert!(parse("\n").err().unwrap().contains("has no secret"));
     }
 

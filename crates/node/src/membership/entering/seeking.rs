@@ -39,7 +39,7 @@ pub(in crate::membership) async fn seek(
         let answers: BTreeMap<String, Answered> = join_all(asked).await.into_iter().collect();
         let why = match forming.next(&answers) {
             FormingStep::Found => {
-                info!(name: "cluster_founded", "all seeds are new: this node founds the cluster");
+                info!(name: "cluster_founded", "all seeds are new: this node is creating the cluster");
                 return Ok(init(&settings.dir, None, None, settings.peer_advertise.clone())?);
             }
             FormingStep::Enter(seed) => match enter(&seed, &secrets, &forming.me).await {
@@ -49,15 +49,15 @@ pub(in crate::membership) async fn seek(
                         error => ClusterError::Failed(error.to_string()),
                     })?;
                     identity::enters(&settings.dir)?;
-                    info!(name: "cluster_entered", node = joined.node(), "entered the cluster by {seed}");
+                    info!(name: "cluster_entered", node = joined.node(), "joined the cluster through {seed}");
                     return Ok(());
                 }
-                Err(why) => format!("for {seed} to let it in: {why}"),
+                Err(why) => format!("for {seed} to let it join: {why}"),
             },
             FormingStep::Wait(why) => why,
         };
         if why != said {
-            info!(name: "node_waits", "this node has no cluster yet, and waits {why}");
+            info!(name: "node_waits", "this node has not joined a cluster yet; waiting {why}");
             said.clone_from(&why);
         }
         waits(why);
@@ -72,9 +72,9 @@ async fn who(seed: &str, secrets: &Secrets) -> Answered {
         Ok(Ok(wire::answer::Answer::Member(wire::Member { cluster, domain, service_domain }))) => {
             Answered::Member { cluster, domain, service_domain }
         }
-        Ok(Ok(_)) => Answered::Nothing("its answer does not fit the question".to_owned()),
+        Ok(Ok(_)) => Answered::Nothing("unexpected response".to_owned()),
         Ok(Err(why)) => Answered::Nothing(why),
-        Err(_) => Answered::Nothing("no answer".to_owned()),
+        Err(_) => Answered::Nothing("request timed out".to_owned()),
     }
 }
 
@@ -84,8 +84,8 @@ async fn enter(seed: &str, secrets: &Secrets, me: &Newcomer) -> Result<String, S
     match timeout(ENTER_MAX, ask(seed, secrets, question)).await {
         Ok(Ok(wire::answer::Answer::Token(token))) => Ok(token),
         Ok(Ok(wire::answer::Answer::Wait(why))) | Ok(Err(why)) => Err(why),
-        Ok(Ok(_)) => Err("its answer does not fit the question".to_owned()),
-        Err(_) => Err("no answer".to_owned()),
+        Ok(Ok(_)) => Err("unexpected response".to_owned()),
+        Err(_) => Err("request timed out".to_owned()),
     }
 }
 
@@ -94,5 +94,5 @@ async fn ask(seed: &str, secrets: &Secrets, question: wire::question::Question) 
     let asked = greeting::write(&mut stream, &wire::Question { question: Some(question) }).await;
     asked.map_err(|cause| cause.to_string())?;
     let wire::Answer { answer } = greeting::read(&mut stream).await.map_err(|cause| cause.to_string())?;
-    answer.ok_or_else(|| "it runs another version, whose answer cannot be read".to_owned())
+    answer.ok_or_else(|| "cannot decode the response; the seed runs a different version".to_owned())
 }

@@ -48,8 +48,8 @@ impl Requests {
         let ask = Ask::SetVCard(vcard::to_keep(iq, is_own)?);
         match self.ask(self.hub.shard_of(account), ask).await.await {
             Ok(Some(Verdict::Done)) => Ok(iq.result(None)),
-            Ok(Some(_)) => Err(StanzaError::wait("the vCard cannot be changed at the moment; send it again")),
-            _ => Err(StanzaError::wait("the account's servers cannot be reached; whether the vCard was changed is not known")),
+            Ok(Some(_)) => Err(StanzaError::wait("the vCard cannot be changed at the moment; try again")),
+            _ => Err(StanzaError::wait("the account's nodes cannot be reached; whether the vCard was changed is not known")),
         }
     }
 }
@@ -61,9 +61,11 @@ fn fetch(hub: &Hub, account: BareJid) -> Answer {
 async fn show(handle: &Arc<SessionHandle>, iq: Iq, fetched: Answer, reader: Reader) {
     let result = match fetched.await {
         // Many pictures at once could overflow the queue of a slow client, and so end its session.
-        _ if handle.outbound().is_crowded() => Err(StanzaError::wait("read what is on its way to you, and then ask again")),
+        _ if handle.outbound().is_crowded() => {
+            Err(StanzaError::wait("too many stanzas are queued for you; read them, then try again"))
+        }
         Ok(Some(Verdict::VCard(kept))) => vcard::show(&iq, kept.as_ref(), reader),
-        _ => Err(StanzaError::wait("the servers of this vCard cannot be reached at the moment; ask again")),
+        _ => Err(StanzaError::wait("the nodes that store this vCard cannot be reached at the moment; try again")),
     };
     answer(handle, iq, result);
 }
