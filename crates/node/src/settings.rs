@@ -2,8 +2,8 @@
 //! overrides an earlier one.
 //!
 //! Every key has a row in the table of `keys.rs` or `limits.rs`, and can be given in all three ways. `service_terms.rs` knows the keys
-//! that hold for the whole service, and `home_terms.rs` hands their values to the rooms. One wrong setting stops the start, and
-//! the error names all that are wrong.
+//! that hold for the whole service, and `home_terms.rs` hands their values to the rooms. An invalid setting stops the start,
+//! and the error lists every invalid one. `reference.rs` generates `docs/configuration.md` from the tables.
 
 mod complaint;
 mod draft;
@@ -14,6 +14,8 @@ mod key;
 mod keys;
 mod limits;
 mod network;
+#[cfg(test)]
+mod reference;
 mod service_terms;
 #[cfg(test)]
 mod tests;
@@ -39,7 +41,7 @@ pub use service_terms::{ServiceTerms, check as check_service_setting, service_ke
 /// The default data directory of a node.
 pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";
 
-/// The way in for clients in browsers (RFC 7395).
+/// The WebSocket listener for web clients (RFC 7395).
 #[derive(Clone, Debug, Default)]
 pub struct WebSocket {
     /// Where the node listens.
@@ -48,7 +50,7 @@ pub struct WebSocket {
     pub url: Option<String>,
     /// The origins of the pages that may connect; empty for all.
     pub origins: Vec<String>,
-    /// Whether a proxy ends TLS, so that the node speaks none.
+    /// Whether a proxy terminates TLS, so that the node serves plain HTTP.
     pub is_behind_proxy: bool,
 }
 
@@ -71,7 +73,7 @@ pub struct Settings {
     pub http: Vec<SocketAddr>,
     /// Where programs find the HTTP API.
     pub api: Vec<SocketAddr>,
-    /// Balancers that name each client's address by the PROXY protocol.
+    /// Load balancers that send each client's address by the PROXY protocol.
     pub proxy_protocol_from: Vec<Network>,
     /// The address on which the node listens for other nodes. `None`: the one that it was invited with, or else any port on
     /// loopback.
@@ -80,9 +82,9 @@ pub struct Settings {
     pub peer_advertise: Option<String>,
     /// How nodes form a cluster by themselves. `None`: they are invited.
     pub entering: Option<Entering>,
-    /// How many nodes must have joined before the shards are placed. Counts when the cluster is made.
+    /// How many nodes must have joined before the shards are placed. Applies only when the cluster is created.
     pub initial_nodes: u32,
-    /// How many shards the cluster has. Counts when the cluster is made.
+    /// How many shards the cluster has. Applies only when the cluster is created.
     pub shards: u16,
     /// How many milliseconds rooms keep the occupants whose node died.
     pub detach_grace_ms: u64,
@@ -123,13 +125,13 @@ pub struct Settings {
 /// How new nodes find the cluster, and prove that they belong to it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Entering {
-    /// Where nodes let others enter, `host:port`. Empty: this node lets others in, but does not enter by itself.
+    /// Where the seeds accept joining nodes, `host:port`. Empty: this node accepts others, but does not join automatically.
     pub seeds: Vec<String>,
     /// Each line is a secret. The node uses the first, and accepts all.
     pub secret_file: PathBuf,
-    /// The address on which the node lets others enter. `None`: the default one.
+    /// The address on which the node accepts joining nodes. `None`: the default one.
     pub listen: Option<SocketAddr>,
-    /// The only cluster that the node may enter. `None`: any, and it may found one.
+    /// The only cluster that the node may join. `None`: any, and it may create one.
     pub cluster: Option<String>,
     /// Whether a node with an empty directory refuses to become a new one.
     pub never: bool,
@@ -138,7 +140,7 @@ pub struct Entering {
 /// Two PEM files.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CertificateFiles {
-    /// The node's certificate, then those that lead to its authority.
+    /// The node's certificate, then the intermediate CA certificates.
     pub certificate: PathBuf,
     /// The private key that belongs to it.
     pub key: PathBuf,
@@ -175,8 +177,7 @@ pub enum WhoMay {
 }
 
 impl Settings {
-    /// Reads all three sources. `environment` is that of the process. Variables that do not begin with `CONCLAVE_` are passed
-    /// over.
+    /// Reads all three sources. `environment` is that of the process. Variables that do not begin with `CONCLAVE_` are ignored.
     pub fn load(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
