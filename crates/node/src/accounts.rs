@@ -40,7 +40,7 @@ pub enum AccountError {
     Password(CredentialsError),
     /// The rules for accounts refuse the change.
     Refused(AccountRefusal),
-    /// Meta did not confirm the change. The change may have been made or not.
+    /// Meta did not confirm the change. It may or may not have been applied.
     Unreachable(String),
 }
 
@@ -97,7 +97,7 @@ impl Accounts {
         }
     }
 
-    /// Makes an account. The caller must not drop the future of this or of any other change before it has ended.
+    /// Creates an account. The caller must not drop the future of this or of any other change before it has ended.
     pub async fn add(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let credentials = self.derive(password).await?;

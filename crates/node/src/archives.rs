@@ -44,7 +44,7 @@ pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
 /// Questions that are answered at one time, on all shards together. More would only share the same disk; others wait.
 const READING_MAX: usize = 8;
 
-/// After a message, the thread lets further ones gather for so long: to wake it costs as much as to write one. No other job waits.
+/// After a message, the thread batches further ones for this long: waking it costs as much as writing one. No other job waits.
 const GATHERING: Duration = Duration::from_millis(20);
 
 /// The archives of this node.
@@ -68,11 +68,11 @@ enum Job {
     Tend { shard: u16, before: Option<Timestamp> },
     /// Everything so far is to be on disk before `then` is called.
     Sync { shard: u16, then: Box<dyn FnOnce() + Send> },
-    /// Somebody wants to read.
+    /// A request for a reader.
     Read { shard: u16, reader: oneshot::Sender<Reader> },
     /// The same, if a replica of the shard is here.
     Find { shard: u16, found: oneshot::Sender<Option<Found>> },
-    /// What do the archives lack?
+    /// A request for the gaps and damaged segments of all archives.
     Lacks(oneshot::Sender<Vec<(u16, Lack)>>),
     /// A segment has come from another replica.
     Adopt { shard: u16, name: String, file: PathBuf, adopted: oneshot::Sender<Result<(), String>> },
@@ -89,7 +89,7 @@ pub(crate) struct Found {
     pub last: u64,
 }
 
-/// What an archive lacks.
+/// The gap and the damaged segments of an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lack {
     /// Records up to this index.
@@ -99,7 +99,7 @@ pub struct Lack {
 }
 
 impl Archives {
-    /// Starts the thread that writes below this directory. It ends when nobody has the answer any more.
+    /// Starts the writer thread for this directory. It exits when the last handle is dropped.
     ///
     /// # Errors
     /// The system gives no thread.
@@ -124,7 +124,7 @@ impl Archives {
         self.give(Job::Keep { shard, records: records_of(archived) });
     }
 
-    /// Forgets messages from before a time, and reads one file to see whether it is whole. The files take turns.
+    /// Deletes messages from before a time, and verifies one file. The files are verified in turn.
     pub fn tend(&self, shard: u16, before: Option<Timestamp>) {
         self.give(Job::Tend { shard, before });
     }
@@ -170,7 +170,7 @@ impl Archives {
     }
 }
 
-/// No checkpoint is made without the thread that writes, so the process must not go on without it.
+/// Checkpoints need the writer thread, so the process must not continue without it.
 struct Vital;
 
 impl Drop for Vital {

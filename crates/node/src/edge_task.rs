@@ -38,7 +38,7 @@ pub struct PendingRequest {
     pub done: Option<oneshot::Sender<Option<Verdict>>>,
 }
 
-/// What the node wants of an edge.
+/// A request from the node to an edge.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "nearly all errands are requests, and boxing each would cost more")]
 pub enum Errand {
@@ -65,7 +65,7 @@ pub struct Shared {
     pub me: watch::Receiver<Incarnation>,
     /// The placement of replicas.
     pub meta: watch::Receiver<Arc<Meta>>,
-    /// The homes that are attended.
+    /// The homes that the edges are subscribed to.
     pub homes: Arc<Homes>,
     /// Shards of which this node has missed frames for good. It has to ask whether their sessions are still bound.
     pub missed: watch::Sender<BTreeSet<u16>>,
@@ -84,7 +84,7 @@ struct Waiting {
     done: Option<oneshot::Sender<Option<Verdict>>>,
 }
 
-/// Starts the edge of a shard. It ends when nobody can ask it any more.
+/// Starts the edge of a shard. It stops when its last sender is dropped.
 pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
     // Bounded by the permits of the sessions.
     let (inbox, receiver) = mpsc::unbounded_channel();
@@ -137,7 +137,7 @@ impl EdgeTask {
             let next = self.driver.deadline();
             if next != deadline {
                 deadline = next;
-                // Without a deadline nobody listens to the alarm. Setting it would wake a thread for each answered message.
+                // Without a deadline the alarm is not polled. Setting it would wake a thread for each answered message.
                 if let Some(at) = deadline {
                     alarm.as_mut().reset(ticks::at(at));
                 }
@@ -267,7 +267,7 @@ impl Streams {
         self.0.retain(|(open, _)| *open != link);
     }
 
-    /// The next word on any stream; nothing when that stream has ended. Cancel-safe.
+    /// The next message on any stream; `None` when that stream has ended. Cancel-safe.
     async fn next(&mut self) -> (u64, Option<ToEdge>) {
         let (link, said) = poll_fn(|context| {
             let mut streams = self.0.iter_mut();

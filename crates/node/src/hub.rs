@@ -36,13 +36,13 @@ const LIST_MAX: Duration = Duration::from_secs(5);
 /// The feature level from which homes answer with a page of their rooms.
 const PAGES_SINCE: u32 = 4;
 
-/// A node that ends does not wait for a shard that has been without a home for so long: a home that was handed over is there again sooner.
+/// A stopping node does not wait for a shard that has had no home for this long: a leadership transfer takes less time.
 const HOMELESS_MAX: Duration = Duration::from_secs(2);
 
-/// What a home decided; nothing if that is not known.
+/// A home's decision; `None` if the outcome is unknown.
 pub type Answer = oneshot::Receiver<Option<Verdict>>;
 
-/// The middle of the node: no rule lives here.
+/// Connects the parts of the node. It contains no rules of its own.
 pub struct Hub {
     /// The domain of the accounts.
     pub domain: BareJid,
@@ -50,7 +50,7 @@ pub struct Hub {
     pub service_domain: BareJid,
     /// The sessions of this node.
     pub sessions: Arc<SessionTable>,
-    /// What is counted.
+    /// The node's metrics.
     pub metrics: Arc<Metrics>,
     /// The sessions that can go on at other nodes.
     pub journal: Arc<Journal>,
@@ -68,7 +68,7 @@ pub struct Hub {
 }
 
 impl Hub {
-    /// Starts an edge for each of so many shards.
+    /// Starts an edge for each shard.
     pub fn start(
         domain: BareJid,
         service_domain: BareJid,
@@ -114,7 +114,7 @@ impl Hub {
         self.map.shard_of(jid)
     }
 
-    /// Shards without a home for at least so long, as far as this node knows.
+    /// Shards that have had no home for at least the given time, as far as this node knows.
     pub fn homeless_for(&self, least: Duration) -> Vec<u16> {
         self.homes.missing_for(least)
     }
@@ -124,7 +124,7 @@ impl Hub {
         self.homes.of(shard)
     }
 
-    /// The homes that the edges attend.
+    /// The homes that the edges are subscribed to.
     pub fn homes(&self) -> &Homes {
         &self.homes
     }
@@ -159,7 +159,7 @@ impl Hub {
         self.edges.get(usize::from(shard)).inspect(|edge| drop(edge.send(Errand::LetGo(session))));
     }
 
-    /// For how long the seats of a node that has ended wait for their clients.
+    /// How long the seats of a dead or stopped node wait for their clients.
     pub(crate) fn grace(&self) -> Duration {
         Duration::from_millis(self.terms.borrow().home.grace_ms)
     }

@@ -49,7 +49,7 @@ pub(crate) fn post_all(edge: &Shared, letters: &[Letter], (session, number): (u6
     }
 }
 
-/// Delivers letters until the node ends.
+/// Delivers letters until the node stops.
 pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
     // As many as may wait, so that letters to a shard without a home hold up no others.
     let under_way = Arc::new(Semaphore::new(letters.max_capacity()));

@@ -26,7 +26,7 @@ pub use seldom::Seldom;
 /// How a line looks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable lines.
     #[default]
     Human,
     /// One JSON object a line, for machines.

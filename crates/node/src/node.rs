@@ -26,7 +26,7 @@ use crate::shard_task::Replicas;
 /// How long streams may take to end; a node that is its own cluster is gone within a second of SIGTERM.
 const FAREWELL_MAX: Duration = Duration::from_millis(800);
 
-/// How long leadership may take to be handed over before the node ends.
+/// Timeout for transferring leadership before the node stops.
 pub const HAND_OVER_MAX: Duration = Duration::from_secs(2);
 
 /// How long homes may take to detach the sessions of a node that ends: as long as the handing over of a home may take.
@@ -62,12 +62,12 @@ pub struct Node {
     /// Cancelled when the node is drained or ends. Listeners close, the node carries out nothing more for its clients, and soon ends their streams with
     /// `system-shutdown`.
     pub shutdown: CancellationToken,
-    /// Cancelled when the node ends, for HTTP and the administration too.
+    /// Cancelled when the node shuts down; this also stops HTTP and the administration socket.
     pub ended: CancellationToken,
     /// The connections of clients, whose end the node awaits for a moment.
     pub connections: TaskTracker,
     pub streams_ended: OnceCell<()>,
-    /// How long the clients of this node stay when it is drained, so that balancers can hear of it first.
+    /// How long the clients of this node stay when it is drained, so that load balancers can hear of it first.
     pub linger_seconds: AtomicU32,
 }
 

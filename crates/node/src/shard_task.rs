@@ -35,7 +35,7 @@ pub use replicas::{Figures, Replicas};
 pub use streams::EdgeStream;
 use streams::EdgeStreams;
 
-/// What comes to a shard's task.
+/// A message to a shard's task.
 #[derive(Debug)]
 pub enum ToShard {
     /// An edge has opened a stream.
@@ -129,7 +129,7 @@ struct ShardTask {
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
     proposals: Proposals,
-    /// The driver's office when this task last looked. The task logs each new office.
+    /// The driver's activation when this task last checked. The task logs each new activation.
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,

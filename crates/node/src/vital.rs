@@ -1,10 +1,10 @@
-//! Tasks without which a node only seems to live.
+//! Tasks without which a node would appear to run, but not work.
 
 use std::future::Future;
 
 use tracing::error;
 
-/// Runs a task. If it panics, the process ends: other nodes take over its work, and the log has the reason.
+/// Runs a task. If it panics, the process aborts: other nodes take over its work, and the log has the reason.
 pub fn spawn(what: &'static str, task: impl Future<Output = ()> + Send + 'static) {
     let running = tokio::spawn(task);
     tokio::spawn(async move {

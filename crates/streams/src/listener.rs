@@ -20,7 +20,7 @@ use crate::turned_away::Farewells;
 /// fail again.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long a balancer may take to say whose connection it passes on. It does so at once, but packets may be lost.
+/// Timeout for a load balancer's PROXY header. It is sent at once, but packets may be lost.
 const HEADER_MAX: Duration = Duration::from_secs(5);
 
 /// What all connections of a listener need.
@@ -30,7 +30,7 @@ struct Door {
     farewells: Farewells,
 }
 
-/// Accepts connections until the node ends. `connections` tracks them, so that the node can wait for their last words.
+/// Accepts connections until the node stops. `connections` tracks them, so that the node can wait for their last writes.
 pub async fn accept(listener: TcpListener, terms: Arc<Terms>, places: Places, farewells: Farewells, connections: TaskTracker) {
     let door = Arc::new(Door { terms, places, farewells });
     loop {
@@ -72,13 +72,13 @@ async fn serve(tcp: TcpStream, peer: SocketAddr, terms: Arc<Terms>, place: Place
 }
 
 impl Door {
-    /// The balancer's own address counts for nothing, because all clients behind it have it.
+    /// The load balancer's own address is not counted, because all clients behind it share it.
     async fn admit_from_balancer(&self, mut tcp: TcpStream, balancer: SocketAddr, of_all: OfAll) {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
         let Some(header) = self.terms.shutdown.run_until_cancelled(header).await else { return };
         let client = match header.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
             Ok(client) => client.unwrap_or(balancer),
-            // Balancers open connections and close them again, to see whether anybody listens.
+            // Health checks of load balancers open a connection and close it again.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return debug!(%balancer, "closed"),
             Err(error) => return self.farewells.without_header(balancer, &error),
         };

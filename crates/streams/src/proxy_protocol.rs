@@ -1,4 +1,4 @@
-//! The PROXY protocol of HAProxy, versions 1 and 2: a balancer says first whose connection it passes on.
+//! The PROXY protocol of HAProxy, versions 1 and 2: a load balancer sends the client's address at the start of a connection.
 //! <https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt>
 //!
 //! The parser is written here because it has to say how many bytes it lacks. So the node reads none of those that follow the header,
@@ -20,15 +20,15 @@ const LINE_BYTES_MAX: usize = 107;
 /// Bytes of version 2 before the addresses.
 const HEAD_BYTES: usize = 16;
 
-/// Bytes of the addresses and of all that may follow them in version 2. Balancers add names, ids, and at most a certificate.
+/// Bytes of the addresses and of all that may follow them in version 2. Load balancers add names, ids, and at most a certificate.
 const REST_BYTES_MAX: usize = 8 * 1024;
 
 /// How far a header has come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Progress {
-    /// At least so many bytes are missing, and all of them belong to the header.
+    /// At least this many bytes are missing, and all of them belong to the header.
     Lacks(usize),
-    /// The header is complete. `None`: the balancer speaks for itself, or does not know the client.
+    /// The header is complete. `None`: the connection is the load balancer's own, or the client is unknown.
     Client(Option<SocketAddr>),
 }
 
@@ -36,7 +36,7 @@ pub enum Progress {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NoHeader(&'static str);
 
-/// Reads the header of a connection from a balancer, and no byte more.
+/// Reads the header of a connection from a load balancer, and no byte more.
 pub async fn client(connection: &mut (impl AsyncRead + Unpin)) -> IoResult<Option<SocketAddr>> {
     let mut header = Vec::new();
     loop {
@@ -110,21 +110,21 @@ fn binary(header: &[u8]) -> Result<Progress, NoHeader> {
     if rest.len() < length {
         return Ok(Progress::Lacks(length - rest.len()));
     }
-    // A check by the balancer itself has no addresses, or none that mean anything.
+    // A health check by the load balancer has no addresses, or meaningless ones.
     if is_local {
         return Ok(Progress::Client(None));
     }
     let client = match family {
         0x11 => v4(rest).map(Some),
         0x21 => v6(rest).map(Some),
-        // Not specified, or a Unix socket on the balancer's machine.
+        // Not specified, or a Unix socket on the load balancer's machine.
         0x00 | 0x31 => Some(None),
         _ => return Err(NoHeader("the transport protocol is not TCP")),
     };
     client.map(Progress::Client).ok_or(NoHeader("it is too short for its addresses"))
 }
 
-/// The client's address, the balancer's, the client's port, the balancer's.
+/// The client's address, the load balancer's, the client's port, the load balancer's.
 fn v4(rest: &[u8]) -> Option<SocketAddr> {
     let (address, rest) = rest.split_first_chunk::<4>()?;
     let (port, _) = rest.get(4..8)?.split_first_chunk::<2>()?;

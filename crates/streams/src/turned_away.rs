@@ -45,7 +45,7 @@ struct Inner {
 }
 
 impl Farewells {
-    /// Nobody was turned away yet.
+    /// No connection has been rejected yet.
     pub fn new(metrics: Arc<Metrics>) -> Farewells {
         let told = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
         let (full, address_full, no_header) = (Seldom::default(), Seldom::default(), Seldom::default());
@@ -72,7 +72,7 @@ impl Farewells {
         });
     }
 
-    /// The connection of a balancer does not begin as it must.
+    /// A load balancer's connection does not start with a PROXY header.
     pub(crate) fn without_header(&self, balancer: SocketAddr, error: &io::Error) {
         self.0.metrics.turned_away.count(TurnedAway::ProxyProtocol);
         self.0.no_header.note((balancer.ip().to_canonical(), error.to_string()), log_no_header);

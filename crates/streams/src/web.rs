@@ -9,7 +9,7 @@ use httparse::{EMPTY_HEADER, Request, Status};
 const PATH: &str = "/xmpp-websocket";
 const RELATION: &str = "urn:xmpp:alt-connections:websocket";
 
-/// Bytes of a request, at most. Browsers send the cookies of the whole domain along.
+/// The maximum size of a request. Browsers send the cookies of the whole domain along.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// Fields of a request, at most. Each proxy adds some.
@@ -22,7 +22,7 @@ pub struct Response {
     pub frames_at: Option<usize>,
 }
 
-/// `None` if the request is not whole yet.
+/// `None` if the request is not complete yet.
 pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Response> {
     let mut fields = [EMPTY_HEADER; FIELDS_MAX];
     let mut request = Request::new(&mut fields);

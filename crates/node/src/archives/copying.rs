@@ -32,11 +32,11 @@ pub struct Copying<'a> {
     last: Option<(u64, u32)>,
 }
 
-/// What comes of one segment.
+/// The result of copying one segment.
 pub struct Copied {
     /// In their order.
     pub records: Vec<Record>,
-    /// What nobody could read.
+    /// A description of what no replica could read.
     pub lacks: Option<String>,
 }
 
@@ -141,7 +141,7 @@ impl<'a> Copying<'a> {
         Copying { archives, shard, upto, replicas, names, last: None }
     }
 
-    /// What the next segment has. `None`: there is no more.
+    /// The contents of the next segment; `None` after the last one.
     ///
     /// # Errors
     /// No replica gives it, and one of them may give it later.
@@ -179,7 +179,7 @@ impl<'a> Copying<'a> {
         Ok(Some(Copied { records, lacks: Some(format!("shard {}: {name} is damaged ({said})", self.shard)) }))
     }
 
-    /// What all replicas lack, for people.
+    /// Describes the gap that all replicas share, if there is one.
     pub fn lacks(&self) -> Option<String> {
         let missing = self.replicas.iter().map(|replica| replica.missing).min().flatten()?;
         Some(format!("shard {}: messages up to entry {missing}, which all replicas are still looking for", self.shard))

@@ -55,7 +55,7 @@ impl wire::archives_server::Archives for Archives {
     }
 }
 
-/// What an archive here has.
+/// The contents of a local archive.
 pub(super) fn list(Found { reader, last }: &Found) -> wire::ListReply {
     let segments = reader.segments().into_iter();
     let segments = segments.map(|info| wire::Segment { name: info.name, first: info.first, last: info.last, bytes: info.bytes });
@@ -72,7 +72,7 @@ impl Archives {
 
     /// Fetches what this node lacks, for as long as the node runs.
     pub async fn fetch_missing(self, cluster: Cluster) {
-        // When a shard's turn comes again, and how long it waits after that if nobody helps.
+        // When to retry a shard, and the backoff if that attempt fails too.
         let mut pauses: BTreeMap<u16, (Instant, Duration)> = BTreeMap::new();
         loop {
             sleep(LOOK).await;

@@ -137,7 +137,7 @@ impl Files {
     }
 }
 
-/// Ends the process, as for the log: after a write that failed nobody knows what is on the disk.
+/// Exits, as the Raft log does: after a failed write, the contents of the disk are unknown.
 fn stop(dir: &Path, what: &str, cause: &dyn Display) -> ! {
     error!(name: "disk_failed", "could not {what} {}: {cause}; exiting. Repair the disk, then restart the node", dir.display());
     std::process::exit(EXIT_IO)

@@ -17,7 +17,7 @@ use crate::archives::{Archives, Copied, Copying};
 /// affiliation from an account that was deleted.
 ///
 /// # Errors
-/// A group has no leader, or the output takes no more. The text is for people; the backup says the same at its end.
+/// A group has no leader, or writing to the output failed. The backup ends with the same error message.
 pub async fn collect<W: Write + Send + 'static>(raft: &Node, archives: &Archives, to: W) -> Result<u64, String> {
     let time = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
@@ -34,7 +34,7 @@ pub async fn collect<W: Write + Send + 'static>(raft: &Node, archives: &Archives
             }
             Err(why) => {
                 let told = why.clone();
-                // If the output is closed, nobody listens any more.
+                // If the output is closed, there is no reader left to tell.
                 let _ = blocking(move || writer.fail(told)).await;
                 return Err(why);
             }

@@ -55,10 +55,10 @@ pub(crate) const META: GroupId = GroupId(0);
 /// Why a backup cannot be read. The texts continue the name of the file.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// It is something else.
+    /// The file is not a backup.
     #[error("is not a Conclave backup")]
     Strange,
-    /// A later version made it.
+    /// A newer version created it.
     #[error(
         "was created by Conclave {version}, but this is Conclave {}: use that version or a later one",
         env!("CARGO_PKG_VERSION")
@@ -67,27 +67,27 @@ pub enum BackupError {
         /// The version.
         version: String,
     },
-    /// It is not what was written.
+    /// The file is corrupt.
     #[error("is damaged in {place}: {reason}. Use another backup")]
     Damaged {
-        /// A group, for people.
+        /// The name of the affected group.
         place: String,
-        /// What does not hold.
+        /// The check that failed.
         reason: String,
     },
-    /// It has no end.
+    /// The file is truncated.
     #[error("is truncated: it ends in {place}. Check that it was copied completely")]
     Cut {
-        /// A group, for people.
+        /// The name of the group in which it ends.
         place: String,
     },
-    /// The node that made it could not go on.
+    /// The node that was writing the backup failed.
     #[error("is incomplete: {0}")]
     Failed(String),
-    /// The system does not let us.
+    /// An I/O error.
     #[error("cannot be read: {0}")]
     Read(io::Error),
-    /// The directory that is made of it cannot be written.
+    /// The restored directory cannot be written.
     #[error("cannot be restored: {0}")]
     Open(#[from] OpenError),
 }
@@ -97,7 +97,7 @@ pub(crate) fn group_of(shard: u16) -> GroupId {
     GroupId(u32::from(shard) + 1)
 }
 
-/// The name of a group, for people.
+/// The name of a group, for messages.
 pub fn name_of(group: GroupId) -> String {
     match group.0.checked_sub(1) {
         None => "the accounts and settings".to_owned(),

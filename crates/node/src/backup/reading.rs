@@ -17,7 +17,7 @@ use wire::part::Part;
 pub struct Reader<R> {
     from: R,
     digest: Sha256,
-    /// Where the reader is, for people.
+    /// The reader's position, for error messages.
     place: String,
     groups: u32,
 }
@@ -37,7 +37,7 @@ pub struct Archived {
     /// The group of the shard.
     pub group: GroupId,
     pub records: Vec<Record>,
-    /// What could not be read when the backup was made, for people.
+    /// A description of what could not be read when the backup was created.
     pub lacks: Option<String>,
 }
 
@@ -54,7 +54,7 @@ impl<R: Read> Reader<R> {
     /// Reads the beginning of a backup.
     ///
     /// # Errors
-    /// It is none, or one that this version cannot read.
+    /// The input is not a backup, or this version cannot read it.
     pub fn open(from: R) -> Result<(Head, Reader<R>), BackupError> {
         let mut reader = Reader { from, digest: Sha256::new(), place: "its header".to_owned(), groups: 0 };
         let magic = reader.read(MAGIC.len()).map_err(|error| match error {
@@ -72,7 +72,7 @@ impl<R: Read> Reader<R> {
         Ok((head, reader))
     }
 
-    /// `None`: the backup is whole.
+    /// `None`: the backup is complete.
     pub fn next_section(&mut self) -> Result<Option<Section>, BackupError> {
         match self.part()? {
             Part::Records(wire::Records { group, records, lacks }) if group > META.0 => {

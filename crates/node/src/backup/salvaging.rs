@@ -21,7 +21,7 @@ pub enum SalvageError {
     /// A node runs. It may have more than its directory shows.
     #[error("a running node is using the directory {}: stop it first", .0.display())]
     Runs(PathBuf),
-    /// It may be the one that has the most.
+    /// A directory cannot be read. It may be the most up-to-date one.
     #[error("{} cannot be read: {}. Is its disk mounted? To continue without it, leave it out", .0.display(), .1)]
     Unreadable(PathBuf, String),
     /// The directories do not belong together.
@@ -58,7 +58,7 @@ struct Found {
 /// Writes a backup with the best replica of each group. `say` gets a line for each of them, and for everything that cannot be read.
 ///
 /// # Errors
-/// [`SalvageError`]. The backup is not whole then.
+/// [`SalvageError`]. The backup is then incomplete.
 pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn FnMut(String)) -> Result<(), SalvageError> {
     let found = open(dirs, say)?;
     let Folded { state: meta, index } = best(&found, META, say, folding::meta).ok_or(SalvageError::NoMeta)?;
@@ -145,7 +145,7 @@ fn open(dirs: &[PathBuf], say: &mut dyn FnMut(String)) -> Result<Vec<Found>, Sal
     Ok(all)
 }
 
-/// Folds the replica that goes furthest. If it cannot be read, the next one takes its place.
+/// Replays the most up-to-date replica. If it cannot be read, falls back to the next one.
 fn best<S>(
     found: &[Found],
     group: GroupId,

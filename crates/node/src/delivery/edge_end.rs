@@ -1,4 +1,4 @@
-//! The edge's end of the stream on which it attends a shard's replica, on this node or another.
+//! The edge's end of the stream by which it subscribes to a shard's replica, on this node or another.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -25,7 +25,7 @@ use crate::shard_task::{EdgeStream, Replicas, ToShard};
 /// How long a node may take to accept a stream.
 const ACCEPT_MAX: Duration = Duration::from_secs(1);
 
-/// A shard that the edge attends at one replica. Dropping this ends the stream.
+/// The edge's subscription to one replica of a shard. Dropping it closes the stream.
 #[derive(Debug)]
 pub enum Attending {
     /// The replica is on this node.
@@ -35,7 +35,7 @@ pub enum Attending {
         edge: Incarnation,
         /// Tells this stream from all others of the process.
         stream_id: u64,
-        /// What the replica says.
+        /// Messages from the replica.
         said: mpsc::Receiver<ToEdge>,
     },
     /// The replica is on another node.
@@ -43,14 +43,14 @@ pub enum Attending {
         /// What the edge says. The channel needs no bound, because each session may leave only a limited number of requests
         /// unanswered.
         words: mpsc::UnboundedSender<Bytes>,
-        /// What the replica says. Boxed, so that `Here`, the usual variant, stays small.
+        /// Messages from the replica. Boxed, so that `Here`, the usual variant, stays small.
         said: Box<Streaming<Bytes>>,
         metrics: Arc<Metrics>,
     },
 }
 
 impl Attending {
-    /// Attends a shard at a node. The first word of that node tells whether it is the shard's home.
+    /// Subscribes to a shard at a node. That node's first message tells whether it is the shard's home.
     pub async fn begin(
         node: u32,
         me: Incarnation,
@@ -79,7 +79,7 @@ impl Attending {
         Ok(Attending::There { words, said: Box::new(answer.into_inner()), metrics: metrics.clone() })
     }
 
-    /// What the replica says next; `None` when the stream has ended.
+    /// The next message from the replica; `None` when the stream has ended.
     pub fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<ToEdge>> {
         match self {
             Attending::Here { said, .. } => said.poll_recv(context),

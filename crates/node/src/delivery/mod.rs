@@ -1,4 +1,4 @@
-//! The way between edges and homes. Both say the same words on one node as they do over gRPC (`proto/delivery.proto`).
+//! The transport between edges and homes. They exchange the same messages within a node as over gRPC (`proto/delivery.proto`).
 
 pub mod bytes_codec;
 pub mod edge_end;
@@ -9,7 +9,7 @@ pub mod replica_end;
 /// missed.
 pub const SUBSCRIBED_MAX: usize = 20_000;
 
-/// The node that makes a call, as its connection proves.
+/// The calling node, as authenticated by its connection.
 pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Result<u32, tonic::Status> {
     let node = request.extensions().get::<conclave_raft::Caller>().and_then(|caller| u32::try_from(caller.node.0).ok());
     node.ok_or_else(|| tonic::Status::unauthenticated("the caller is not a cluster node"))

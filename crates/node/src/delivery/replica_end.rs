@@ -71,7 +71,7 @@ impl DeliveryService {
 
 type ToEdges = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 
-/// Hands the words of the edge to the shard's task until the edge's stream ends.
+/// Forwards the edge's messages to the shard's task until the edge's stream ends.
 async fn hear(mut words: Streaming<Bytes>, shard: mpsc::UnboundedSender<ToShard>, edge: Incarnation, stream_id: u64) {
     loop {
         let word = match next_word(&mut words).await {

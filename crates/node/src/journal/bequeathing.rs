@@ -1,5 +1,5 @@
-//! A node that stops gives its sessions to an heir. The heir resumes them as if their clients had come, so they keep their whole
-//! time. The keeper has those that no heir takes, for the grace.
+//! A stopping node migrates its sessions to a target node (the heir), which resumes them as if their clients had reconnected. So
+//! they keep their full resumption time. Sessions that no node takes stay with the standby for the grace period.
 
 use std::time::Duration;
 
@@ -13,14 +13,15 @@ use crate::session::handle::End;
 /// Sessions that move at one time on a node. Each has requests under way at several shards.
 pub const MOVES_MAX: usize = 256;
 
-/// How long an heir may take for so many sessions, and all heirs for all sessions. A service manager waits for the end of the node.
+/// Timeouts for one target node's share of the sessions, and for the whole migration. A service manager is waiting for the node
+/// to exit.
 const BEQUEST_MAX: Duration = Duration::from_secs(2);
 const BEQUEATHING_MAX: Duration = Duration::from_secs(10);
 
-/// How long the keeper may take for the last batch.
+/// Timeout for the standby to acknowledge the last batch.
 const LAST_BATCH_MAX: Duration = Duration::from_millis(500);
 
-/// Ends this node's part in all sessions that can go on elsewhere, and closes the journal.
+/// Migrates all sessions that can continue on another node, and closes the journal.
 pub(crate) async fn bequeath(hub: &Hub) {
     let journal = &hub.journal;
     if journal.is_empty() || journal.mode() == Mode::Alone {
@@ -39,7 +40,7 @@ pub(crate) async fn bequeath(hub: &Hub) {
     }
 }
 
-/// Returns whether heirs have tried all sessions.
+/// Returns whether target nodes have tried to resume all sessions.
 async fn find_heirs(hub: &Hub) -> bool {
     let all = hub.sessions.all();
     let kept: Vec<_> = all.iter().filter(|handle| handle.is_kept()).collect();

@@ -1,4 +1,4 @@
-//! How a node gets the parcel of a session: from its holder, or else from the holder's keeper.
+//! How a node fetches a session snapshot (parcel): from the node that holds the session, or else from that node's standby.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use super::wire::keeper_client::KeeperClient;
 use super::{MESSAGE_BYTES_MAX, wire};
 use crate::session::arriving::NotResumed;
 
-/// How long a node may take to answer. The parcel of a long queue has some megabytes.
+/// Timeout for a node's answer. The snapshot of a session with a long queue has some megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// The other nodes of the cluster, and this node's own part as a keeper.
+/// The other nodes of the cluster, and this node's own part as a standby.
 #[derive(Clone)]
 pub struct Peers {
     pub raft: Node,
@@ -41,7 +41,7 @@ enum Given {
     Parcel(u64, Box<Parcel>),
     Nothing,
     Refused,
-    /// The holder has sent only so many stanzas.
+    /// The holder has sent only this many stanzas.
     TooHigh(u64),
 }
 
@@ -73,7 +73,7 @@ impl Peers {
         let living: Vec<u32> = self.meta.borrow().incarnations().nodes().collect();
         let keepers = join_all(living.iter().filter(|node| **node != holder).map(|node| self.ask(*node, &wanted)));
         let mut of_holder = std::pin::pin!(self.ask(holder, &wanted));
-        // A holder that lives has the answers that were under way, so it gets a moment. A frozen one holds up nothing.
+        // A running holder has the answers that were in flight, so it gets a head start. A frozen one delays nothing.
         let early = tokio::select! {
             given = &mut of_holder => Some(given),
             () = sleep(2 * SETTLING_MAX) => None,
@@ -116,7 +116,7 @@ impl Peers {
     }
 }
 
-/// The parcel of the last keeper. A former keeper may not know yet that it is one, so all nodes have to answer.
+/// The snapshot from the latest standby. A former standby may not know yet that it was replaced, so all nodes have to answer.
 fn newest(answers: Vec<Result<Given, Unreachable>>) -> Result<Option<Parcel>, Unreachable> {
     let parcels = answers.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().filter_map(|given| match given {
         Given::Parcel(number, parcel) => Some((number, parcel)),

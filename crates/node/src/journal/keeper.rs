@@ -1,4 +1,5 @@
-//! This node as the keeper of the journals of others, as the holder of its own sessions, and as an heir: `proto/keeper.proto`.
+//! This node as the standby (keeper) for the journals of other nodes, as the holder of its own sessions, and as the target of a
+//! migration: `proto/keeper.proto`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -53,7 +54,7 @@ struct Keeping {
 struct Held {
     journal: Journal,
     of: Incarnation,
-    /// The incarnation of this node when the journal began. A node that was taken for dead may have been replaced as the keeper.
+    /// The incarnation of this node when the journal began. A node that was declared dead may have been replaced as the standby.
     by: Incarnation,
     /// The sessions that other nodes have got, with a count that fits.
     given: BTreeSet<u64>,
@@ -71,7 +72,7 @@ impl Keeper {
         let _ = self.0.hub.set(Arc::downgrade(hub));
     }
 
-    /// This node is an heir for as long as the receiver takes bequests.
+    /// This node accepts migrated sessions for as long as the receiver is open.
     pub fn bequests(&self) -> mpsc::Receiver<Bequest> {
         let (heir, bequests) = mpsc::channel(1);
         // A node takes clients once.
@@ -132,7 +133,7 @@ impl Keeper {
         Ok(wire::Nothing {})
     }
 
-    /// Drops a journal that nobody has told anything for long. If its node has ended, the stanzas of other users go back.
+    /// Drops a journal that has had no update for a long time. If its node is gone, the stanzas of other users are bounced.
     async fn expire(self, process: u64, last: u64) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;

@@ -1,4 +1,4 @@
-//! The task that tells the journal to a keeper, one batch at a time, and takes another keeper if that one is late.
+//! The task that replicates the journal to a standby (keeper), one batch at a time, and picks another standby after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -23,23 +23,23 @@ use crate::ticks;
 /// The time from one batch to the next, at least. Under load, a batch then has the stanzas of many frames.
 const BATCH_EVERY: Duration = Duration::from_millis(2);
 
-/// How often the keeper hears of changes for which nobody waits: positions, and the acknowledgements of clients.
+/// How often the standby gets the changes that nothing waits for: positions, and the acknowledgements of clients.
 const LIGHT_EVERY: Duration = Duration::from_secs(1);
 
-/// The least time in which a keeper has to confirm a batch.
+/// The minimum timeout for a standby to acknowledge a batch.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 
-/// How long stanzas wait for any keeper. That is enough to take a second one.
+/// How long stanzas wait for any standby. That is enough to take a second one.
 const WITHHELD_MAX: Duration = Duration::from_millis(500);
 
-/// The longest time that a keeper gets. Each keeper that is late doubles the time of the next, so that slow wires get an answer.
+/// The maximum timeout for a standby. Each timeout doubles the next one, so that slow links still work.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
-/// The pause after all nodes have failed as keepers.
+/// The pause after all nodes have failed as standbys.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// How often a former keeper is told that its journal is out of date, with [`PATIENCE_MAX`] for each time. After a minute it drops
-/// the journal by itself.
+/// How often a former standby is told that its journal is out of date, with [`PATIENCE_MAX`] for each time. After a minute it
+/// drops the journal by itself.
 const FORGET_TRIES: usize = 20;
 
 /// Tells the journal until it is closed. `process` tells this process from all others.
@@ -62,19 +62,19 @@ struct Telling {
     keeper: u32,
     /// Nodes that may have a journal that is out of date.
     former: BTreeSet<u32>,
-    /// How many keepers have failed in a row.
+    /// How many standbys have failed in a row.
     failed: usize,
     patience: Duration,
-    /// Since when a batch has waited for a keeper.
+    /// Since when a batch has waited for a standby.
     waits_since: Option<Instant>,
 }
 
-/// The stream to the keeper.
+/// The stream to the standby.
 struct Link {
     keeper: Incarnation,
     batches: mpsc::Sender<wire::Told>,
     confirmations: Streaming<wire::Nothing>,
-    /// The positions that the keeper has.
+    /// The positions that the standby has.
     positions: BTreeMap<u16, u64>,
 }
 
@@ -119,7 +119,7 @@ impl Telling {
         self.journal.is_touched() || self.link.as_ref().is_some_and(has_moved)
     }
 
-    /// Tells one batch. If there is no keeper, the candidate after the last keeper becomes one.
+    /// Sends one batch. If there is no standby, the candidate after the previous standby becomes one.
     async fn tell(&mut self, candidates: &[Incarnation]) -> Result<(), Status> {
         let link = self.link.take();
         let mut positions = link.as_ref().map(|link| link.positions.clone()).unwrap_or_default();
@@ -180,7 +180,7 @@ async fn send(peers: &Peers, link: Option<Link>, keeper: Incarnation, told: wire
     Ok(link)
 }
 
-/// Waits until the stream to the keeper ends. A keeper says nothing unasked.
+/// Waits until the stream to the standby ends. A standby sends nothing unsolicited.
 async fn broken(link: Option<&mut Link>) {
     match link {
         Some(link) => drop(link.confirmations.message().await),

@@ -15,7 +15,7 @@ use super::Inner;
 /// How long a node waits for its own replica to apply what is committed already.
 const APPLY_MAX: Duration = Duration::from_secs(5);
 
-/// What became of a request at one node.
+/// The outcome of a request at one node.
 #[derive(Debug)]
 pub(super) enum Outcome {
     /// The leader judged the request. `applied` is the length of meta's log up to the outcome, and the leader has applied all of

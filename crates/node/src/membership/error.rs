@@ -1,4 +1,4 @@
-//! The errors between a node and its cluster, in words for people.
+//! The errors between a node and its cluster.
 
 use std::io;
 use std::net::SocketAddr;
@@ -73,7 +73,7 @@ pub enum IdentityError {
         .0.display()
     )]
     Orphaned(PathBuf),
-    /// A certificate cannot be made.
+    /// A certificate cannot be created.
     #[error("cannot create a certificate: {0}")]
     Certificate(rcgen::Error),
 }
@@ -98,7 +98,7 @@ pub enum InviteError {
     /// The cluster refused the invitation, or did not confirm it.
     #[error(transparent)]
     Meta(#[from] MetaError),
-    /// The certificate cannot be made.
+    /// The certificate cannot be created.
     #[error(transparent)]
     Identity(#[from] IdentityError),
 }

@@ -1,4 +1,4 @@
-//! What the leader of a group sees to: the group has the right nodes, meta knows them, and the right node leads.
+//! The duties of a group's leader: the group has the right members, meta records them, and the right node leads.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -23,7 +23,7 @@ const ENTERING: &str = "entering";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct StoredIdentity {
     pub record: NodeRecord,
-    /// The authority's certificate, PEM.
+    /// The CA certificate, PEM.
     pub ca: String,
     /// The node's certificate, PEM.
     pub certificate: String,
@@ -52,7 +52,7 @@ pub(super) struct Founding {
     pub shards: Option<u16>,
     /// How many nodes must be registered before the shards are placed; `None`: as many as the settings say.
     pub wait_for: Option<u32>,
-    /// The authority's private key, PEM.
+    /// The CA's private key, PEM.
     pub ca_key: String,
     /// Nodes that already have their identity, and their addresses.
     pub invited: BTreeMap<u32, String>,
@@ -130,7 +130,7 @@ pub(super) fn rewrite(dir: &Path, record: &NodeRecord) -> Result<(), IdentityErr
     write(&directory(dir).join(NODE), &render(record))
 }
 
-/// Notes that the node has let itself in, and has not registered yet.
+/// Records that the node has joined through a seed, and has not registered yet.
 pub(super) fn enters(dir: &Path) -> Result<(), IdentityError> {
     write(&directory(dir).join(ENTERING), "This node has not registered with its cluster yet.\n")
 }
@@ -204,7 +204,7 @@ fn read_if_there(path: &Path) -> Result<Option<String>, IdentityError> {
     }
 }
 
-/// Writes the whole file or nothing, even if the power fails.
+/// Writes the file atomically, even across a power failure.
 fn write(path: &Path, text: &str) -> Result<(), IdentityError> {
     let temporary = path.with_extension("new");
     let written = || -> io::Result<()> {

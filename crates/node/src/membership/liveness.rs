@@ -1,4 +1,4 @@
-//! Which nodes live: each node tells the leader of meta that it lives, and the leader ends the incarnation of a silent node.
+//! Failure detection: each node sends heartbeats to the leader of meta, and the leader ends the incarnation of a silent node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +18,10 @@ use crate::ticks;
 /// How often the leader looks for silent nodes.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// How long a node waits for the answer to a sign of life.
+/// Timeout for the answer to a heartbeat.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Tells the leader of meta that this node lives.
+/// Sends heartbeats to the leader of meta.
 pub(super) async fn tell(inner: Arc<Inner>) {
     let mut pulse = Pulse::new(&inner);
     loop {
@@ -34,7 +34,7 @@ pub(super) async fn tell(inner: Arc<Inner>) {
     }
 }
 
-/// When signs of life are due.
+/// The schedule of heartbeats.
 struct Pulse {
     meta: watch::Receiver<Arc<Meta>>,
     interval: Duration,
@@ -46,7 +46,7 @@ impl Pulse {
         Pulse { meta: inner.meta.clone(), interval: inner.timing().alive_interval(), last: Instant::now() }
     }
 
-    /// Waits until the next sign of life is due. If the interval has changed, it is due at once.
+    /// Waits until the next heartbeat is due. If the interval has changed, it is due at once.
     async fn beat(&mut self, inner: &Inner) {
         let due = self.last + self.interval;
         loop {

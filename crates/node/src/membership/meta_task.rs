@@ -1,4 +1,4 @@
-//! Folds the entries of meta's log, and publishes the result.
+//! Applies the entries of the meta log, and publishes the result.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(super) async fn run(mut steps: Applied, published: Published) -> Result<(), 
     let mut fold = Fold { meta: StoredMeta::default(), count: 0 };
     while let Some(step) = steps.next().await {
         fold.take(step)?;
-        // Steps that have come in the meantime are folded in before the result is published.
+        // Steps that have arrived in the meantime are applied before the result is published.
         while let Some(step) = steps.try_next() {
             fold.take(step)?;
         }

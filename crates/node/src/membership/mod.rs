@@ -1,11 +1,11 @@
-//! A node as a member of its cluster: its identity, its Raft groups, its copy of meta, and its signs of life. This module knows
+//! A node as a member of its cluster: its identity, its Raft groups, its copy of meta, and its heartbeats. This module knows
 //! nothing of rooms.
 //!
 //! ```text
 //! identity, founding, token     DIR/identity: init, invite, join
 //! restoring                     an empty directory becomes what a backup was of
 //! entering, succession          nodes with empty directories form a cluster, enter it, and follow lost ones
-//! meta_task                     folds meta's log and publishes the result
+//! meta_task                     applies meta's log and publishes the result
 //! asking, deciding              how a request gets to the leader of meta, and how the leader handles it
 //! registering, liveness         this node's incarnation; whether the others live
 //! invitations, introductions    how long an invitation holds; how a node that was away learns of new nodes
@@ -108,7 +108,7 @@ struct Inner {
     /// Locked while this node decides a request. It has the leadership of this node, if `meta` is known to have all that was
     /// proposed before.
     settled: tokio::sync::Mutex<Option<Leadership>>,
-    /// The signs of life of the other nodes, while this node leads meta.
+    /// The heartbeats of the other nodes, while this node leads meta.
     liveness: Mutex<Liveness>,
     /// The nodes that want to stop, while this node leads meta.
     stop_wishes: Mutex<StopWishes>,
@@ -245,7 +245,7 @@ impl Inner {
         self.failure.send_if_modified(|failure| failure.is_none() && failure.replace(reason).is_none());
     }
 
-    /// The time since this node began, by a clock that nobody can set.
+    /// The time since this node started, by a monotonic clock.
     fn now(&self) -> Duration {
         self.began.elapsed()
     }

@@ -52,7 +52,7 @@ pub(super) async fn start(settings: ClusterSettings, services: Routes, on_replic
     open_anew(settings, services, on_replica, &|_| {}).await
 }
 
-/// Opens the node. One that has let itself in, but could not register for so long that its invitation ran out, may enter again.
+/// Opens the node. If it joined through a seed, but its invitation expired before it could register, it may join again.
 async fn open_anew(
     settings: ClusterSettings,
     services: Routes,
@@ -218,11 +218,11 @@ fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> concl
     }
 }
 
-/// The first node makes the group. The group's leader finds the other nodes.
+/// The first node creates the group. The group's leader adds the other nodes.
 async fn meta_group(raft: &conclave_raft::Node, founds: bool) -> Result<(Group, Applied), StartError> {
     if founds {
         match raft.create(META, &[raft_id(FIRST)]).await {
-            // This node made the group in an earlier life, and ended before the cluster had begun.
+            // This node created the group in an earlier run, and stopped before the cluster was initialized.
             Err(StartError::Exists(_)) => {}
             made => return made,
         }

@@ -18,7 +18,7 @@ use super::{ASK_MAX, Cluster, Inner, Token};
 /// The reason that a removed node gives before it ends.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
 
-/// Whether a node ends for this reason because it was removed. Nothing is wrong then.
+/// Whether this reason for stopping means that the node was removed. That is not a failure.
 pub fn says_removed(reason: &str) -> bool {
     reason.contains("was removed")
 }
@@ -115,7 +115,7 @@ fn adopt(inner: &Inner, incarnation: Incarnation) {
     inner.me.send_if_modified(|me| std::mem::replace(me, incarnation) != incarnation);
 }
 
-/// Makes a number, a key and a certificate for a new node.
+/// Allocates a number, and creates a key and a certificate for a new node.
 pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<Token, InviteError> {
     let inner = &cluster.0;
     if !is_address(&address) {
@@ -130,7 +130,7 @@ fn strange() -> InviteError {
     InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "unexpected response".to_owned() })
 }
 
-/// Makes a key and a certificate for a node that was invited. Only the first directory that uses one of them becomes the node.
+/// Creates a key and a certificate for an invited node. Only the first directory that uses one of them becomes the node.
 pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<Token, InviteError> {
     let meta = inner.meta();
     let authority = meta.authority().ok_or_else(strange)?;

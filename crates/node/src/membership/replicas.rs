@@ -64,7 +64,7 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Meta names one node that makes the group of a shard. That node finds the others, which only start the group.
+/// Meta names one node that creates the group of a shard. That node adds the others, which only start the group.
 async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), StartError> {
     let meta = inner.meta();
     let group = group_of(shard);
@@ -73,7 +73,7 @@ async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), 
     {
         let voters: Vec<NodeId> = placement.target.iter().map(|node| raft_id(*node)).collect();
         match inner.raft.create(group, &voters).await {
-            // This node made the group in an earlier life.
+            // This node created the group in an earlier run.
             Err(StartError::Exists(_)) => {}
             made => return made,
         }
@@ -81,7 +81,7 @@ async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), 
     inner.raft.start(group).await
 }
 
-/// Stops a replica and deletes its data, if the group has let go of it.
+/// Stops a replica and deletes its data, if the group has removed it.
 async fn leave(inner: &Inner, group: GroupId) {
     if !let_go(inner, group).await {
         return;

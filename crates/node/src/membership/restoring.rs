@@ -33,16 +33,16 @@ const NODE: &str = "node";
 /// The root of a file system has this directory from the beginning.
 const OF_THE_SYSTEM: &str = "lost+found";
 
-/// A node that was made of a backup, and has yet to start.
+/// A node that was restored from a backup, and has not started yet.
 pub struct Restored {
     /// Its number.
     pub node: u32,
     /// The name of the new cluster.
     pub cluster: String,
     authority: Authority,
-    /// What the backup was of.
+    /// The origin of the backup.
     pub head: Head,
-    /// What it had.
+    /// The contents of the backup.
     pub contents: Contents,
 }
 
@@ -197,7 +197,7 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     Ok(())
 }
 
-/// What is put together. It is removed when this is dropped.
+/// The directory under construction. It is removed when this is dropped.
 struct Unfinished {
     dir: PathBuf,
     was_there: bool,
@@ -227,7 +227,7 @@ impl Unfinished {
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // What stays is removed by the next attempt.
+        // The next attempt removes any leftovers.
         let _ = fs::remove_dir_all(self.path());
         if !self.was_there {
             // This fails if the directory has its node.

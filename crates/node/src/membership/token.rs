@@ -15,7 +15,7 @@ use super::identity::{self, NodeRecord, StoredIdentity};
 /// The format of the token.
 const FORMAT: u32 = 1;
 
-/// A token has some 2 KiB. No cluster has so many nodes that a token would be longer than this.
+/// A token has about 2 KiB. No cluster has enough nodes for a token to exceed this.
 const BYTES_MAX: usize = 256 * 1024;
 
 /// All that makes a directory a node of a cluster. [`fmt::Display`] writes the token itself, which is a secret. [`fmt::Debug`]

@@ -16,7 +16,7 @@ pub enum Unanswered {
     /// The address takes no resource.
     #[error(transparent)]
     Address(#[from] conclave_xmpp::JidError),
-    /// The node ends.
+    /// The node is shutting down.
     #[error("the node is shutting down; the outcome of the request is not known")]
     NodeEnds,
     /// The answer cannot be read.

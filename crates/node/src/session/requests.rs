@@ -94,8 +94,8 @@ impl Requests {
         self.entering.extend(enters.then_some(answer));
     }
 
-    /// Notes that the session asks the rooms of a shard, because the next node tells only the shards of the cover. The keeper hears
-    /// of it first, and then the account, which refuses all earlier parcels from then on. Returns whether both have heard.
+    /// Notes that the session asks the rooms of a shard, because the next node tells only the shards of the cover. The standby
+    /// hears of it first, and then the account, which refuses all earlier parcels from then on. Returns whether both have heard.
     async fn list(&mut self, shard: u16) -> bool {
         if !self.shards.contains(&shard) && self.handle.is_kept() {
             self.handle.change_cover(|cover| cover.shards.extend([(shard, None)]));
@@ -184,7 +184,7 @@ impl Requests {
         let answers: Vec<Answer> = std::mem::take(&mut self.shards).into_iter().map(leave).collect();
         let all = async {
             for answer in answers {
-                // An answer that never comes means that the process ends.
+                // If the answer never comes, the process is exiting.
                 let _ = answer.await;
             }
         };

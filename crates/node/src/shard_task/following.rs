@@ -1,4 +1,4 @@
-//! How the replica folds the entries that the log commits.
+//! How the replica applies the entries that the log commits.
 
 use std::sync::atomic::Ordering;
 

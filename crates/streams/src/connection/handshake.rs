@@ -95,7 +95,7 @@ pub(super) async fn accept_tls(
         () = terms.shutdown.cancelled() => return Err(io::ErrorKind::ConnectionAborted.into()),
     };
     let tls = accepted.inspect_err(|error| {
-        // Balancers open connections and close them again, to see whether anybody listens. That is another kind of error.
+        // Health checks of load balancers open a connection and close it again. That is another kind of error.
         if error.kind() == io::ErrorKind::InvalidData {
             turned_away.count(TurnedAway::Tls);
         }

@@ -1,4 +1,4 @@
-//! When a certificate ends, and when the log warns of it.
+//! When a certificate expires, and when the log warns about it.
 
 use std::time::{Duration, SystemTime};
 

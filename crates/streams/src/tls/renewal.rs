@@ -23,7 +23,7 @@ const ASKED_MAX: usize = 8;
 pub struct Renewal {
     files: CertificateFiles,
     domain: String,
-    /// What the files had at the last look, good or not, so that the log complains of it only once.
+    /// The contents of the files at the last check, valid or not, so that an error is logged only once.
     found: Result<Contents, String>,
     current: watch::Sender<Tls>,
     warnings: Warnings,
@@ -77,7 +77,7 @@ impl Renewal {
         }
     }
 
-    /// Takes a new certificate, if there is one. If somebody asked for it, the log also says when nothing has changed.
+    /// Loads a new certificate, if there is one. After an explicit reload, the log also says when nothing has changed.
     fn look(&mut self, asked: bool) -> Result<String, String> {
         let found = Contents::read(&self.files).map_err(|cause| cause.to_string());
         let is_known = found == self.found;

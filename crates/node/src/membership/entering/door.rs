@@ -1,4 +1,4 @@
-//! The port where a node answers others that look for their cluster, and lets them in.
+//! The port on which a node answers others that look for their cluster, and lets them join.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -48,7 +48,7 @@ pub(in crate::membership) struct Door {
     complained: Mutex<Option<Instant>>,
 }
 
-/// What the node is so far.
+/// How far this node has got in joining.
 enum State {
     New(Newcomer),
     /// It has an identity, and is joining. The `Inner` is there once it has started.
@@ -88,7 +88,7 @@ impl Door {
         *held(&self.state) = joining(cluster, settings);
     }
 
-    /// Lets others in from now on.
+    /// Accepts joining nodes from now on.
     pub fn open_for(&self, inner: &Arc<Inner>) {
         if let State::Member(_, member) = &mut *held(&self.state) {
             *member = Arc::downgrade(inner);
@@ -177,7 +177,7 @@ impl Door {
         if !meta.has_begun() {
             return Err("the cluster is not initialized yet".to_owned());
         }
-        // What this node knows of the others is old then: lost ones seem to run.
+        // Without a leader this node's view is stale: lost nodes still appear to run.
         if inner.meta_group.leader().now() == Leader::Nobody {
             return Err(
                 "no majority of the cluster's nodes is running, so no node can join: restart the others; `conclave cluster \

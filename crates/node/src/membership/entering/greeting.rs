@@ -1,4 +1,4 @@
-//! A connection for entering: TLS with certificates that prove nothing, then a proof of the secret from both sides.
+//! A connection for joining: TLS with unverified certificates, then both sides prove that they know the secret.
 
 use std::io;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ const MESSAGE_BYTES_MAX: u32 = 256 * 1024;
 
 const EXPORTED: &[u8] = b"EXPORTER-conclave-entering";
 
-/// The name that callers put into their greeting. Nobody looks at it.
+/// The server name that callers send in the TLS handshake. It is ignored.
 const NAME: &str = "conclave";
 
-/// Makes a certificate that holds as long as the process.
+/// Creates a certificate that is used for the lifetime of the process.
 pub(super) fn acceptor() -> io::Result<TlsAcceptor> {
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).map_err(io::Error::other)?;
     let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()));

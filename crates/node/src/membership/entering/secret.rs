@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-/// The fewest bytes of a secret. Somebody who guesses the secret can read everything.
+/// The minimum length of a secret. An attacker who guesses the secret can read everything.
 const BYTES_MIN: usize = 32;
 
 /// The most bytes that are read of the file.
@@ -51,7 +51,7 @@ impl Side {
 pub(super) struct Secrets(Vec<String>);
 
 impl Secrets {
-    /// Reads the file. Empty lines, blanks at the ends, and the marks of editors do not count.
+    /// Reads the file. Ignores empty lines, surrounding whitespace and a byte order mark.
     pub fn read(path: &Path) -> Result<Secrets, SecretError> {
         let file = |cause| SecretError::File(path.to_owned(), cause);
         let length = std::fs::metadata(path).map_err(file)?.len();

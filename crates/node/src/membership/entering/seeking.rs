@@ -20,7 +20,7 @@ const AGAIN: Duration = Duration::from_secs(1);
 /// How long a seed may take for an answer.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// How long a seed may take to let this node in. It needs a majority.
+/// Timeout for a seed to admit this node. The seed needs a majority for that.
 const ENTER_MAX: Duration = Duration::from_secs(10);
 
 /// Gives the directory an identity: that of a founder, or the one with which a seed lets this node in. It takes as long as it
