@@ -26,8 +26,7 @@ impl Archive {
     ///
     /// The new segment may end within one of this archive. Damage behind its end is [`missing`](Self::missing) afterwards.
     pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
-        let first =
-            names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("{name:?} is not the name of a segment")))?;
+        let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
         let shared = Arc::clone(&self.shared);
         let _files = writing(&shared.files);
         self.adopt(first, file).map_err(|error| Damage::of(&error, file))

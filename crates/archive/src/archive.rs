@@ -89,7 +89,7 @@ impl Archive {
     }
 
     fn check_finished(&self) -> io::Result<()> {
-        let what = "could not finish a change of the archive; it is finished when the archive is opened again";
+        let what = "could not finish changing the archive; the change will be completed when the archive is next opened";
         if self.is_unfinished { Err(Damage::new(&self.dir, 0, what).into()) } else { Ok(()) }
     }
 
@@ -166,7 +166,7 @@ impl Archive {
 impl Tail {
     fn append(&mut self, head: &Head, body: &[u8]) -> io::Result<()> {
         if self.bytes > u64::from(u32::MAX) {
-            let what = format!("the records of index {} are longer than a segment can be", head.index);
+            let what = format!("the records of index {} exceed the maximum segment size", head.index);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
         let head_bytes = head.write(self.segment.first, self.bytes);

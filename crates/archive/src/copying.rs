@@ -26,7 +26,7 @@ impl Reader {
         self.read(|view| {
             let segment = view.by_name(name);
             let segment =
-                segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("there is no segment {name:?}")))?;
+                segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("segment {name:?} does not exist")))?;
             // A record may be behind it that is just being written.
             let bytes = segment.summary().map_or(u64::MAX, |summary| summary.bytes);
             read_all(Scan::new(&segment.path, segment.first)?.upto(bytes))
@@ -47,8 +47,7 @@ impl Reader {
 
 /// All records of a segment that came from another replica. The file may have any name.
 pub fn records_in(file: &Path, name: &str) -> Result<Vec<Record>, Damage> {
-    let first =
-        names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("{name:?} is not the name of a segment")))?;
+    let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
     Scan::new(file, first).and_then(read_all).map_err(|error| Damage::of(&error, file))
 }
 

@@ -89,7 +89,7 @@ impl Archive {
         let day = if live.is_empty() { self.synced.day } else { day_of(live.summary().newest_ms) };
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
-            let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file ends before the last record"));
+            let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
             // Go on behind it as other replicas do. One of them has the segment whole.
             (bytes, last) = (synced_bytes, synced_last);
             if !path.exists() {
@@ -141,7 +141,9 @@ impl Archive {
         if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
             let bytes = stored.summary.bytes;
             let damage = match &length {
-                Ok(length) if *length < bytes => Some(Damage::new(&path, *length, "the file ends before its last record")),
+                Ok(length) if *length < bytes => {
+                    Some(Damage::new(&path, *length, "the file is truncated before its last record"))
+                }
                 Ok(_) => None,
                 Err(damage) => Some(damage.clone()),
             };

@@ -54,7 +54,8 @@ impl Reader {
         let _files = reading(&self.shared.files);
         let view = self.shared.view();
         let segment = view.by_name(name);
-        let segment = segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("there is no segment {name:?}")))?;
+        let segment =
+            segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("segment {name:?} does not exist")))?;
         if let Some(damage) = self.shared.damage_of(&segment.path) {
             return Err(damage.into());
         }

@@ -84,13 +84,13 @@ impl Head {
     }
 
     pub fn read(bytes: &[u8], segment: u64, offset: u64) -> Result<Self, &'static str> {
-        let bytes: &[u8; HEAD_BYTES] = bytes.first_chunk().ok_or("the file ends within the head of a record")?;
+        let bytes: &[u8; HEAD_BYTES] = bytes.first_chunk().ok_or("the file is truncated in a record header")?;
         if word(bytes, 0) != sum(bytes, segment, offset) {
-            return Err("the checksum of a record's head is wrong");
+            return Err("checksum mismatch in a record header");
         }
         let wiped = bytes[4..8] == WIPED;
         if !wiped && word(bytes, 4) != WHOLE {
-            return Err("the mark of a wiped body is neither set nor clear");
+            return Err("invalid wipe marker in a record header");
         }
         Ok(Self {
             wiped,
@@ -108,10 +108,10 @@ impl Head {
     /// Whether this is the body that was written. Of a wiped one nothing is asked: the power may have gone in between.
     pub fn check(&self, body: &[u8]) -> Result<(), &'static str> {
         if body.len() < self.length as usize {
-            return Err("the file ends within the body of a record");
+            return Err("the file is truncated in a record body");
         }
         if !self.wiped && crc32fast::hash(body) != self.body_sum {
-            return Err("the checksum of a record's body is wrong");
+            return Err("checksum mismatch in a record body");
         }
         Ok(())
     }

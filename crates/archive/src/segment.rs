@@ -172,7 +172,7 @@ impl Segment {
         body.truncate(length);
         head.check(&body).map_err(damage)?;
         if (head.owner, head.position()) != (owner, entry.position()) {
-            return Err(damage("another record is here than the index says").into());
+            return Err(damage("the record at this offset does not match the index").into());
         }
         Ok(head.with(body))
     }

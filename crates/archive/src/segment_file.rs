@@ -40,14 +40,14 @@ enum BadHeader {
 }
 
 fn check_header(bytes: &[u8], first: u64) -> Result<(), BadHeader> {
-    let header: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(BadHeader::Damaged("the file ends within its header"))?;
+    let header: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(BadHeader::Damaged("the file is truncated in its header"))?;
     if header[..8] != *MAGIC || word(header, 12) != header_sum(header, first) {
-        return Err(BadHeader::Damaged("the header is not that of a segment with this name"));
+        return Err(BadHeader::Damaged("the segment header does not match the file name"));
     }
     match word(header, 8) {
         VERSION => Ok(()),
         later if later > VERSION => Err(BadHeader::Newer(later)),
-        _ => Err(BadHeader::Damaged("the header names a format that does not exist")),
+        _ => Err(BadHeader::Damaged("unknown format version in the header")),
     }
 }
 
@@ -61,7 +61,8 @@ pub fn check_format(path: &Path, first: u64) -> io::Result<()> {
 }
 
 fn newer(path: &Path, version: u32) -> Damage {
-    let what = format!("a newer version wrote this file: its format is {version}, and this version reads format {VERSION}");
+    let what =
+        format!("the file was written by a newer version: it has format {version}, but this version reads format {VERSION}");
     Damage::new(path, 8, what)
 }
 
@@ -132,7 +133,7 @@ impl Scan {
         head.check(&body).map_err(|what| self.damage(what))?;
         let follows = self.last.map_or(head.index == self.first, |last| head.position() > last);
         if !follows {
-            return Err(self.damage("the record is not in its order").into());
+            return Err(self.damage("the record is out of order").into());
         }
         self.last = Some(head.position());
         let mut head_bytes = [0; HEAD_BYTES];

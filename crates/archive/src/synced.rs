@@ -46,7 +46,7 @@ impl Synced {
         let file = File::open(&path)?;
         let bytes = file.read(0, file.length()? as usize)?;
         if bytes.len() < BYTES || word(&bytes, 0) != crc32fast::hash(&bytes[4..]) {
-            return Err(Damage::new(&path, 0, "the checksum of the mark is wrong").into());
+            return Err(Damage::new(&path, 0, "checksum mismatch in the sync marker").into());
         }
         let segments = bytes[BYTES..].chunks_exact(8).map(|first| long(first, 0)).collect();
         let last = (long(&bytes, 8), word(&bytes, 4));

@@ -160,14 +160,14 @@ fn bad_input_is_refused_with_its_name() {
     assert_eq!(refused.to_string(), "the body of record 900 has 4194305 bytes; the limit is 4194304");
     for name in ["../../etc/passwd", "", "00000000000000000011.seg"] {
         assert_eq!(archive.read_segment(name, 0, 9).unwrap_err().kind(), io::ErrorKind::NotFound);
-        assert_eq!(archive.verify(name).unwrap_err().what, format!("there is no segment {name:?}"));
+        assert_eq!(archive.verify(name).unwrap_err().what, format!("segment {name:?} does not exist"));
     }
     let file = dir.path().join("file");
     fs::write(&file, "no segment").unwrap();
     let damage = archive.adopt_segment("../x.seg", &file).unwrap_err();
-    assert_eq!((damage.file, damage.what.as_str()), (file.clone(), "\"../x.seg\" is not the name of a segment"));
+    assert_eq!((damage.file, damage.what.as_str()), (file.clone(), "invalid segment name \"../x.seg\""));
     let damage = archive.adopt_segment(&names::segment_name(10), &file).unwrap_err();
-    assert_eq!((damage.file, damage.what.as_str()), (file, "the file ends within its header"));
+    assert_eq!((damage.file, damage.what.as_str()), (file, "the file is truncated in its header"));
     assert_eq!(content(&archive), Ok(records(20)));
 }
 
@@ -184,7 +184,10 @@ fn files_of_a_newer_version_stay_as_they_are() {
     bytes[12..16].copy_from_slice(&sum.finalize().to_le_bytes());
     fs::write(&path, &bytes).unwrap();
     let refused = Archive::open(dir.path()).unwrap_err().to_string();
-    assert!(refused.contains("a newer version wrote this file: its format is 2, and this version reads format 1"), "{refused}");
+    assert!(
+        refused.contains("the file was written by a newer version: it has format 2, but this version reads format 1"),
+        "{refused}"
+    );
     assert_eq!(fs::read(&path).unwrap(), bytes);
 }
 

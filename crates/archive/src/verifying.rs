@@ -39,7 +39,7 @@ impl Archive {
     /// [`damaged`](Self::damaged), and a good one is not.
     pub fn verify(&mut self, name: &str) -> Result<(), Damage> {
         let view = self.shared.view();
-        let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("there is no segment {name:?}")))?;
+        let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("segment {name:?} does not exist")))?;
         let verified = self.check(segment);
         // If this is lost, the round begins again.
         drop(fs::write(self.dir.join(VERIFIED), name));
@@ -55,7 +55,7 @@ impl Archive {
         if let Some(known) = segment.summary().filter(|known| *known != live.summary()) {
             let is_cut = live.bytes() < known.bytes;
             let what =
-                if is_cut { "the file ends before its last record" } else { "the records are not those that were written" };
+                if is_cut { "the file is truncated before its last record" } else { "the records do not match what was written" };
             return Err(Damage::new(&segment.path, if is_cut { live.bytes() } else { 0 }, what).into());
         }
         match &segment.index {

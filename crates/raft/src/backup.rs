@@ -50,7 +50,7 @@ impl Node {
                 match self.ask_all(group).await {
                     Ok(state) => return Ok(state),
                     Err(said) if began.elapsed() > PATIENCE => return Err(said),
-                    Err(said) => tracing::debug!(%group, said, "no state for a backup yet"),
+                    Err(said) => tracing::debug!(%group, said, "no snapshot is available for a backup yet"),
                 }
                 tokio::time::sleep(ROUND).await;
             }

@@ -45,7 +45,7 @@ impl DataDir {
     /// Takes the directory and counts the start. Makes it when there is nothing in it.
     pub fn open(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Self, OpenError> {
         let io = |what: &'static str| move |source| OpenError::Io { what, path: path.to_owned(), source };
-        directory::make(path).map_err(io("make the directory"))?;
+        directory::make(path).map_err(io("create the directory"))?;
         let lock = lock(path)?;
         let record = match read(path, accept_loss)? {
             Some(record) if record.cluster != cluster || record.node != node => {
@@ -64,8 +64,8 @@ impl DataDir {
         let missing = || OpenError::Damaged {
             file: path.join(IDENTITY),
             offset: None,
-            reason: "it is missing".to_owned(),
-            advice: "Without it nobody knows whose data these are: is it the right directory?".to_owned(),
+            reason: "the file is missing".to_owned(),
+            advice: "It identifies the node that owns the data: check that this is the right directory".to_owned(),
         };
         Ok(Self { path: path.to_owned(), record: read(path, "")?.ok_or_else(missing)?, lock: Some(lock) })
     }
@@ -73,7 +73,7 @@ impl DataDir {
     /// Makes a directory for data that are put together before anybody knows whose they are.
     pub fn begin(path: &Path) -> Result<Self, OpenError> {
         let io = |what: &'static str| move |source| OpenError::Io { what, path: path.to_owned(), source };
-        directory::make(path).map_err(io("make the directory"))?;
+        directory::make(path).map_err(io("create the directory"))?;
         let lock = lock(path)?;
         let record = Record { incarnation: 0, ..fresh(path, "", NodeId(0), "")? };
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
@@ -126,12 +126,12 @@ fn lock(path: &Path) -> Result<File, OpenError> {
 /// A directory without identity must have nothing else of ours either.
 fn fresh(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Record, OpenError> {
     if path.join("log").exists() || path.join("state").exists() {
-        let reason = "it is missing, but there are a log or a state beside it".to_owned();
+        let reason = "the file is missing, but the directory contains a log or a state database".to_owned();
         return Err(OpenError::Damaged { file: path.join(IDENTITY), offset: None, reason, advice: advice(false, accept_loss) });
     }
     let mut storage = [0; 16];
     getrandom::fill(&mut storage).map_err(|error| OpenError::Io {
-        what: "draw a random id for",
+        what: "generate a random id for",
         path: path.to_owned(),
         source: io::Error::other(error.to_string()),
     })?;
@@ -175,13 +175,13 @@ fn read(dir: &Path, accept_loss: &str) -> Result<Option<Record>, OpenError> {
             let text = std::str::from_utf8(&bytes).ok().and_then(open_text);
             let record = match text {
                 Some((format, _)) if format > FORMAT => {
-                    let what = format!("its format is {format}, and this version reads format {FORMAT}");
+                    let what = format!("it has format {format}, but this version reads format {FORMAT}");
                     return Err(OpenError::Newer { file, what });
                 }
                 Some((FORMAT, lines)) => parse(lines),
                 _ => None,
             };
-            let reason = "it is not what this program wrote".to_owned();
+            let reason = "the file is corrupt".to_owned();
             record.map(Some).ok_or(OpenError::Damaged { file, offset: None, reason, advice: advice(false, accept_loss) })
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

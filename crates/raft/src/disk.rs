@@ -72,7 +72,7 @@ impl Disk {
         if dir.record.alone
             && let Err(error) = dir.set_not_alone()
         {
-            fatal::stop(&dir.path, "write the identity into", &error);
+            fatal::stop(&dir.path, "write the identity to", &error);
         }
     }
 
@@ -120,7 +120,7 @@ fn remove_beginnings(data_dir: &DataDir) -> Result<(), OpenError> {
         } else {
             Ok(())
         };
-        removed.map_err(|source| OpenError::Io { what: "remove the beginnings of", path: part, source })?;
+        removed.map_err(|source| OpenError::Io { what: "remove the incomplete", path: part, source })?;
     }
     Ok(())
 }
@@ -132,7 +132,10 @@ fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored
         Err(StateError::Damaged { path, reason }) => {
             let aside =
                 state::set_aside(dir).map_err(|source| OpenError::Io { what: "move aside", path: path.clone(), source })?;
-            tracing::error!(name: "state_set_aside", path = %path.display(), reason, aside = %aside.display(), "the state database cannot be trusted; it was moved aside");
+            tracing::error!(
+                name: "state_set_aside", path = %path.display(), reason, aside = %aside.display(),
+                "the state database is corrupt and was moved aside"
+            );
             StateStore::open(dir).map(|state| (state, BTreeMap::new())).map_err(|error| state_error(dir, error))
         }
         Err(error) => Err(state_error(dir, error)),
@@ -144,7 +147,7 @@ pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<
     let mut stored = BTreeMap::new();
     for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
         if let Some(found) = state.load(group)? {
-            tracing::debug!(group, index = found.index, hash = %found.hash, "the state is as it was written");
+            tracing::debug!(group, index = found.index, hash = %found.hash, "verified the stored state");
             stored.insert(group, found);
         }
     }
@@ -157,7 +160,7 @@ fn drop_pending(dir: &Path) -> Result<(), OpenError> {
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-            return Err(OpenError::Io { what: "remove what is left of a backup in", path: backups, source });
+            return Err(OpenError::Io { what: "remove leftover backup files in", path: backups, source });
         }
         _ => {}
     }
@@ -167,7 +170,7 @@ fn drop_pending(dir: &Path) -> Result<(), OpenError> {
 /// Puts a snapshot in the place of a group's state.
 pub(crate) fn install(state: &StateStore, file: SnapshotFile) -> Result<(), StateError> {
     let SnapshotFile { group, index, count, hash, .. } = &file;
-    tracing::info!(group, index, count, %hash, "a snapshot takes the place of the state");
+    tracing::info!(group, index, count, %hash, "replacing the state with a snapshot");
     state.replace(file.group, file.index, file.note.clone(), file.pairs())?;
     Ok(())
 }
@@ -192,12 +195,12 @@ pub(crate) fn log_error(error: LogError, advice: &str) -> OpenError {
 pub(crate) fn state_error(dir: &Path, error: StateError) -> OpenError {
     match error {
         StateError::Newer { path, found, known } => {
-            OpenError::Newer { file: path, what: format!("its format is {found}, and this version reads format {known}") }
+            OpenError::Newer { file: path, what: format!("it has format {found}, but this version reads format {known}") }
         }
         other => unreadable(dir, other.to_string()),
     }
 }
 
 pub(crate) fn unreadable(dir: &Path, reason: String) -> OpenError {
-    OpenError::Io { what: "open what is in", path: dir.to_owned(), source: std::io::Error::other(reason) }
+    OpenError::Io { what: "open the data in", path: dir.to_owned(), source: std::io::Error::other(reason) }
 }

@@ -29,9 +29,10 @@ pub(crate) fn stop(file: &Path, what: &str, error: &dyn Display) -> ! {
     // Straight to the descriptor: a subscriber may buffer, or there may be none. In one write, so that no other process's line comes between.
     let unfinished = held(&UNFINISHED).take();
     let end = match &unfinished {
-        Some(dir) => format!("{} is removed, because it was not complete.", dir.display()),
-        None => "The process ends here: after a failed write nobody knows what is on the disk. Mend the disk, then start again."
-            .to_owned(),
+        Some(dir) => format!("Removing the incomplete directory {}.", dir.display()),
+        None => {
+            "Exiting, because the data on disk is uncertain after a failed write. Fix the disk, then restart the node.".to_owned()
+        }
     };
     let last = format!("conclave: could not {what} {}: {error}. {end}\n", file.display());
     let _ = std::io::stderr().write_all(last.as_bytes());

@@ -31,7 +31,7 @@ impl Memory for PeerMemory {
             match self.0.set(PEERS, node.0, encode(&peer), Some(then)) {
                 Ok(()) => drop(done.await),
                 // Too long for a slot, which it cannot be.
-                Err(error) => tracing::error!(%node, %error, "could not remember a peer"),
+                Err(error) => tracing::error!(%node, %error, "could not store a peer's identity"),
             }
         })
     }

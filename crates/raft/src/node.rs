@@ -205,7 +205,9 @@ impl Node {
             match death {
                 Ok(death) => self.on_death(&death),
                 // More at once than are remembered: the timeouts decide about those.
-                Err(RecvError::Lagged(missed)) => tracing::warn!(missed, "more peers died at once than could be noticed"),
+                Err(RecvError::Lagged(missed)) => {
+                    tracing::warn!(missed, "missed some peer failure notifications; falling back to election timeouts")
+                }
                 Err(RecvError::Closed) => return,
             }
         }
@@ -214,10 +216,13 @@ impl Node {
     fn on_death(&self, death: &Death) {
         let (node, incarnation) = (death.node, death.incarnation);
         if !self.0.settings.timing.elect_on_death {
-            tracing::warn!(%node, incarnation, "the connection to this peer broke, and its address refuses another; only silence counts here");
+            tracing::warn!(
+                %node, incarnation,
+                "peer connection lost and reconnect refused; fast failover is off, so waiting for the election timeout"
+            );
             return;
         }
-        tracing::warn!(%node, incarnation, "this peer is gone: its connection broke and its address refuses another");
+        tracing::warn!(%node, incarnation, "peer is down: connection lost and reconnect refused");
         for replica in self.0.replicas.all() {
             tokio::spawn(consensus::on_death(replica, death.node));
         }

@@ -9,13 +9,16 @@ use crate::{GroupId, NodeId};
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process has the directory.
-    #[error("{}: another process uses this directory; one node has one directory", .dir.display())]
+    #[error("{}: another process uses this directory; each node needs its own data directory", .dir.display())]
     InUse {
         /// The data directory.
         dir: PathBuf,
     },
     /// The directory was made for another node.
-    #[error("{}: this directory belongs to node {node} of the cluster \"{cluster}\": set another directory, or the node's own id", .dir.display())]
+    #[error(
+        "{}: this directory belongs to node {node} of the cluster \"{cluster}\": use another directory, or that node's id",
+        .dir.display()
+    )]
     OtherNode {
         /// The data directory.
         dir: PathBuf,
@@ -47,7 +50,10 @@ pub enum OpenError {
         advice: String,
     },
     /// It may be quite whole, but this version cannot read it.
-    #[error("{} was written by a newer version of Conclave: {what}. Nothing was changed: start that version again, or a later one", .file.display())]
+    #[error(
+        "{} was written by a newer version of Conclave: {what}. Nothing was changed: run that version or a later one",
+        .file.display()
+    )]
     Newer {
         /// The file.
         file: PathBuf,
@@ -63,17 +69,18 @@ pub enum OpenError {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The number is not for groups.
-    #[error("group {0}: numbers from {max} on are for the node itself", max = GroupId::RESERVED)]
+    #[error("group {0}: group ids from {max} up are reserved", max = GroupId::RESERVED)]
     Reserved(GroupId),
     /// It runs already.
-    #[error("group {0} runs on this node already")]
+    #[error("group {0} is already running on this node")]
     Running(GroupId),
     /// The group was made before.
-    #[error("group {0} exists already")]
+    #[error("group {0} already exists")]
     Exists(GroupId),
     /// Its state is lost, its log does not reach back to the beginning, and there is no peer that could help.
     #[error(
-        "group {group}: its state is lost, its log begins behind entry {purged}, and there is no peer to fetch the state from. {advice}"
+        "group {group}: its state is lost, its log starts after entry {purged}, and there is no peer to fetch the state \
+         from. {advice}"
     )]
     StateLost {
         /// The group.
@@ -95,15 +102,16 @@ pub enum StartError {
 
 /// What a person can do about damage. `accept_loss` is the program's command for it.
 pub(crate) fn advice(alone: bool, accept_loss: &str) -> String {
-    let must_not = "A node must not go on with less than it acknowledged.";
+    let must_not = "A node must not run after losing data that it acknowledged.";
     if alone {
         format!(
-            "{must_not} This one is alone, so nobody else has what is lost: restore a backup, or accept the loss with `{accept_loss}`, which keeps a copy of \
-             the damaged files"
+            "{must_not} This node has no peers, so there is no other replica: restore a backup, or accept the loss with \
+             `{accept_loss}`, which keeps a copy of the corrupt files"
         )
     } else {
         format!(
-            "{must_not} Its peers have everything: take this node out of the cluster, and let it join again with an empty directory under a new id"
+            "{must_not} Its peers have all the data: remove this node from the cluster, then join it again with an empty \
+             directory under a new id"
         )
     }
 }

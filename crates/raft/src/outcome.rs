@@ -23,10 +23,10 @@ pub enum Refusal {
         leader: Option<NodeId>,
     },
     /// No majority answers at the moment.
-    #[error("no majority of the group answers: try again, or look at the other nodes")]
+    #[error("no majority of the group is reachable: retry, or check the other nodes")]
     NoMajority,
     /// A proposal may not be this long.
-    #[error("{bytes} bytes are too many: a proposal may have {max}")]
+    #[error("the proposal has {bytes} bytes; the maximum is {max}")]
     TooLong {
         /// Its length.
         bytes: usize,
@@ -37,7 +37,7 @@ pub enum Refusal {
     #[error("{0}")]
     Membership(String),
     /// The group has been stopped on this node, or has failed; the text says why.
-    #[error("the group does not run here: {0}")]
+    #[error("the group is not running on this node: {0}")]
     Stopped(String),
 }
 

@@ -30,16 +30,16 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
                 Ok(file) if file.index >= at_least => return Some(file),
                 Ok(file) => {
                     all_strange = false;
-                    tracing::info!(%group, %node, index = file.index, at_least, "the state of this peer is older than ours must be");
+                    tracing::info!(%group, %node, index = file.index, at_least, "this peer's snapshot is too old");
                 }
                 Err(reason) => {
                     all_strange &= reason == NOT_HERE;
-                    tracing::debug!(%group, %node, reason, "no state from this peer");
+                    tracing::debug!(%group, %node, reason, "could not fetch a snapshot from this peer");
                 }
             }
         }
         if rounds.is_multiple_of(20) {
-            tracing::warn!(%group, at_least, "the state of this group is lost here; waiting for a peer that has it");
+            tracing::warn!(%group, at_least, "this group's local state is lost; waiting for a peer that has it");
         }
         rounds += 1;
         strange = if all_strange { strange + 1 } else { 0 };
@@ -57,7 +57,7 @@ pub(crate) async fn fetch_from(
     at_least: Option<u64>,
 ) -> Result<SnapshotFile, String> {
     let acknowledged = at_least.is_none();
-    let mut client = transport.client(node).ok_or("it is no peer any more")?;
+    let mut client = transport.client(node).ok_or("no longer a peer")?;
     let mut incoming: Option<(String, Incoming)> = None;
     loop {
         let (name, offset) = incoming.as_ref().map_or((String::new(), 0), |(name, incoming)| (name.clone(), incoming.received()));
@@ -66,13 +66,13 @@ pub(crate) async fn fetch_from(
         request.set_timeout(DELIVERY_MAX);
         let turn = transport.turn(node, CHUNK_BYTES).await;
         let reply = tokio::time::timeout(DELIVERY_MAX, client.fetch_snapshot(request)).await;
-        let reply = reply.map_err(|_| "it does not answer")?.map_err(|status| status.to_string())?.into_inner();
+        let reply = reply.map_err(|_| "no response")?.map_err(|status| status.to_string())?.into_inner();
         drop(turn);
         if !reply.failed.is_empty() {
             return Err(reply.failed);
         }
         if acknowledged && !reply.acknowledged {
-            return Err("its version is older, and makes no backups".to_owned());
+            return Err("the peer runs an older version that does not support backups".to_owned());
         }
         let (name, mut part) = match incoming.take() {
             Some(begun) => begun,
@@ -92,7 +92,7 @@ pub(crate) async fn fetch_from(
             return finished.map_err(|error| error.to_string())?.map_err(|error| error.to_string());
         }
         if received == before && offset == before {
-            return Err("it sends nothing".to_owned());
+            return Err("the peer sent no data".to_owned());
         }
         incoming = Some((name, part));
     }

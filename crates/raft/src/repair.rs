@@ -25,13 +25,13 @@ pub struct Loss {
 impl fmt::Display for Loss {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.lost.is_empty() {
-            return write!(formatter, "Nothing is damaged; nothing was changed.");
+            return write!(formatter, "No corruption found; nothing was changed.");
         }
-        writeln!(formatter, "Given up:")?;
+        writeln!(formatter, "Discarded:")?;
         self.lost.iter().try_for_each(|lost| writeln!(formatter, "  {lost}"))?;
         match &self.copy {
-            Some(copy) => write!(formatter, "The files as they were are in {}.", copy.display()),
-            None => write!(formatter, "The files as they were are beside the new ones."),
+            Some(copy) => write!(formatter, "The original files are in {}.", copy.display()),
+            None => write!(formatter, "The original files are next to the new ones."),
         }
     }
 }
@@ -44,7 +44,7 @@ pub fn accept_loss(dir: &Path) -> Result<Loss, OpenError> {
     let data_dir = DataDir::inspect(dir)?;
     formats::refuse_newer(dir)?;
     if !data_dir.record.alone {
-        let reason = "this node has peers, so its loss may not be accepted".to_owned();
+        let reason = "this node has peers, so accepting data loss is not allowed".to_owned();
         return Err(OpenError::Damaged { file: dir.join("identity"), offset: None, reason, advice: advice(false, "") });
     }
     let mut loss = Loss { lost: Vec::new(), copy: None };
@@ -77,7 +77,7 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
         Ok(opened) => opened,
         Err(StateError::Damaged { path, reason }) => {
             let aside = state::set_aside(dir).map_err(|source| OpenError::Io { what: "move aside", path, source })?;
-            loss.lost.push(format!("The state database: {reason}. It is in {}.", aside.display()));
+            loss.lost.push(format!("State database: {reason}. It was moved to {}.", aside.display()));
             (StateStore::open(dir).map_err(failed)?, BTreeMap::new())
         }
         Err(error) => return Err(failed(error)),
@@ -89,7 +89,7 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
                 consensus::alone_at(note, data_dir.record.node).map_err(|error| disk::unreadable(dir, error.to_string()))?;
             state.replace(group, purged, note, std::iter::empty()).map_err(failed)?;
             loss.lost.push(format!(
-                "Group {group}: all of its state up to entry {purged}. It begins empty, and with the entries that follow."
+                "Group {group}: all state up to entry {purged}. The group restarts empty and applies the later entries."
             ));
         }
     }

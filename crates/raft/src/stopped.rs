@@ -51,8 +51,8 @@ impl Stopped {
         formats::refuse_newer(dir)?;
         let mut faults = Vec::new();
         let log = Log::open(disk::log_settings(Sizes::default(), &data_dir));
-        let log = log.map_err(|error| faults.push(format!("{error}; only its checkpoints count"))).ok();
-        let state = StateStore::open(dir).map_err(|error| faults.push(format!("{error}; only its log counts"))).ok();
+        let log = log.map_err(|error| faults.push(format!("{error}; using only its checkpoints"))).ok();
+        let state = StateStore::open(dir).map_err(|error| faults.push(format!("{error}; using only its log"))).ok();
         let mut stopped = Stopped { data_dir, log, state, replicas: BTreeMap::new(), faults };
         stopped.find();
         Ok(stopped)

@@ -7,7 +7,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum SegmentError {
     /// The file does not hold the bytes that were written to it. The program leaves the file as it is.
-    #[error("{} is damaged at byte {offset}: {reason}", file.display())]
+    #[error("{} is corrupt at byte {offset}: {reason}", file.display())]
     Damaged {
         file: PathBuf,
         /// In bytes from the beginning of the file.

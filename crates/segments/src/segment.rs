@@ -64,10 +64,10 @@ impl BadHeader {
         match self {
             Self::Damaged(reason) => SegmentError::damaged(path, 0, reason),
             Self::Foreign => {
-                SegmentError::damaged(path, 0, "the file belongs to another data directory: its storage id is not ours")
+                SegmentError::damaged(path, 0, "the file belongs to another data directory: its storage id does not match")
             }
             Self::Newer(version) => {
-                let what = format!("its format is {version}, and this version reads format {VERSION}");
+                let what = format!("it has format {version}, but this version reads format {VERSION}");
                 SegmentError::Newer { file: path.to_owned(), what }
             }
         }
@@ -130,10 +130,10 @@ impl Header {
             return Err(BadHeader::Foreign);
         }
         if header.number != number {
-            return Err(BadHeader::Damaged("the header does not have the number in the file's name"));
+            return Err(BadHeader::Damaged("the segment number in the header does not match the file name"));
         }
         if header.size != file.len() as u64 {
-            return Err(BadHeader::Damaged("the file does not have the length that its header names"));
+            return Err(BadHeader::Damaged("the file length does not match its header"));
         }
         Ok(header)
     }
@@ -141,12 +141,12 @@ impl Header {
 
 fn check_version(header: &[u8; HEADER_BYTES]) -> Result<(), BadHeader> {
     if &header[..8] != MAGIC || header[12..16] != header_sum(header).to_le_bytes() {
-        return Err(BadHeader::Damaged("the header's checksum is wrong"));
+        return Err(BadHeader::Damaged("checksum mismatch in the header"));
     }
     match u32::from_le_bytes([header[8], header[9], header[10], header[11]]) {
         VERSION => Ok(()),
         later if later > VERSION => Err(BadHeader::Newer(later)),
-        _ => Err(BadHeader::Damaged("the header names a format that does not exist")),
+        _ => Err(BadHeader::Damaged("unknown format version in the header")),
     }
 }
 
@@ -174,8 +174,7 @@ pub fn list(dir: &Path) -> Result<Vec<u64>, SegmentError> {
         let path = entry.map_err(failed())?.path();
         let number = path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.parse().ok());
         if path.extension().is_some_and(|extension| extension == EXTENSION) {
-            numbers
-                .push(number.ok_or_else(|| SegmentError::damaged(&path, 0, "the file's name is not the number of a segment"))?);
+            numbers.push(number.ok_or_else(|| SegmentError::damaged(&path, 0, "the file name is not a segment number"))?);
         }
     }
     numbers.sort_unstable();
@@ -245,7 +244,7 @@ mod tests {
         for bit in 0..written.len() * 8 {
             let mut flipped = written;
             flipped[bit / 8] ^= 1 << (bit % 8);
-            let reason = BadHeader::Damaged("the header's checksum is wrong");
+            let reason = BadHeader::Damaged("checksum mismatch in the header");
             assert_eq!(Header::read(&flipped, 3, &[9; 16]), Err(reason), "bit {bit}");
         }
     }

@@ -75,7 +75,7 @@ impl Live {
         let (live, read) = Self::scan(path, first);
         read?;
         if live.is_empty() {
-            return Err(crate::Damage::new(path, HEADER_BYTES as u64, "the segment has no record").into());
+            return Err(crate::Damage::new(path, HEADER_BYTES as u64, "the segment has no records").into());
         }
         Ok(live)
     }

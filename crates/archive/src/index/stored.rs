@@ -79,7 +79,7 @@ impl Stored {
         let bytes = file.read(0, HEADER_BYTES)?;
         let bad = |what: &str| Err(Damage::new(path, 0, what).into());
         if bytes.len() < HEADER_BYTES || bytes[..8] != *MAGIC || word(&bytes, 8) != VERSION || word(&bytes, 12) != seed(&bytes) {
-            return bad("this is not the header of an index");
+            return bad("invalid index header");
         }
         let summary = Summary {
             first: (long(&bytes, 16), word(&bytes, 24)),
@@ -92,7 +92,7 @@ impl Stored {
         };
         let stored = Self { path: path.to_owned(), summary, owners: word(&bytes, 68), seed: word(&bytes, 12) };
         if file.length()? != stored.entry_offset(stored.summary.records) {
-            return bad("the file does not have the length that its header names");
+            return bad("the file length does not match its header");
         }
         Ok(stored)
     }
@@ -198,7 +198,7 @@ impl<'a> Rows<'a> {
         let row = self.window.get(at..at + length);
         let (row, sum) = row.map(|row| row.split_at(length - 4)).unwrap_or_default();
         if row.is_empty() || word(sum, 0) != row_sum(self.index.seed, number, row) {
-            return Err(Damage::new(&self.index.path, offset, "the checksum of a row is wrong").into());
+            return Err(Damage::new(&self.index.path, offset, "checksum mismatch in an index row").into());
         }
         Ok(row)
     }

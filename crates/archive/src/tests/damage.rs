@@ -141,7 +141,7 @@ fn each_byte_of_the_mark() {
     let (dir, _archive) = example(COUNT);
     each_damage("synced", dir.path(), |dir, _, what| {
         let named = check(dir, what);
-        assert_eq!(named, [Damage::new(&dir.join("synced"), 0, "the checksum of the mark is wrong")], "{what}");
+        assert_eq!(named, [Damage::new(&dir.join("synced"), 0, "checksum mismatch in the sync marker")], "{what}");
         let mut archive = open(dir);
         archive.append(&record(COUNT)).unwrap();
         archive.sync().unwrap();
@@ -182,7 +182,7 @@ fn a_page_that_does_not_touch_the_damage_is_served() {
     let damage = page(&archive, &Query { max: behind + 1, ..newest }).unwrap_err();
     assert_eq!(
         damage.to_string(),
-        format!("{}, byte 0: the file ends within its header", segment_path(dir.path(), &info).display())
+        format!("{}, byte 0: the file is truncated in its header", segment_path(dir.path(), &info).display())
     );
     assert!(page(&archive, &Query { owner: 1, max: 1, ..Query::default() }).is_ok());
 }

@@ -44,7 +44,7 @@ impl Barrier {
 
     /// Waits for a round that began after this call. The index up to which all is applied here.
     pub async fn pass(&self) -> Result<u64, Refusal> {
-        let stopped = || Refusal::Stopped("it was stopped".to_owned());
+        let stopped = || Refusal::Stopped("the replica was stopped".to_owned());
         let (asked, outcome) = oneshot::channel();
         self.0.send(asked).await.map_err(|_| stopped())?;
         outcome.await.map_err(|_| stopped())?

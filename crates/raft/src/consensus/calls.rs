@@ -59,7 +59,7 @@ pub(crate) struct Service {
 
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     // The listener puts it there for every connection; without it somebody else answered the door.
-    request.extensions().get::<Caller>().cloned().ok_or_else(|| Status::unauthenticated("the connection has no peer's name"))
+    request.extensions().get::<Caller>().cloned().ok_or_else(|| Status::unauthenticated("the connection has no peer identity"))
 }
 
 fn malformed(error: codec::Malformed) -> Status {
@@ -70,7 +70,7 @@ fn malformed(error: codec::Malformed) -> Status {
 fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     match vote {
         Some(vote) if vote.node != caller.node.0 => {
-            Err(Status::permission_denied(format!("node {} may not speak for node {}", caller.node, vote.node)))
+            Err(Status::permission_denied(format!("node {} may not send requests on behalf of node {}", caller.node, vote.node)))
         }
         _ => Ok(()),
     }
@@ -193,13 +193,14 @@ impl wire::raft_server::Raft for Service {
 impl Service {
     async fn answered(&self, caller: &Caller, word: wire::ToFollower) -> Result<wire::ToLeader, Status> {
         use wire::{to_follower::Word, to_leader::Answer};
-        let answer = match word.word.ok_or_else(|| Status::invalid_argument("a word is a pulse or an append"))? {
-            Word::Append(request) => Answer::Append(self.appended(caller, request).await?),
-            Word::Pulse(pulse) => {
-                let groups = pulse::answer(&self.replicas, caller.node, pulse);
-                Answer::Promise(wire::Promise { groups, synced: self.log.synced_but_notes() })
-            }
-        };
+        let answer =
+            match word.word.ok_or_else(|| Status::invalid_argument("the message is neither a pulse nor an append request"))? {
+                Word::Append(request) => Answer::Append(self.appended(caller, request).await?),
+                Word::Pulse(pulse) => {
+                    let groups = pulse::answer(&self.replicas, caller.node, pulse);
+                    Answer::Promise(wire::Promise { groups, synced: self.log.synced_but_notes() })
+                }
+            };
         Ok(wire::ToLeader { number: word.number, answer: Some(answer) })
     }
 
@@ -246,7 +247,7 @@ impl Service {
             let begun = blocking(move || Incoming::begin(&dir, group, &name, size)).await?;
             *slot = Some((chunk.name.clone(), begun));
         }
-        let Some((name, mut incoming)) = slot.take() else { return Err("the transfer has gone".to_owned()) };
+        let Some((name, mut incoming)) = slot.take() else { return Err("the snapshot transfer is no longer active".to_owned()) };
         let (incoming, received) = blocking(move || {
             let received = incoming.write(chunk.offset, &chunk.bytes)?;
             Ok::<_, crate::state::StateError>((incoming, received))

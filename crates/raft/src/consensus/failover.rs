@@ -39,7 +39,7 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
             return;
         }
         if first == replica.node {
-            tracing::info!(group = %replica.group, %dead, "the leader is gone for certain; standing for election");
+            tracing::info!(group = %replica.group, %dead, "the leader is confirmed down; starting an election");
             let _ = replica.raft.trigger().elect(false).await;
         }
         tokio::time::sleep(ROUND).await;

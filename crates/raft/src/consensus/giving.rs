@@ -59,7 +59,7 @@ pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Res
         (name, true) => replica.for_backups.get(name),
         (name, false) => replica.outgoing.named(name),
     };
-    let file = file.ok_or("that snapshot has gone; begin again")?;
+    let file = file.ok_or("the snapshot is no longer available; restart the transfer")?;
     let (name, size, offset) = (file.name().to_owned(), file.size, request.offset);
     let bytes = tokio::task::spawn_blocking(move || file.chunk(offset, CHUNK_BYTES));
     let bytes = bytes.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
@@ -84,7 +84,7 @@ async fn begin(replica: &Replica, at_least: u64) -> Result<SnapshotFile, String>
     }
     let snapshot = replica.raft.get_snapshot().await.map_err(|error| error.to_string())?;
     let Some(Snapshot::Outgoing(outgoing)) = snapshot.map(|snapshot| snapshot.snapshot) else {
-        return Err("there is no state here yet".to_owned());
+        return Err("the replica has no snapshot yet".to_owned());
     };
-    outgoing.file().await.ok_or_else(|| "its state could not be written there; its log says why".to_owned())
+    outgoing.file().await.ok_or_else(|| "the peer could not write its snapshot; see its log for the cause".to_owned())
 }

@@ -194,7 +194,7 @@ impl RaftLogReader<Types> for GroupLog {
                     Ok(entries) if entries.is_empty() => None,
                     Ok(entries) if entries[0].log_id.index != from => {
                         let gap =
-                            format!("entry {from} is not in the log any more, which goes on at {}", entries[0].log_id.index);
+                            format!("entry {from} is no longer in the log, which continues at entry {}", entries[0].log_id.index);
                         Some((vec![Err(io::Error::new(io::ErrorKind::NotFound, gap))], None))
                     }
                     Ok(entries) => {

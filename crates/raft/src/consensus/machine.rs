@@ -47,7 +47,7 @@ pub(crate) struct Machine {
 }
 
 fn stopped() -> io::Error {
-    io::Error::new(io::ErrorKind::BrokenPipe, "the user of the group takes no more steps")
+    io::Error::new(io::ErrorKind::BrokenPipe, "the group's state machine has stopped applying entries")
 }
 
 impl Machine {

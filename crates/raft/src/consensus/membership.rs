@@ -43,7 +43,7 @@ pub(crate) async fn promote(replica: &Arc<Replica>, node: NodeId) -> Result<(), 
         return Ok(());
     }
     if !nodes.contains(&node) {
-        return Err(Refusal::Membership(format!("node {node} is no learner of this group: add it as one first")).into());
+        return Err(Refusal::Membership(format!("node {node} is not a learner of this group: add it as a learner first")).into());
     }
     caught_up(replica, node).await?;
     change(replica, Change::AddVoterIds(BTreeSet::from([node.0])), true).await
@@ -55,13 +55,13 @@ pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) ->
     let _alone = begin(replica).await?;
     let (mut voters, nodes) = members(replica);
     if !voters.contains(&old) {
-        return Err(Refusal::Membership(format!("node {old} is no voter of this group")).into());
+        return Err(Refusal::Membership(format!("node {old} is not a voter of this group")).into());
     }
     if voters.contains(&new) {
-        return Err(Refusal::Membership(format!("node {new} votes in this group already: remove node {old} instead")).into());
+        return Err(Refusal::Membership(format!("node {new} is already a voter of this group: remove node {old} instead")).into());
     }
     if !nodes.contains(&new) {
-        return Err(Refusal::Membership(format!("node {new} is no learner of this group: add it as one first")).into());
+        return Err(Refusal::Membership(format!("node {new} is not a learner of this group: add it as a learner first")).into());
     }
     caught_up(replica, new).await?;
     voters.remove(&old);
@@ -91,7 +91,7 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
 async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitted> {
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
-        let why = "a change that a former leader left half done was ended first: see who belongs to the group now, and ask again";
+        let why = "a previous leader's unfinished membership change was completed first: check the group's members and retry";
         return Err(Refusal::Membership(why.to_owned()).into());
     }
     Ok(alone)
@@ -134,7 +134,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
                 }
             }
             if metrics.changed().await.is_err() {
-                return Err(Refusal::Stopped("it was stopped".to_owned()));
+                return Err(Refusal::Stopped("the replica was stopped".to_owned()));
             }
         }
     })
@@ -144,7 +144,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
         Err(_) => {
             let behind = lag(&replica.raft.metrics().borrow_watched());
             let why =
-                format!("node {node} is {behind} entries behind and does not catch up: see whether it runs and can be reached");
+                format!("node {node} is {behind} entries behind and is not catching up: check that it is running and reachable");
             Err(Refusal::Membership(why).into())
         }
     }
@@ -187,7 +187,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     let before = said_by();
     // One that was elected while it was taken out leads for a moment after that is committed, and openraft ends a core that changes members then.
     if !members(replica).1.contains(&replica.node) {
-        return Err(Refusal::Membership("this node is no member any more: try again with the next leader".to_owned()).into());
+        return Err(Refusal::Membership("this node is no longer a member: retry with the next leader".to_owned()).into());
     }
     pulse::wake(replica).await;
     let still = [
@@ -199,11 +199,13 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
         Ok(Ok(_)) => Ok(()),
         // The first of two entries is in the log, and whoever leads next may write the second.
         Ok(Err(RaftError::APIError(_))) if said_by() != before => {
-            Err(NotCommitted::Unknown("the change is half done; whoever leads will finish it".to_owned()))
+            Err(NotCommitted::Unknown("the membership change is incomplete; the leader will finish it".to_owned()))
         }
         Ok(Err(RaftError::APIError(error))) => Err(not_committed(error)),
         Ok(Err(RaftError::Fatal(fatal))) => Err(NotCommitted::Unknown(fatal.to_string())),
-        Err(_) => Err(NotCommitted::Unknown(format!("the change is not committed after {} s", CHANGE_MAX.as_secs()))),
+        Err(_) => {
+            Err(NotCommitted::Unknown(format!("the membership change was not committed within {} s", CHANGE_MAX.as_secs())))
+        }
     }
 }
 

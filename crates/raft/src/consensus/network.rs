@@ -71,7 +71,7 @@ pub(crate) struct Link {
 
 impl Link {
     fn client(&self) -> Result<RaftClient<Channel>, Unreachable<Types>> {
-        let unknown = || Unreachable::from_string(format!("node {} is not among the peers of this node", self.target));
+        let unknown = || Unreachable::from_string(format!("node {} is not a peer of this node", self.target));
         self.network.transport.client(self.target).ok_or_else(unknown)
     }
 
@@ -99,7 +99,7 @@ impl Link {
         match self.network.streams.append(self.target, message) {
             Ok(answer) => match tokio::time::timeout(DELIVERY_MAX, answer).await {
                 Ok(Ok(wire::to_leader::Answer::Append(reply))) => Ok(reply),
-                _ => Err(self.unreachable("it does not answer on the standing stream").into()),
+                _ => Err(self.unreachable("no response on the replication stream").into()),
             },
             Err(message) => {
                 let _turn = self.network.transport.turn(self.target, message.encoded_len()).await;
@@ -132,7 +132,7 @@ impl Link {
             })
             .await?;
         if reply.unknown_group || !reply.failed.is_empty() {
-            let why = if reply.unknown_group { "it does not run this group" } else { &reply.failed };
+            let why = if reply.unknown_group { "the peer does not run this group" } else { &reply.failed };
             return Err(self.unreachable(why).into());
         }
         self.observe(reply.synced);
@@ -159,7 +159,7 @@ impl Link {
                 .call(RPCTypes::InstallSnapshot, DELIVERY_MAX, |mut client| async move { client.send_snapshot(request).await })
                 .await?;
             if reply.unknown_group {
-                return Err(self.unreachable("it does not run this group").into());
+                return Err(self.unreachable("the peer does not run this group").into());
             }
             if !reply.failed.is_empty() {
                 return Err(self.unreachable(&reply.failed).into());
@@ -173,7 +173,7 @@ impl Link {
             offset = reply.received;
             bytes = file
                 .chunk(offset, CHUNK_BYTES)
-                .map_err(|error| self.unreachable(&format!("the snapshot to be sent: {error}")))?;
+                .map_err(|error| self.unreachable(&format!("could not read the snapshot to send: {error}")))?;
         }
     }
 }
@@ -209,9 +209,9 @@ impl RaftNetworkV2<Types> for Link {
                 Ok(vote) => Ok(AppendEntriesResponse::HigherVote(vote)),
                 Err(error) => Err(malformed(&error)),
             },
-            Some(Outcome::UnknownGroup(_)) => Err(malformed(&"it does not run this group")),
+            Some(Outcome::UnknownGroup(_)) => Err(malformed(&"the peer does not run this group")),
             Some(Outcome::Failed(why)) => Err(malformed(&why)),
-            None => Err(malformed(&"it answered an append with nothing")),
+            None => Err(malformed(&"the peer sent an empty response to an append request")),
         }
     }
 

@@ -44,7 +44,7 @@ impl std::fmt::Debug for Proposed {
 impl Proposed {
     /// The index at which it is committed, and handed to the user of this replica.
     pub async fn outcome(self) -> Result<u64, NotCommitted> {
-        let unknown = || NotCommitted::Unknown(format!("no majority has confirmed it for {} s", OUTCOME_MAX.as_secs()));
+        let unknown = || NotCommitted::Unknown(format!("no majority confirmed the entry within {} s", OUTCOME_MAX.as_secs()));
         tokio::time::timeout(OUTCOME_MAX, self.settled()).await.unwrap_or_else(|_| Err(unknown()))
     }
 
@@ -63,7 +63,7 @@ pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes
     if bytes.len() > PROPOSAL_BYTES_MAX {
         return Err(Refusal::TooLong { bytes: bytes.len(), max: PROPOSAL_BYTES_MAX });
     }
-    let stopped = || Refusal::Stopped("it was stopped".to_owned());
+    let stopped = || Refusal::Stopped("the replica was stopped".to_owned());
     let weight = u32::try_from(bytes.len() + ENTRY_BYTES).unwrap_or(u32::MAX);
     let weight = Arc::clone(&replica.in_flight).acquire_many_owned(weight).await.map_err(|_| stopped())?;
     pulse::wake(replica).await;
@@ -78,9 +78,9 @@ pub(crate) fn not_committed(error: ClientWriteError<Types>) -> NotCommitted {
     match error {
         // openraft says so only of what it did not append.
         ClientWriteError::ForwardToLeader(to) => not_leader(&to).into(),
-        ClientWriteError::LogEntryDiscarded(_) => {
-            NotCommitted::Unknown("another leader took over while the entry was under way; its log decides".to_owned())
-        }
+        ClientWriteError::LogEntryDiscarded(_) => NotCommitted::Unknown(
+            "the leader changed while the entry was being replicated; it may or may not be committed".to_owned(),
+        ),
         ClientWriteError::ChangeMembershipError(error) => Refusal::Membership(error.to_string()).into(),
         ClientWriteError::PreconditionFailed(error) => Refusal::Membership(error.to_string()).into(),
     }

@@ -57,7 +57,7 @@ impl Outgoing {
             let Some(frozen) = frozen.await else { return };
             let written = tokio::task::spawn_blocking(move || {
                 // This node needs the file for nothing. If the disk is full, the node can still serve: whoever asked has to ask again.
-                let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write the state of group {group} for another node");
+                let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
                 SnapshotFile::write(&dir, group, index, note, frozen).map_err(failed).ok()
             });
             if let Ok(Some(file)) = written.await {

@@ -42,7 +42,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     let log = GroupLog::new(node.disk.log.clone(), group.0);
     log.remember().await;
     let waiting = mine.interrupted.run_until_cancelled(state(node, group, &log));
-    let (position, pairs) = waiting.await.ok_or_else(|| failed("it was stopped while it started".to_owned()))??;
+    let (position, pairs) = waiting.await.ok_or_else(|| failed("the replica was stopped during startup".to_owned()))??;
     let (steps, applied) = Applied::new();
     let index = position.last_log_id.as_ref().map(|id| id.index);
     // Nothing is in the channel yet, and its other end is in our hands.
@@ -129,7 +129,9 @@ pub(crate) async fn create(replica: &Replica, voters: &[NodeId]) -> Result<(), S
 pub(crate) async fn forget(node: &Inner, group: GroupId) {
     match GroupLog::new(node.disk.log.clone(), group.0).forget().await {
         Ok(()) => node.disk.forget_state(group).await,
-        Err(error) => tracing::warn!(%group, %error, "what is here of this group stays: its last entry cannot be read"),
+        Err(error) => {
+            tracing::warn!(%group, %error, "could not delete this group's local data: its last log entry cannot be read")
+        }
     }
 }
 
@@ -215,7 +217,7 @@ async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica
         }
     }
     if !replica.stop.is_cancelled() {
-        let reason = replica.failure().unwrap_or_else(|| "its core ended".to_owned());
+        let reason = replica.failure().unwrap_or_else(|| "its Raft task stopped".to_owned());
         failure.send_replace(Some(format!("group {}: {reason}", replica.group)));
     }
 }

@@ -17,7 +17,7 @@ const TARGET_MAX: Duration = Duration::from_millis(500);
 /// Carries out [`Group::transfer`](crate::Group::transfer) in a task of its own. So the hand-over ends even if the caller stops waiting.
 pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
     let task = tokio::spawn(hand_over(replica.clone(), to, barred));
-    task.await.unwrap_or_else(|_| Err(Refusal::Stopped("it was stopped".to_owned())))
+    task.await.unwrap_or_else(|_| Err(Refusal::Stopped("the replica was stopped".to_owned())))
 }
 
 async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
@@ -27,7 +27,7 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
     }
     let allowed: Vec<NodeId> = targets(&replica, to).into_iter().filter(|target| !barred.contains(target)).collect();
     if allowed.is_empty() {
-        return Err(Refusal::Membership("no other node may take the leadership".to_owned()));
+        return Err(Refusal::Membership("no other node is eligible to become leader".to_owned()));
     }
     let office = replica.vote();
     let _guard = Leaving::begin(&replica);
@@ -38,10 +38,10 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
         if let Ok(leader) = tokio::time::timeout(TARGET_MAX, other_leads(&replica)).await {
             return Ok(leader);
         }
-        tracing::warn!(group = %replica.group, %target, "leadership was not taken within {} ms", TARGET_MAX.as_millis());
+        tracing::warn!(group = %replica.group, %target, "the leadership transfer timed out after {} ms", TARGET_MAX.as_millis());
     }
     resign(&replica, office).await;
-    Err(Refusal::Membership("no other node took the leadership: they are out of reach or too far behind".to_owned()))
+    Err(Refusal::Membership("no other node took over as leader: they are unreachable or too far behind".to_owned()))
 }
 
 /// Nobody took it, and openraft's core would refuse writes and send no sign of life until somebody does. So it is told of another's vote in the next

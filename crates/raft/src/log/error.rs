@@ -10,7 +10,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub(crate) enum LogError {
     /// What is on disk is not what was written. Nothing was changed.
-    #[error("{} is damaged at byte {offset}: {reason}", file.display())]
+    #[error("{} is corrupt at byte {offset}: {reason}", file.display())]
     Damaged { file: PathBuf, offset: u64, reason: String },
     /// It was written by a newer version of this program. Nothing was changed.
     #[error("{} was written by a newer version: {what}", file.display())]
@@ -19,10 +19,10 @@ pub(crate) enum LogError {
     #[error("could not {what} {}: {source}", file.display())]
     Io { file: PathBuf, what: &'static str, source: io::Error },
     /// An append that does not follow the last entry, or a purge that would leave a gap in front of the first one.
-    #[error("group {group}: entry {index} does not follow; the next one is {expected}")]
+    #[error("group {group}: entry {index} is out of sequence; expected entry {expected}")]
     Hole { group: u32, index: u64, expected: u64 },
     /// Longer than the log takes.
-    #[error("{what} of {bytes} bytes is too long for the log; the limit is {max}")]
+    #[error("{what} of {bytes} bytes is too large for the log; the maximum is {max}")]
     TooLong { what: &'static str, bytes: usize, max: usize },
     /// After [`close`](super::Log::close).
     #[error("the log is closed")]

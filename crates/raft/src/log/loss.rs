@@ -47,7 +47,7 @@ pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<
         Err(other) => return Err(other),
     };
     refuse_foreign(&settings)?;
-    let mut report = Report { lost: vec![format!("The log: {damage}.")] };
+    let mut report = Report { lost: vec![format!("Log: {damage}.")] };
     let (next_frame, mut index) = (replay.next_frame.unwrap_or(1), replay.index);
     let behind = look_behind(&settings, &mut index, next_frame)?;
     copy(&settings.dir, keep_copy_in)?;
@@ -60,14 +60,12 @@ pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<
 impl Report {
     fn frames(&mut self, frames: u64) {
         if frames > 0 {
-            self.lost.push(format!(
-                "The log: {frames} frames behind that could be read, but cannot be used without what was in front of them."
-            ));
+            self.lost.push(format!("Log: {frames} later frames are readable, but unusable without the frames before them."));
         }
     }
 
     fn entries(&mut self, group: u32, first: u64, next: u64) {
-        self.lost.push(format!("Group {group}: the entries from {first} to {}.", next - 1));
+        self.lost.push(format!("Group {group}: entries {first} to {}.", next - 1));
     }
 }
 
@@ -95,7 +93,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), LogError> {
         if let Some(name) = path.file_name().filter(|_| path.is_file()) {
             let copy = to.join(name);
             let copied = fs::copy(&path, &copy).and_then(|_| File::open(&copy)?.sync_all());
-            copied.map_err(LogError::io(&copy, "copy a damaged file to"))?;
+            copied.map_err(LogError::io(&copy, "copy a corrupt file to"))?;
         }
     }
     Ok(segment::sync_dir(to)?)

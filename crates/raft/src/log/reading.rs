@@ -69,7 +69,7 @@ impl Run {
     fn entry(&self, index: u64, place: &Place, bytes: &mut Bytes) -> Result<Bytes, LogError> {
         let mut whole = bytes.split_to(place.whole() as usize);
         read_entry(self.group, index, &mut whole).filter(|_| whole.is_empty()).ok_or_else(|| {
-            let reason = format!("the checksum of entry {index} of group {} is wrong", self.group);
+            let reason = format!("checksum mismatch in entry {index} of group {}", self.group);
             LogError::damaged(&self.segment.path, place.offset.into(), reason)
         })
     }

@@ -25,7 +25,7 @@ pub(super) fn create(settings: &LogSettings) -> Result<Recovered, LogError> {
         return Err(LogError::damaged(
             &segment::path(dir, *first),
             0,
-            "there is a log in this directory, so none can be made in it",
+            "cannot create a log: this directory already contains one",
         ));
     }
     let output = Output::first(settings)?;
@@ -57,7 +57,7 @@ pub(super) fn open(settings: &LogSettings) -> Result<Recovered, LogError> {
 pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<(), LogError> {
     let Some((group, entry)) = index.first_gone() else { return Ok(()) };
     let oldest = index.segments.keys().next().map_or(0, |oldest| oldest.saturating_sub(1));
-    let reason = format!("this segment or one before it is missing: entry {entry} of group {group} was there");
+    let reason = format!("this segment or an earlier one is missing: it held entry {entry} of group {group}");
     Err(LogError::damaged(&segment::path(&settings.dir, oldest), 0, reason))
 }
 

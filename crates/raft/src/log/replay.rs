@@ -57,13 +57,13 @@ impl<'a> Replay<'a> {
         let dir = &self.settings.dir;
         let numbers = segment::list(dir)?;
         let (Some(first), Some(last)) = (numbers.first(), numbers.last()) else {
-            return Err(LogError::damaged(dir, 0, "there is no segment of a log in this directory"));
+            return Err(LogError::damaged(dir, 0, "this directory contains no log segments"));
         };
         if let Some((_, missing)) = numbers.iter().zip(*first..).find(|(number, expected)| *number != expected) {
             return Err(LogError::damaged(
                 &segment::path(dir, missing),
                 0,
-                "this segment is missing, but there are earlier and later ones",
+                "this segment is missing, but earlier and later segments exist",
             ));
         }
         for number in *first..=*last {
@@ -71,7 +71,7 @@ impl<'a> Replay<'a> {
             match self.segment(&loaded)? {
                 End::Last if number == *last => {
                     let missing = segment::path(dir, number + 1);
-                    return Err(LogError::damaged(&missing, 0, "this segment is missing; the one before says that it follows"));
+                    return Err(LogError::damaged(&missing, 0, "this segment is missing, but the previous segment refers to it"));
                 }
                 End::Last => {}
                 End::Open { end, content_end } => return self.tail(&loaded, end, content_end, *last),
@@ -86,7 +86,7 @@ impl<'a> Replay<'a> {
         let unused = match last - number {
             0 => None,
             1 if self.is_unused(number + 1)? => Some(last),
-            _ => return Err(loaded.damaged(end, "the last frame is missing; there are later segments")),
+            _ => return Err(loaded.damaged(end, "the last frame is missing, but later segments exist")),
         };
         let (end, rubbish_end, next_frame) = (end as u64, content_end.max(end) as u64, self.next_frame.unwrap_or(1));
         Ok(Tail { segment: loaded.segment.clone(), end, rubbish_end, next_frame, unused })
@@ -108,7 +108,7 @@ impl<'a> Replay<'a> {
         while let Some(frame) = frame::read(&loaded.bytes, at, &loaded.binding) {
             self.check_number(loaded, at, &frame)?;
             match frame.kind {
-                Kind::Start => return Err(loaded.damaged(at, "a first frame where it cannot be")),
+                Kind::Start => return Err(loaded.damaged(at, "unexpected start frame in the middle of a segment")),
                 Kind::Changes => self.changes(loaded, &frame)?,
                 Kind::Last => return self.last(loaded, frame.end),
                 Kind::Unknown => return Err(loaded.newer(at, "frame")),
@@ -123,7 +123,7 @@ impl<'a> Replay<'a> {
     /// Reads the first frame, which repeats what is known; if there is nothing yet it is what is known.
     fn start(&mut self, loaded: &Loaded) -> Result<usize, LogError> {
         let frame = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
-        let frame = frame.ok_or_else(|| loaded.damaged(HEADER_BYTES, "the first frame is not valid"))?;
+        let frame = frame.ok_or_else(|| loaded.damaged(HEADER_BYTES, "the first frame is invalid"))?;
         if frame.kind == Kind::Unknown {
             return Err(loaded.newer(HEADER_BYTES, "frame"));
         }
@@ -133,7 +133,7 @@ impl<'a> Replay<'a> {
         } else {
             self.check_number(loaded, HEADER_BYTES, &frame)?;
             if !ops.iter().map(|(_, op)| op).eq(&self.index.start()) {
-                return Err(loaded.damaged(HEADER_BYTES, "the first frame contradicts the segments before it"));
+                return Err(loaded.damaged(HEADER_BYTES, "the first frame is inconsistent with the earlier segments"));
             }
         }
         self.next_frame = Some(frame.number + 1);
@@ -156,7 +156,7 @@ impl<'a> Replay<'a> {
     fn check_number(&self, loaded: &Loaded, at: usize, frame: &Frame) -> Result<(), LogError> {
         match self.next_frame {
             Some(next) if next != frame.number => {
-                Err(loaded.damaged(at, format!("this is frame {}, but frame {next} must come here", frame.number)))
+                Err(loaded.damaged(at, format!("found frame {}, expected frame {next}", frame.number)))
             }
             _ => Ok(()),
         }
@@ -165,7 +165,7 @@ impl<'a> Replay<'a> {
     fn last(&mut self, loaded: &Loaded, end: usize) -> Result<End, LogError> {
         self.next_frame = self.next_frame.map(|next| next + 1);
         if frame::content_end(&loaded.bytes) > end {
-            return Err(loaded.damaged(end, "there is something behind the last frame"));
+            return Err(loaded.damaged(end, "unexpected data after the last frame"));
         }
         Ok(End::Last)
     }
@@ -178,7 +178,7 @@ impl<'a> Replay<'a> {
         if content_end > behind
             && let Some((later, frame)) = frame::find(&loaded.bytes, behind, later, &loaded.binding)
         {
-            let reason = format!("frame {next} is not valid, but frame {} at byte {later} is", frame.number);
+            let reason = format!("frame {next} is invalid, but a valid frame {} follows at byte {later}", frame.number);
             return Err(loaded.damaged(behind, reason));
         }
         Ok(End::Open { end, content_end })
@@ -205,7 +205,7 @@ impl Loaded {
     fn beginning_with(self, number: u64) -> Result<Self, LogError> {
         match frame::read(&self.bytes, HEADER_BYTES, &self.binding) {
             Some(first) if first.kind == Kind::Start && first.number == number => Ok(self),
-            _ => Err(self.damaged(HEADER_BYTES, "the first frame is not what the header says")),
+            _ => Err(self.damaged(HEADER_BYTES, "the first frame does not match the header")),
         }
     }
 
@@ -217,7 +217,7 @@ impl Loaded {
             let (offset, kind) = (frame.body.end - body.len(), body[0]);
             let op = Op::read(&mut body).ok_or_else(|| match op::is_unknown(kind) {
                 true => self.newer(offset, "change"),
-                false => self.damaged(offset, "this change ends too early"),
+                false => self.damaged(offset, "this change is truncated"),
             })?;
             ops.push((offset as u32, op));
         }
@@ -226,7 +226,7 @@ impl Loaded {
 
     /// Its checksum holds, so this is what was written.
     pub fn newer(&self, offset: usize, what: &str) -> LogError {
-        let what = format!("the {what} at byte {offset} is of a kind that this version does not know");
+        let what = format!("the {what} at byte {offset} has a type that this version does not know");
         LogError::Newer { file: self.segment.path.clone(), what }
     }
 

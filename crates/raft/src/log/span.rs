@@ -16,7 +16,7 @@ pub(super) struct Span {
 
 /// A change that would leave a gap.
 #[derive(Debug, PartialEq, Eq, Error)]
-#[error("entry {index} does not follow; the next one is {expected}")]
+#[error("entry {index} is out of sequence; expected entry {expected}")]
 pub(super) struct Gap {
     pub index: u64,
     pub expected: u64,

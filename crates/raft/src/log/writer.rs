@@ -32,7 +32,10 @@ struct Written {
 pub(super) fn start(shared: Arc<Shared>, output: Output) -> Result<JoinHandle<()>, LogError> {
     let dir = shared.settings.dir.clone();
     let mut writer = Writer { shared, output, buffer: Vec::new(), crowded: false };
-    thread::Builder::new().name("log".to_owned()).spawn(move || writer.run()).map_err(LogError::io(&dir, "start the writer of"))
+    thread::Builder::new()
+        .name("log".to_owned())
+        .spawn(move || writer.run())
+        .map_err(LogError::io(&dir, "start the writer thread for"))
 }
 
 impl Writer {
@@ -126,7 +129,7 @@ struct Watch(Arc<Shared>);
 impl Drop for Watch {
     fn drop(&mut self) {
         if thread::panicking() {
-            fatal::stop(&self.0.settings.dir, "go on writing", &"the writer of the log has panicked");
+            fatal::stop(&self.0.settings.dir, "continue writing", &"the log writer thread panicked");
         }
     }
 }

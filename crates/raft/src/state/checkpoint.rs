@@ -119,6 +119,6 @@ fn leads_back(writer: &Writer, group: u32, checkpoint: &Checkpoint) -> bool {
     let Some(stored) = writer.head(group).map(|head| head.index).filter(|stored| checkpoint.index < *stored) else {
         return false;
     };
-    tracing::error!(group, index = checkpoint.index, stored, "a checkpoint leads back; it is dropped");
+    tracing::error!(group, index = checkpoint.index, stored, "dropped a checkpoint that is older than the stored one");
     true
 }

@@ -81,7 +81,7 @@ impl Database {
     fn check_blobs(&self) -> Result<(), StateError> {
         let blobs = self.path.join("blobs");
         match std::fs::read_dir(&blobs).map(|mut files| files.next().is_some()) {
-            Ok(true) => Err(StateError::damaged(&blobs, "there are files in it, which may never have reached the disk")),
+            Ok(true) => Err(StateError::damaged(&blobs, "it contains blob files, which may never have been synced to disk")),
             Ok(false) => Ok(()),
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(cause) => Err(StateError::io(&blobs, "list")(cause)),
@@ -107,7 +107,7 @@ impl Drop for Database {
         // Sled writes when it is dropped, so it may panic then as well; whoever opened a damaged database wants the error, not that.
         let sled = self.sled.take();
         if catch_unwind(AssertUnwindSafe(|| drop(sled))).is_err() {
-            tracing::warn!(path = %self.path.display(), "sled panicked while it closed the state");
+            tracing::warn!(path = %self.path.display(), "sled panicked while closing the state database");
         }
     }
 }
@@ -117,7 +117,7 @@ impl Drop for Database {
 pub(super) fn guarded<T>(path: &Path, work: impl FnOnce() -> Result<T, StateError>) -> Result<T, StateError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-        Err(StateError::damaged(path, format!("sled panicked on it: {}", text.unwrap_or("without a word"))))
+        Err(StateError::damaged(path, format!("sled panicked: {}", text.unwrap_or("no message"))))
     })
 }
 
@@ -148,6 +148,6 @@ fn error(path: &Path, what: &'static str, cause: sled::Error) -> StateError {
         sled::Error::Io(cause) if !matches!(cause.kind(), InvalidData | InvalidInput | UnexpectedEof) => {
             StateError::io(path, what)(cause)
         }
-        cause => StateError::damaged(path, format!("sled says: {cause}")),
+        cause => StateError::damaged(path, format!("sled error: {cause}")),
     }
 }

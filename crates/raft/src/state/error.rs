@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
     /// What is there is not what was written. For the database: set it aside and rebuild it. For a snapshot: have it sent anew.
-    #[error("{} is damaged: {reason}", path.display())]
+    #[error("{} is corrupt: {reason}", path.display())]
     Damaged {
         /// The directory or file.
         path: PathBuf,
@@ -15,7 +15,7 @@ pub(crate) enum StateError {
         reason: String,
     },
     /// A newer version of this program wrote it; it may be quite whole.
-    #[error("{} was written by a newer version: it has format {found}, and this one reads format {known}", path.display())]
+    #[error("{} was written by a newer version: it has format {found}, but this version reads format {known}", path.display())]
     Newer {
         /// The directory or file.
         path: PathBuf,
@@ -35,13 +35,13 @@ pub(crate) enum StateError {
         source: io::Error,
     },
     /// Another process has the database open.
-    #[error("{} is held by another process; does a node with this directory run already?", path.display())]
+    #[error("{} is locked by another process; is a node already running with this directory?", path.display())]
     Held {
         /// The directory.
         path: PathBuf,
     },
     /// Our own user asks for more than can be kept.
-    #[error("a {what} of {bytes} bytes is longer than can be kept, {max}")]
+    #[error("a {what} of {bytes} bytes is too large to store; the maximum is {max}")]
     TooLong {
         /// Key, value or note.
         what: &'static str,
@@ -51,13 +51,13 @@ pub(crate) enum StateError {
         max: usize,
     },
     /// A checkpoint of this group waits already: wait for its `done` before the next.
-    #[error("a checkpoint of group {group} waits already")]
+    #[error("a checkpoint of group {group} is already pending")]
     Busy {
         /// The group.
         group: u32,
     },
     /// A checkpoint that leads back.
-    #[error("a checkpoint of group {group} at {index}, where {stored} is stored already")]
+    #[error("the checkpoint of group {group} at index {index} is older than the stored one at {stored}")]
     Backwards {
         /// The group.
         group: u32,
@@ -67,10 +67,10 @@ pub(crate) enum StateError {
         stored: u64,
     },
     /// The store was closed.
-    #[error("the state is closed")]
+    #[error("the state database is closed")]
     Closed,
     /// A peer sends what cannot be a snapshot of ours.
-    #[error("a snapshot is refused: {reason}")]
+    #[error("snapshot rejected: {reason}")]
     Refused {
         /// Why.
         reason: String,

@@ -51,18 +51,18 @@ impl Head {
 
     /// With the group, from key and value. `path` is for the error.
     pub(super) fn parse(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32, Head), StateError> {
-        let damaged = |reason: &str| StateError::damaged(path, format!("a head: {reason}"));
+        let damaged = |reason: &str| StateError::damaged(path, format!("group header: {reason}"));
         let group = key.strip_prefix(HEAD_TAG).and_then(|group| group.try_into().ok()).map(u32::from_be_bytes);
-        let group = group.ok_or_else(|| damaged("its key is no group"))?;
+        let group = group.ok_or_else(|| damaged("its key is not a group id"))?;
         let mut bytes = unseal(key, sealed).map_err(|reason| damaged(&reason))?;
         let bytes = &mut bytes;
-        let short = || damaged("it is too short");
+        let short = || damaged("it is truncated");
         let found = u32::from_be_bytes(take(bytes).ok_or_else(short)?);
         if found > FORMAT {
             return Err(StateError::Newer { path: path.to_owned(), found, known: FORMAT });
         }
         if found < FORMAT {
-            return Err(damaged("no version has the number of its format"));
+            return Err(damaged("unknown format version"));
         }
         let head = Head {
             generation: u32::from_be_bytes(take(bytes).ok_or_else(short)?),
@@ -91,12 +91,12 @@ pub(super) fn sweep_key(group: u32, generation: u32) -> Vec<u8> {
 pub(super) fn parse_sweep(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32, u32), StateError> {
     let parse = || {
         unseal(key, sealed)?;
-        let mut rest = key.strip_prefix(SWEEP_TAG).ok_or("its key is none")?;
+        let mut rest = key.strip_prefix(SWEEP_TAG).ok_or("its key is invalid")?;
         let group = take(&mut rest).ok_or("its key is too short")?;
         let generation = take(&mut rest).ok_or("its key is too short")?;
         Ok((u32::from_be_bytes(group), u32::from_be_bytes(generation)))
     };
-    parse().map_err(|reason: String| StateError::damaged(path, format!("a mark: {reason}")))
+    parse().map_err(|reason: String| StateError::damaged(path, format!("cleanup marker: {reason}")))
 }
 
 /// How often the database was written: key and value.
@@ -113,5 +113,5 @@ pub(super) fn saves_key() -> &'static [u8] {
 pub(super) fn parse_saves(path: &Path, sealed: Option<&[u8]>) -> Result<u64, StateError> {
     let Some(sealed) = sealed else { return Ok(0) };
     let bytes = unseal(SAVES_KEY, sealed).ok().and_then(|bytes| bytes.try_into().ok());
-    bytes.map(u64::from_be_bytes).ok_or_else(|| StateError::damaged(path, "the count of saves is wrong"))
+    bytes.map(u64::from_be_bytes).ok_or_else(|| StateError::damaged(path, "the save counter is invalid"))
 }

@@ -32,9 +32,9 @@ impl Incoming {
     /// from a peer and becomes part of a path.
     pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
         let name = Name::parse(name).filter(|name| name.group == group);
-        let name = name.ok_or_else(|| StateError::refused(format!("its name is not one of a snapshot of group {group}")))?;
+        let name = name.ok_or_else(|| StateError::refused(format!("its name is not a valid snapshot name for group {group}")))?;
         if size > SNAPSHOT_BYTES_MAX {
-            return Err(StateError::refused(format!("it has {size} bytes, and {SNAPSHOT_BYTES_MAX} are the most")));
+            return Err(StateError::refused(format!("it has {size} bytes; the maximum is {SNAPSHOT_BYTES_MAX}")));
         }
         let directory = create_directory(dir).map_err(StateError::io(dir, "create a directory for snapshots in"))?;
         let path = directory.join(name.to_string()).with_extension(PART);
@@ -58,7 +58,7 @@ impl Incoming {
             return Ok(self.received);
         }
         if bytes.len() as u64 > self.size - self.received {
-            return Err(StateError::refused(format!("it has more than the {} bytes that were announced", self.size)));
+            return Err(StateError::refused(format!("it is larger than the announced {} bytes", self.size)));
         }
         self.file.write_all_at(bytes, offset).map_err(StateError::io(&self.path, "write"))?;
         self.received += bytes.len() as u64;
@@ -72,7 +72,7 @@ impl Incoming {
     /// name says: it is deleted, and has to be sent anew.
     pub fn finish(self) -> Result<SnapshotFile, StateError> {
         if self.received < self.size {
-            return Err(StateError::refused(format!("{} of its {} bytes are here", self.received, self.size)));
+            return Err(StateError::refused(format!("only {} of its {} bytes were received", self.received, self.size)));
         }
         let whole = self.verify().inspect_err(|error| {
             if !matches!(error, StateError::Io { .. }) {
@@ -89,7 +89,7 @@ impl Incoming {
     fn verify(&self) -> Result<(Subject, Whole), StateError> {
         let (subject, whole) = snapshot::verify(&self.path, &self.file)?;
         if (subject.group, subject.index) != (self.name.group, self.name.index) {
-            let reason = format!("it is of group {} at {}, which is not what its name says", subject.group, subject.index);
+            let reason = format!("it contains group {} at index {}, which does not match its name", subject.group, subject.index);
             return Err(StateError::damaged(&self.path, reason));
         }
         Ok((subject, whole))

@@ -39,10 +39,10 @@ pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateE
     }
     assembly.end().map_err(damaged)?;
     if pairs.len() as u64 != head.count {
-        return Err(damaged(format!("its head counts {} pairs, and {} are there", head.count, pairs.len())));
+        return Err(damaged(format!("its header lists {} pairs, but {} were found", head.count, pairs.len())));
     }
     if hash != head.hash {
-        return Err(damaged(format!("its head has the hash {}, and its pairs have {hash}", head.hash)));
+        return Err(damaged(format!("its header has hash {}, but its pairs hash to {hash}", head.hash)));
     }
     Ok(Some(Stored { index: head.index, note: head.note.clone(), hash, pairs }))
 }
@@ -53,7 +53,7 @@ fn check_strays(writer: &Writer, group: u32, head: Option<&Head>) -> Result<(), 
     for record in database.scan(&group_prefix(group))? {
         let (key, _) = record?;
         if generation_of(&key) != head.map(|head| head.generation) {
-            return Err(StateError::damaged(database.path(), format!("group {group}: there are records that no head knows")));
+            return Err(StateError::damaged(database.path(), format!("group {group}: found records without a group header")));
         }
     }
     Ok(())

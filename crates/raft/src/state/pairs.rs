@@ -32,7 +32,7 @@ pub(super) struct Pairs {
 impl Pairs {
     /// Reads the head. The path is for errors.
     pub(super) fn open(path: &Path, file: &Arc<File>) -> Result<(Subject, Pairs), StateError> {
-        let size = file.metadata().map_err(StateError::io(path, "look at"))?.len();
+        let size = file.metadata().map_err(StateError::io(path, "read the metadata of"))?.len();
         let mut pairs = Pairs {
             path: path.to_owned(),
             file: BufReader::with_capacity(BLOCK_BYTES, At { file: file.clone(), offset: 0 }),
@@ -52,22 +52,22 @@ impl Pairs {
         let magic = self.read_array::<8>()?;
         let format = u32::from_be_bytes(self.read_array()?);
         if magic != MAGIC {
-            return Err(self.damaged("it does not begin as a snapshot does"));
+            return Err(self.damaged("it does not start with a snapshot header"));
         }
         let (group, index, note_bytes) = (self.read_array()?, self.read_array()?, self.read_array()?);
         if u32::from_be_bytes(note_bytes) as usize > NOTE_BYTES_MAX {
-            return Err(self.damaged("its note is longer than any can be"));
+            return Err(self.damaged("its note exceeds the maximum length"));
         }
         let note = self.read(u32::from_be_bytes(note_bytes) as usize)?.into();
         let subject = Subject { group: u32::from_be_bytes(group), index: u64::from_be_bytes(index), note };
         let said = self.read_array::<4>()?;
         if !encode_head(format, &subject).ends_with(&said) {
-            return Err(self.damaged("the checksum of its head is wrong"));
+            return Err(self.damaged("checksum mismatch in its header"));
         }
         match format {
             FORMAT => Ok(subject),
             found if found > FORMAT => Err(StateError::Newer { path: self.path.clone(), found, known: FORMAT }),
-            _ => Err(self.damaged("no version has the number of its format")),
+            _ => Err(self.damaged("unknown format version")),
         }
     }
 
@@ -76,7 +76,7 @@ impl Pairs {
         if self.block.is_empty() && !self.read_block()? {
             return Ok(None);
         }
-        let cut = || self.damaged("a pair goes on behind its block");
+        let cut = || self.damaged("a pair extends past the end of its block");
         let mut rest = &self.block[..];
         let key_bytes = u32::from_be_bytes(take(&mut rest).ok_or_else(cut)?) as usize;
         let value_bytes = u32::from_be_bytes(take(&mut rest).ok_or_else(cut)?) as usize;
@@ -100,13 +100,13 @@ impl Pairs {
         }
         let crc = u32::from_be_bytes(self.read_array()?);
         if length as usize > BLOCK_BYTES_MAX {
-            return Err(self.damaged("a block is longer than any can be"));
+            return Err(self.damaged("a block exceeds the maximum length"));
         }
         self.block = self.read(length as usize)?.into();
         if block_crc(length.to_be_bytes(), &self.block) == crc {
             Ok(true)
         } else {
-            Err(self.damaged("the checksum of a block is wrong"))
+            Err(self.damaged("checksum mismatch in a block"))
         }
     }
 
@@ -115,10 +115,10 @@ impl Pairs {
         let digest = self.digest.clone().finalize();
         let said = self.read(digest.len())?;
         if self.left > 0 {
-            return Err(self.damaged("there is something behind its end"));
+            return Err(self.damaged("unexpected data after its trailer"));
         }
         if said != digest[..] || end != [self.count.to_be_bytes().as_slice(), &self.hash.to_bytes()].concat() {
-            return Err(self.damaged("it does not hold what its end says"));
+            return Err(self.damaged("its contents do not match its trailer"));
         }
         self.whole = Some(Whole { count: self.count, hash: self.hash, size: self.size });
         Ok(())
@@ -132,10 +132,10 @@ impl Pairs {
 
     /// Nothing is allocated for what the file does not have.
     fn read(&mut self, bytes: usize) -> Result<Vec<u8>, StateError> {
-        self.left = self.left.checked_sub(bytes as u64).ok_or_else(|| self.damaged("it ends too early"))?;
+        self.left = self.left.checked_sub(bytes as u64).ok_or_else(|| self.damaged("it is truncated"))?;
         let mut read = vec![0; bytes];
         self.file.read_exact(&mut read).map_err(|cause| match cause.kind() {
-            io::ErrorKind::UnexpectedEof => self.damaged("it ends too early"),
+            io::ErrorKind::UnexpectedEof => self.damaged("it is truncated"),
             _ => StateError::io(&self.path, "read")(cause),
         })?;
         self.digest.update(&read);

@@ -55,7 +55,7 @@ pub(super) fn check_formats(dir: &Path) -> Result<(), StateError> {
 fn open(path: &Path) -> Result<Option<SnapshotFile>, StateError> {
     match SnapshotFile::open(path) {
         Err(error @ StateError::Damaged { .. }) => {
-            tracing::error!(%error, "a snapshot that was received and not installed is renamed; it will be sent anew");
+            tracing::error!(%error, "renamed a corrupt snapshot that was received but not installed; it will be sent again");
             std::fs::rename(path, path.with_extension("damaged")).map_err(StateError::io(path, "rename"))?;
             Ok(None)
         }

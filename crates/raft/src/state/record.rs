@@ -101,16 +101,16 @@ impl First {
     /// Reads the first chunk; the rest of its bytes come with it.
     pub(super) fn parse<'a>(chunk_key: &[u8], chunk: &'a [u8]) -> Result<(First, &'a [u8]), String> {
         let bytes = unseal(chunk_key, chunk)?;
-        let (head, body) = bytes.split_at_checked(FIRST_HEAD_BYTES - CRC_BYTES).ok_or("a record is too short")?;
+        let (head, body) = bytes.split_at_checked(FIRST_HEAD_BYTES - CRC_BYTES).ok_or("a record is truncated")?;
         let (digest, lengths) = head.split_at(StateHash::BYTES);
-        let digest = StateHash::from_bytes(digest.try_into().map_err(|_| "a record is too short")?);
+        let digest = StateHash::from_bytes(digest.try_into().map_err(|_| "a record is truncated")?);
         let first = First {
             digest,
             key_bytes: usize::from(u16::from_be_bytes([lengths[0], lengths[1]])),
             value_bytes: u32::from_be_bytes([lengths[2], lengths[3], lengths[4], lengths[5]]) as usize,
         };
         if first.key_bytes > KEY_BYTES_MAX || first.value_bytes > VALUE_BYTES_MAX {
-            return Err("a record says that it is longer than any can be".to_owned());
+            return Err("a record's declared length exceeds the maximum".to_owned());
         }
         Ok((first, body))
     }
@@ -153,7 +153,7 @@ impl Assembly {
                 begun.next += 1;
                 begun
             }
-            None => return Err(format!("chunk {number} of a record has none before it")),
+            None => return Err(format!("chunk {number} of a record has no preceding chunk")),
             Some(begun) => return Err(format!("chunk {} of a record is missing", begun.next)),
         };
         if begun.next < begun.first.chunks() {
@@ -161,7 +161,7 @@ impl Assembly {
             return Ok(None);
         }
         if begun.body.len() != begun.first.body_bytes() {
-            return Err(format!("a record of {} bytes has {}", begun.first.body_bytes(), begun.body.len()));
+            return Err(format!("a record should have {} bytes, but has {}", begun.first.body_bytes(), begun.body.len()));
         }
         let mut key = std::mem::take(&mut begun.body).freeze();
         let value = key.split_off(begun.first.key_bytes);
@@ -183,7 +183,7 @@ fn start(first: &First, bytes: &[u8]) -> BytesMut {
 fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<(Pair, StateHash), String> {
     let digest = StateHash::of_pair(&key, &value);
     if Sha256::digest(&key)[..ID_BYTES] != begun.place.id || digest != begun.first.digest {
-        return Err("a record is not what its digest says".to_owned());
+        return Err("a record does not match its digest".to_owned());
     }
     Ok(((key, value), digest))
 }
@@ -199,11 +199,7 @@ pub(super) fn seal(place: &[u8], bytes: &[u8]) -> Vec<u8> {
 /// The reverse of [`seal`].
 pub(super) fn unseal<'a>(place: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], String> {
     let (crc, bytes) = sealed.split_first_chunk::<CRC_BYTES>().ok_or("a record has no checksum")?;
-    if u32::from_be_bytes(*crc) == checksum(place, bytes) {
-        Ok(bytes)
-    } else {
-        Err("the checksum of a record is wrong".to_owned())
-    }
+    if u32::from_be_bytes(*crc) == checksum(place, bytes) { Ok(bytes) } else { Err("checksum mismatch in a record".to_owned()) }
 }
 
 fn checksum(place: &[u8], bytes: &[u8]) -> u32 {

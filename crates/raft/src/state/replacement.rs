@@ -19,7 +19,7 @@ pub(super) fn replace(
     (index, note): (u64, Bytes),
     pairs: impl Iterator<Item = Result<Pair, StateError>>,
 ) -> Result<StateHash, StateError> {
-    let generation = shared.live("begin a generation in", |writer| {
+    let generation = shared.live("start a generation in", |writer| {
         shared.queue.drop_group(group);
         writer.begin(group)
     })?;
@@ -44,7 +44,7 @@ pub(super) fn replace(
 
 /// See [`super::StateStore::forget`].
 pub(super) fn forget(shared: &Shared, group: u32) -> Result<(), StateError> {
-    let old = shared.live("forget a group in", |writer| {
+    let old = shared.live("delete a group from", |writer| {
         shared.queue.drop_group(group);
         let old = writer.forget(group)?;
         writer.sync()?;
@@ -67,7 +67,7 @@ fn fill(
         check_lengths(&key, Some(&value))?;
         bytes += key.len() + value.len();
         if piece.insert(key, value).is_some() {
-            return Err(StateError::refused("it has a key twice"));
+            return Err(StateError::refused("it has a duplicate key"));
         }
         if bytes >= PIECE_BYTES {
             shared.live("write a group's state to", |writer| writer.fill(group, head, &piece))?;

@@ -44,7 +44,7 @@ impl Saves {
         };
         let slots = [read_slot(&file, 0), read_slot(&file, 1)];
         let [even, odd] = slots.map(|slot| slot.map_err(StateError::io(&path, "read")));
-        let count = even?.max(odd?).ok_or_else(|| StateError::damaged(&path, "no count in it has its checksum"))?;
+        let count = even?.max(odd?).ok_or_else(|| StateError::damaged(&path, "checksum mismatch in both save counters"))?;
         Ok(Some((Saves { path, file }, count)))
     }
 

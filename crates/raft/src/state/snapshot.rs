@@ -100,7 +100,7 @@ impl SnapshotFile {
 pub(super) fn verify(path: &Path, file: &Arc<File>) -> Result<(Subject, Whole), StateError> {
     let (subject, mut pairs) = Pairs::open(path, file)?;
     pairs.by_ref().try_for_each(|pair| pair.map(drop))?;
-    let whole = pairs.whole.ok_or_else(|| StateError::damaged(path, "it has no end"))?;
+    let whole = pairs.whole.ok_or_else(|| StateError::damaged(path, "its trailer is missing"))?;
     Ok((subject, whole))
 }
 

@@ -40,7 +40,7 @@ impl StateStore {
         let shared = Arc::new(Shared { path, writer, queue, summaries });
         let work = shared.clone();
         let thread = std::thread::Builder::new().name("state".to_owned()).spawn(move || checkpoint::run(&work));
-        let thread = thread.map_err(StateError::io(dir, "start a thread for the state in"))?;
+        let thread = thread.map_err(StateError::io(dir, "start a thread for the state database in"))?;
         let thread = Arc::new(Thread { shared: shared.clone(), handle: Mutex::new(Some(thread)) });
         Ok(StateStore { shared, thread })
     }
@@ -165,17 +165,25 @@ fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
     let saves = Saves::open(dir)?;
     let saved = saves.as_ref().map(|(_, count)| *count);
     if saved.is_some_and(|count| count > 0) && !path.join("db").exists() {
-        return Err(StateError::damaged(path, "the database is gone"));
+        return Err(StateError::damaged(path, "the database is missing"));
     }
     let database = Database::open(path)?;
     let found = head::parse_saves(path, database.get(head::saves_key())?.as_deref())?;
     let saves = match saves {
         Some((_, saved)) if found < saved => {
-            return Err(StateError::damaged(path, format!("it was written {saved} times, and what is there ends at {found}")));
+            return Err(StateError::damaged(
+                path,
+                format!("it was saved {saved} times, but contains only the first {found} saves"),
+            ));
         }
         Some((saves, _)) => saves,
         None if found == 0 => Saves::create(dir)?,
-        None => return Err(StateError::damaged(&saves::path(dir), "it is gone, so that nobody knows if the state is all there")),
+        None => {
+            return Err(StateError::damaged(
+                &saves::path(dir),
+                "the file is missing, so the state cannot be verified as complete",
+            ));
+        }
     };
     Writer::new(database, saves, found)
 }

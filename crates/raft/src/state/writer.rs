@@ -78,7 +78,7 @@ impl Writer {
         let mut batch = Batch::default();
         for (key, value) in pairs {
             if self.change(&mut batch, group, head, key, Some(value))? {
-                return Err(StateError::refused("it has a key twice"));
+                return Err(StateError::refused("it has a duplicate key"));
             }
         }
         self.write(batch)
@@ -165,7 +165,7 @@ impl Writer {
         if let Some(old) = &old {
             (chunks..old.chunks()).for_each(|number| batch.remove(place.chunk_key(number).as_slice()));
             head.hash.subtract(old.digest);
-            head.count = head.count.checked_sub(1).ok_or_else(|| self.damaged("a group has more pairs than its head says"))?;
+            head.count = head.count.checked_sub(1).ok_or_else(|| self.damaged("a group has more pairs than its header lists"))?;
         }
         Ok(old.is_some())
     }

@@ -44,19 +44,19 @@ impl Channel {
         });
         let unavailable = |why: &str| Err(Status::unavailable(format!("node {}: {why}", self.peer.node)));
         match timeout(self.wait_max, settled).await {
-            Err(_) => unavailable("it does not answer"),
-            Ok(Err(_)) => unavailable("it is no peer any more"),
+            Err(_) => unavailable("no response"),
+            Ok(Err(_)) => unavailable("no longer a peer"),
             Ok(Ok(standing)) => match &standing.link {
                 Link::Up(connection) => Ok(connection.clone()),
                 Link::Refused(why) | Link::Unreachable(why) => unavailable(why),
-                Link::Connecting | Link::Checking => unavailable("it does not answer"),
+                Link::Connecting | Link::Checking => unavailable("no response"),
             },
         }
     }
 
     async fn call(self, mut request: Request<Body>) -> Result<Response<Incoming>, Status> {
         let Ok(_place) = self.peer.calls.try_acquire() else {
-            let reason = format!("node {}: too many calls wait for its answer already; try again later", self.peer.node);
+            let reason = format!("node {}: too many requests are pending; try again later", self.peer.node);
             return Err(Status::resource_exhausted(reason));
         };
         let mut connection = self.connection().await?;
@@ -68,12 +68,12 @@ impl Channel {
         let mut parts = uri.clone().into_parts();
         parts.scheme = Some(Scheme::HTTPS);
         parts.authority = Some(self.origin.clone());
-        Uri::from_parts(parts).map_err(|error| Status::internal(format!("not the path of a call: {error}")))
+        Uri::from_parts(parts).map_err(|error| Status::internal(format!("invalid request path: {error}")))
     }
 
     fn broken(&self, error: &hyper::Error) -> Status {
         let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
-        Status::unavailable(format!("node {}: the call broke off: {error}{cause}", self.peer.node))
+        Status::unavailable(format!("node {}: the request was interrupted: {error}{cause}", self.peer.node))
     }
 }
 

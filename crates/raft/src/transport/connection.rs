@@ -30,7 +30,7 @@ pub(super) struct Connection {
 /// Makes one to a peer at this address.
 pub(super) async fn open(local: &Local, peer: &Peer, address: SocketAddr) -> Result<Connection, Failure> {
     let tcp = connect(address, &local.limits).await.map_err(|error| {
-        let reason = format!("no connection to {address}: {error}");
+        let reason = format!("could not connect to {address}: {error}");
         match error.kind() {
             ConnectionRefused => Failure::NobodyThere(reason),
             _ if is_broken(&error) => Failure::Broke(reason),
@@ -41,13 +41,13 @@ pub(super) async fn open(local: &Local, peer: &Peer, address: SocketAddr) -> Res
     let (socket, ended) = Socket::new(tcp, cut.clone(), &local.limits)?;
     let cut = cut.drop_guard();
     let greeted = timeout(local.limits.handshake_max, secure(local, peer, socket)).await;
-    let (met, stream) = greeted.unwrap_or_else(|_| Err(Failure::Other(format!("{address} was silent during the greetings"))))?;
+    let (met, stream) = greeted.unwrap_or_else(|_| Err(Failure::Other(format!("the handshake with {address} timed out"))))?;
     Ok(Connection { met, sender: speak(local, stream).await?, ended, _cut: cut })
 }
 
 async fn secure(local: &Local, peer: &Peer, socket: Socket) -> Result<(Remembered, TlsStream<Socket>), Failure> {
     let name = server_name(&local.cluster, peer.node);
-    let name = name.ok_or_else(|| Failure::Other(format!("node {} of {:?} has no name in DNS", peer.node, local.cluster)))?;
+    let name = name.ok_or_else(|| Failure::Other(format!("node {} of {:?} has no valid DNS name", peer.node, local.cluster)))?;
     let connector = TlsConnector::from(local.credentials.client.clone());
     let mut stream = connector.connect(name, socket).await?;
     let shown = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
@@ -66,10 +66,10 @@ async fn speak(local: &Local, stream: TlsStream<Socket>) -> Result<SendRequest<B
     // connection after many.
     builder.max_concurrent_reset_streams(limits.calls_max);
     let made = builder.handshake(TokioIo::new(stream)).await;
-    let (sender, connection) = made.map_err(|error| Failure::Other(format!("HTTP/2 could not begin: {error}")))?;
+    let (sender, connection) = made.map_err(|error| Failure::Other(format!("the HTTP/2 handshake failed: {error}")))?;
     local.tasks.spawn(async move {
         if let Err(error) = connection.await {
-            tracing::debug!(%error, "a connection to a peer ended");
+            tracing::debug!(%error, "a peer connection closed");
         }
     });
     Ok(sender)

@@ -51,7 +51,7 @@ impl Dialler {
     pub async fn run(mut self) {
         let revoked = self.peer.revoked.clone();
         revoked.run_until_cancelled(self.keep_up()).await;
-        self.peer.set(Link::Unreachable("it is no peer any more, or this node is stopping".to_owned()));
+        self.peer.set(Link::Unreachable("no longer a peer, or this node is shutting down".to_owned()));
     }
 
     async fn keep_up(&mut self) {
@@ -73,9 +73,11 @@ impl Dialler {
         let address = self.address.borrow_and_update().clone();
         let lookup = timeout(self.local.limits.connect_max, tokio::net::lookup_host(&*address)).await;
         let (named, reason) = match lookup {
-            Ok(Ok(found)) => (found.take(ADDRESSES_MAX).collect(), format!("the name in {address} has no addresses")),
-            Ok(Err(error)) => (Vec::new(), format!("{address} is not host:port, or the name is not known: {error}")),
-            Err(_) => (Vec::new(), format!("the name in {address} could not be looked up in time")),
+            Ok(Ok(found)) => {
+                (found.take(ADDRESSES_MAX).collect(), format!("the host name in {address} resolves to no addresses"))
+            }
+            Ok(Err(error)) => (Vec::new(), format!("{address} is not host:port, or its host name does not resolve: {error}")),
+            Err(_) => (Vec::new(), format!("the DNS lookup for {address} timed out")),
         };
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let mut last = Failure::Other(reason);
@@ -118,7 +120,7 @@ impl Dialler {
             Some(End::Cut) => std::future::pending().await,
             Some(End::Closed) => {
                 let limit = self.local.limits.ping_max;
-                Failure::Other(format!("the connection was closed: no answer to a ping within {limit:?}, or nonsense"))
+                Failure::Other(format!("the connection was closed: ping timeout after {limit:?}, or a protocol error"))
             }
             None => {
                 if !self.peer.is_dead() {
@@ -157,7 +159,7 @@ impl Dialler {
     async fn check(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         let Some((address, _)) = self.reached.filter(|(_, reached)| *reached == life) else { return self.dial().await };
         self.peer.set(Link::Checking);
-        let mut made = Err(Failure::Broke("the connection broke".to_owned()));
+        let mut made = Err(Failure::Broke("the connection was lost".to_owned()));
         for pause in LOOKS_AFTER_MILLIS {
             sleep(Duration::from_millis(pause)).await;
             made = self.reach(address).await;
@@ -175,7 +177,7 @@ impl Dialler {
     async fn glance(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         self.peer.set(Link::Checking);
         let gone = self.is_gone(life).await;
-        let reason = "the connection broke a moment after it was made".to_owned();
+        let reason = "the connection was lost right after it was established".to_owned();
         Err(if gone { Failure::NobodyThere(reason) } else { Failure::Broke(reason) })
     }
 

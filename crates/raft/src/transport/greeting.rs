@@ -49,18 +49,19 @@ impl From<io::Error> for Failure {
             // With TLS 1.3 the one who connects hears of it only behind his handshake.
             Some(rustls::Error::AlertReceived(alert)) => {
                 return Self::Refused(format!(
-                    "the other side does not accept this node's certificate, or it is no node (TLS alert {alert:?}): are both of the same authority, and valid?"
+                    "the peer rejected this node's certificate, or is not a Conclave node (TLS alert {alert:?}): check \
+                     that both certificates are valid and from the same CA"
                 ));
             }
-            Some(reason) => return Self::Refused(format!("it cannot be proven who is there: {reason}")),
+            Some(reason) => return Self::Refused(format!("could not authenticate the peer: {reason}")),
             None => {}
         }
         if is_broken(&error) {
-            return Self::Broke(format!("the connection broke before the greetings were over: {error}"));
+            return Self::Broke(format!("the connection was lost during the handshake: {error}"));
         }
         match error.kind() {
             io::ErrorKind::InvalidData => Self::Refused(Refusal::Malformed(error.to_string()).to_string()),
-            _ => Self::Other(format!("the greetings failed: {error}")),
+            _ => Self::Other(format!("the handshake failed: {error}")),
         }
     }
 }
@@ -78,7 +79,9 @@ where
     write_frame(stream, &local.hello(node)).await?;
     let answer: Answer = read_frame(stream).await?;
     let hello = answered(local, node, answer)?;
-    let hello = hello.ok_or_else(|| Failure::Refused(Refusal::Malformed("a welcome without a hello".to_owned()).to_string()))?;
+    let hello = hello.ok_or_else(|| {
+        Failure::Refused(Refusal::Malformed("the peer accepted the connection without identifying itself".to_owned()).to_string())
+    })?;
     match local.acquaintances.admit(&hello, expected(local, &hello, Some(node), None, shown)).await {
         Ok(peer) => {
             write_frame(stream, &Answer::default()).await?;
@@ -145,7 +148,7 @@ fn answered(local: &Local, node: NodeId, answer: Answer) -> Result<Option<Hello>
     if answer.refusal.is_empty() {
         return Ok(answer.hello);
     }
-    let reason = format!("node {node} refuses this node: {}", answer.refusal);
+    let reason = format!("node {node} rejected this node: {}", answer.refusal);
     if answer.unfit {
         local.unfit.send_if_modified(|unfit| unfit.is_none() && unfit.replace(reason.clone()).is_none());
     }
@@ -159,7 +162,7 @@ where
 {
     let answer = Answer { refusal: refusal.to_string(), hello: None, unfit: refusal.unfit() };
     if let Err(error) = write_frame(stream, &answer).await {
-        tracing::debug!(%error, "could not tell whom we refuse that we do");
+        tracing::debug!(%error, "could not send the rejection to the peer");
     }
     let _ = stream.shutdown().await;
     Failure::Refused(refusal.to_string())

@@ -100,12 +100,12 @@ fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered
 
 fn read(hello: &Hello) -> Result<Remembered, Refusal> {
     let sixteen = |what: &str, bytes: &[u8]| {
-        <[u8; 16]>::try_from(bytes).map_err(|_| Refusal::Malformed(format!("{what} of {} bytes instead of 16", bytes.len())))
+        <[u8; 16]>::try_from(bytes).map_err(|_| Refusal::Malformed(format!("{what} has {} bytes instead of 16", bytes.len())))
     };
     if hello.incarnation == 0 {
-        return Err(Refusal::Malformed("starts are counted from 1, not 0".to_owned()));
+        return Err(Refusal::Malformed("the incarnation must be at least 1".to_owned()));
     }
-    let (storage, life) = (sixteen("a storage", &hello.storage)?, sixteen("a life", &hello.life)?);
+    let (storage, life) = (sixteen("the storage id", &hello.storage)?, sixteen("the run id", &hello.life)?);
     Ok(Remembered { storage, incarnation: hello.incarnation, life, synced: hello.synced })
 }
 
@@ -117,7 +117,7 @@ fn hex(bytes: &[u8; 16]) -> String {
 pub(super) async fn write_frame(stream: &mut (impl AsyncWrite + Unpin), message: &impl Message) -> io::Result<()> {
     let body = message.encode_to_vec();
     let length = u32::try_from(body.len()).ok().filter(|length| *length <= FRAME_BYTES_MAX);
-    let length = length.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a greeting of more than 4 KiB"))?;
+    let length = length.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the handshake message exceeds 4 KiB"))?;
     let mut frame = length.to_be_bytes().to_vec();
     frame.extend_from_slice(&body);
     stream.write_all(&frame).await?;
@@ -128,7 +128,7 @@ pub(super) async fn write_frame(stream: &mut (impl AsyncWrite + Unpin), message:
 pub(super) async fn read_frame<M: Message + Default>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<M> {
     let length = stream.read_u32().await?;
     if length > FRAME_BYTES_MAX {
-        let reason = format!("it says to be {length} bytes long, and {FRAME_BYTES_MAX} are allowed");
+        let reason = format!("its declared length is {length} bytes; the maximum is {FRAME_BYTES_MAX}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     let mut body = vec![0; length as usize];

@@ -82,8 +82,9 @@ impl Credentials {
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
         let servers = servers.map_err(|error| TransportError::Authority(error.to_string()))?;
         acceptable(&chain, &*clients, &*servers, &server_name)?;
-        let client = client(provider.clone(), servers, chain.clone(), key.clone_key()).map_err(tls("the client's side"))?;
-        let server = server(provider, clients, chain, key).map_err(tls("the server's side"))?;
+        let client =
+            client(provider.clone(), servers, chain.clone(), key.clone_key()).map_err(tls("the TLS client configuration"))?;
+        let server = server(provider, clients, chain, key).map_err(tls("the TLS server configuration"))?;
         Ok(Self { client: Arc::new(client), server: Arc::new(server) })
     }
 }
@@ -137,7 +138,7 @@ fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'st
 
 fn roots(pem: &[u8]) -> Result<RootCertStore, TransportError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates("the cluster's authority", pem)? {
+    for certificate in certificates("the cluster CA", pem)? {
         roots.add(certificate).map_err(|error| TransportError::Authority(error.to_string()))?;
     }
     Ok(roots)

@@ -50,17 +50,14 @@ impl Listener {
             let (tcp, from) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    self.local.complaints.warn("the listener of the peers", &format!("cannot accept: {error}"));
+                    self.local.complaints.warn("the peer listener", &format!("could not accept a connection: {error}"));
                     sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
             };
             let Ok(slot) = slots.clone().try_acquire_owned() else {
-                let full = format!(
-                    "{} connections have not said who they are; further ones are closed",
-                    self.local.limits.handshakes_max
-                );
-                self.local.complaints.warn("the listener of the peers", &full);
+                let full = format!("{} handshakes are pending; closing new connections", self.local.limits.handshakes_max);
+                self.local.complaints.warn("the peer listener", &full);
                 continue;
             };
             let door = Door { local: self.local.clone(), peers: self.peers.clone(), serve: serve.clone() };
@@ -84,11 +81,11 @@ impl Door {
     async fn let_in(self, tcp: TcpStream, from: SocketAddr) {
         let limit = self.local.limits.handshake_max;
         let opened = timeout(limit, self.open(tcp, from)).await;
-        match opened.unwrap_or_else(|_| Err(Failure::Other("it did not say in time who it is".to_owned()))) {
+        match opened.unwrap_or_else(|_| Err(Failure::Other("the handshake timed out".to_owned()))) {
             Ok(inbound) => drop(self.serve.send(Ok(inbound)).await),
             // A look at whether we listen: peers do that.
-            Err(Failure::Broke(reason)) => tracing::debug!(%from, reason, "a connection was not let in"),
-            Err(failure) => self.local.complaints.warn(from.ip(), &format!("a connection was not let in: {}", failure.text())),
+            Err(Failure::Broke(reason)) => tracing::debug!(%from, reason, "rejected a connection"),
+            Err(failure) => self.local.complaints.warn(from.ip(), &format!("rejected a connection: {}", failure.text())),
         }
     }
 
@@ -132,7 +129,7 @@ async fn serve_calls(local: Arc<Local>, services: Routes, let_in: ReceiverStream
         .serve_with_incoming(let_in)
         .await;
     if let Err(error) = served {
-        tracing::error!(%error, "calls of peers are not served any more");
+        tracing::error!(%error, "stopped serving peer requests");
     }
 }
 

@@ -188,7 +188,7 @@ impl Transport {
         self.local.stop.cancel();
         self.local.tasks.close();
         if timeout(self.local.limits.stop_max, self.local.tasks.wait()).await.is_err() {
-            tracing::warn!("not all connections to peers closed in time");
+            tracing::warn!("timed out waiting for peer connections to close");
         }
         self.listening.cancel();
         let listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner).take();

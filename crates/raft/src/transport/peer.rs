@@ -113,7 +113,7 @@ impl Peer {
 
     pub fn tell(&self, event: Event) {
         if self.events.try_send(event).is_err() {
-            tracing::debug!(node = %self.node, "the task that connects to this peer is busy, or has ended");
+            tracing::debug!(node = %self.node, "the task that connects to this peer is busy or has stopped");
         }
     }
 
@@ -134,7 +134,7 @@ impl Peer {
             let news = standing.dead.is_none() && standing.met.as_ref().is_some_and(|met| met.life == life);
             if news {
                 standing.dead = Some(Instant::now());
-                standing.link = Link::Unreachable("it is gone: its connection broke, and its address refuses another".to_owned());
+                standing.link = Link::Unreachable("the peer is down: connection lost and reconnect refused".to_owned());
             }
             news
         })

@@ -49,7 +49,7 @@ impl Peers {
         table.peers.retain(|node, peer| {
             let stays = peers.contains_key(node);
             if !stays {
-                tracing::info!(%node, "no peer any more; its connections are closed");
+                tracing::info!(%node, "no longer a peer; closing its connections");
                 peer.revoked.cancel();
             }
             stays

@@ -5,49 +5,52 @@ use crate::NodeId;
 /// What is wrong with who greets. Each text names the node, says what is wrong, and what a person can do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("a greeting that cannot be read: {0}. Whoever speaks there is no node, or one of a version that does not fit.")]
+    #[error("invalid handshake: {0}. The peer is not a Conclave node, or runs an incompatible version.")]
     Malformed(String),
-    #[error(
-        "node {node} speaks version {theirs} of the protocol between nodes, and this one speaks {ours}: run versions of the program that fit on both"
-    )]
+    #[error("node {node} uses peer protocol version {theirs}, but this node uses {ours}: run compatible versions on both")]
     Protocol { node: NodeId, theirs: u32, ours: u32 },
     #[error(
-        "node {node} belongs to cluster {theirs:?}, and this is a node of {ours:?}: correct the address or the cluster's name in the settings"
+        "node {node} belongs to cluster {theirs:?}, but this node belongs to {ours:?}: correct the address or the cluster \
+         name in the settings"
     )]
     Cluster { node: NodeId, theirs: String, ours: String },
-    #[error("node {node} looks for node {to}, but node {us} is here: correct the address of node {to}")]
+    #[error("node {node} tried to connect to node {to}, but reached node {us}: correct the address of node {to}")]
     NotUs { node: NodeId, to: NodeId, us: NodeId },
-    #[error("node {node} answers where node {dialled} should be: correct the address of node {dialled}")]
+    #[error("node {node} answered at the address of node {dialled}: correct the address of node {dialled}")]
     OtherNode { node: NodeId, dialled: NodeId },
-    #[error("who claims to be node {node} shows a certificate that does not say {name}: give it the certificate of that node")]
+    #[error("the peer claims to be node {node}, but its certificate is not valid for {name}: give it that node's certificate")]
     Certificate { node: NodeId, name: String },
-    #[error("node {0} is not known here so far: if it was invited, it is let in as soon as this node hears of it")]
+    #[error(
+        "node {0} is not a known member yet: if it was invited, it is accepted as soon as this node learns of the invitation"
+    )]
     NotAMember(NodeId),
     #[error(
-        "node {0} was removed from this cluster, or its invitation has run out: it may be switched off, and its directory deleted. It comes back under a new id."
+        "node {0} was removed from this cluster, or its invitation has expired: shut it down and delete its directory. It \
+         can join again under a new id."
     )]
     Removed(NodeId),
     #[error(
-        "node {node} came back with an empty or different data directory (storage {theirs} instead of {ours}); its vote is lost with it. Start it as a new node \
-         under a new id; if it has just joined, its token was used for another directory before."
+        "node {node} restarted with an empty or different data directory (storage {theirs} instead of {ours}), so its vote \
+         is lost. Start it as a new node under a new id; if it has just joined, its token was already used for another \
+         directory."
     )]
     Storage { node: NodeId, theirs: String, ours: String },
     #[error(
-        "node {node} came back with an old copy of its data directory (start number {theirs}, but {ours} was seen already); what it voted for since is lost. Start \
-         it as a new node under a new id."
+        "node {node} restarted with an old copy of its data directory (incarnation {theirs}, but {ours} was already seen), \
+         so its later votes are lost. Start it as a new node under a new id."
     )]
     Incarnation { node: NodeId, theirs: u64, ours: u64 },
     #[error(
-        "node {node} runs from a copy of its data directory (two lives with start number {incarnation} were seen). Keep the one that is right, and start the \
-         other as a new node under a new id."
+        "node {node} runs from a copy of its data directory (two processes with incarnation {incarnation} were seen). Keep \
+         the original, and start the copy as a new node under a new id."
     )]
     Life { node: NodeId, incarnation: u64 },
     #[error(
-        "node {node} came back with less in its log than it had (frame {theirs} is the last on its disk, but {ours} was acknowledged): an old copy was restored, \
-         or the disk forgot. Start it as a new node under a new id."
+        "node {node} restarted with a truncated log (its last frame is {theirs}, but it acknowledged {ours}): an old copy \
+         was restored, or the disk lost writes. Start it as a new node under a new id."
     )]
     Synced { node: NodeId, theirs: u64, ours: u64 },
-    #[error("node {0} is stopping")]
+    #[error("node {0} is shutting down")]
     Stopping(NodeId),
 }
 

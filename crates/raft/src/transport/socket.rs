@@ -128,7 +128,7 @@ pub(super) fn is_broken(error: &io::Error) -> bool {
 /// Connects to one address, within the limit.
 pub(super) async fn connect(address: SocketAddr, limits: &TransportLimits) -> io::Result<TcpStream> {
     let limited = tokio::time::timeout(limits.connect_max, TcpStream::connect(address)).await;
-    let tcp = limited.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no answer from that machine")))?;
+    let tcp = limited.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no response from the host")))?;
     // On the same machine TCP may choose the very port that nobody listens at, and meet itself.
     if tcp.local_addr()? == address { Err(io::ErrorKind::ConnectionRefused.into()) } else { Ok(tcp) }
 }

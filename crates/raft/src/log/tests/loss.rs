@@ -79,7 +79,7 @@ fn check_front(kept: &Content, expected: &Content, report: &Report, what: &str) 
         assert_eq!(entries[earlier..], known[..entries.len() - earlier], "{what}");
         let next = extent.last.map_or(extent.first, |last| last + 1);
         let lost = next <= all.last().unwrap().0;
-        let named = report.lost.iter().any(|line| line.starts_with(&format!("Group {group}: the entries from {next} to")));
+        let named = report.lost.iter().any(|line| line.starts_with(&format!("Group {group}: entries {next} to")));
         // What stood in an unreadable frame at the very end is not known to anybody.
         assert!(!named || lost, "{what}");
     }
@@ -104,7 +104,7 @@ fn what_is_lost_is_told_and_what_was_purged_later_is_not_missed() {
     fs::write(&file, &bytes).unwrap();
     let (_copy, report) = accept(dir.path());
     let kept = content_of(dir.path()).unwrap();
-    assert!(report.lost[0].contains("0000000000000001.segment is damaged at byte"), "{report}");
+    assert!(report.lost[0].contains("0000000000000001.segment is corrupt at byte"), "{report}");
     assert!(report.lost.iter().any(|line| line.ends_with(" to 11.")), "{report}");
     // Slots have their newest readable value, and group 3 goes on behind its purge.
     assert_eq!(kept[&1].2, expected[&1].2);

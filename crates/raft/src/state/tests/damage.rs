@@ -207,7 +207,10 @@ fn an_older_copy_of_the_database_is_missed() {
     std::fs::rename(old.path().join("state"), dir.path().join("state")).unwrap();
     let error = StateStore::open(dir.path()).err().unwrap();
     let path = dir.path().join("state");
-    assert_eq!(error.to_string(), format!("{} is damaged: it was written 2 times, and what is there ends at 1", path.display()));
+    assert_eq!(
+        error.to_string(),
+        format!("{} is corrupt: it was saved 2 times, but contains only the first 1 saves", path.display())
+    );
 }
 
 /// The database is written before the count: a crash in between is no damage.
@@ -245,7 +248,7 @@ fn files_that_were_never_synced_are_not_trusted() {
 #[test]
 fn a_panic_of_sled_is_damage() {
     let error = database::guarded::<()>(Path::new("state"), || panic!("at {}", 5)).unwrap_err();
-    assert_eq!(error.to_string(), "state is damaged: sled panicked on it: at 5");
+    assert_eq!(error.to_string(), "state is corrupt: sled panicked: at 5");
 }
 
 #[test]

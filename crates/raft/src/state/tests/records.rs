@@ -45,19 +45,19 @@ fn records_that_sled_thinks_whole_are_checked() {
         said(&|sled| drop(sled.insert(head::saves_key(), b"12345678").unwrap())),
     ];
     expect_test::expect![[r#"
-        DIR/state is damaged: a head: the checksum of a record is wrong
-        DIR/state is damaged: group 2: there are records that no head knows
-        DIR/state is damaged: a head: a record has no checksum
-        DIR/state is damaged: a head: its key is no group
-        DIR/state is damaged: group 2: the checksum of a record is wrong
-        DIR/state is damaged: group 2: the checksum of a record is wrong
-        DIR/state is damaged: group 2: its head counts 60 pairs, and 59 are there
-        DIR/state is damaged: group 2: chunk 3 of a record is missing
-        DIR/state is damaged: group 2: the checksum of a record is wrong
-        DIR/state is damaged: group 2: chunk 8 of a record has none before it
-        DIR/state is damaged: group 2: there are records that no head knows
-        DIR/state is damaged: a mark: a record has no checksum
-        DIR/state is damaged: the count of saves is wrong"#]]
+        DIR/state is corrupt: group header: checksum mismatch in a record
+        DIR/state is corrupt: group 2: found records without a group header
+        DIR/state is corrupt: group header: a record has no checksum
+        DIR/state is corrupt: group header: its key is not a group id
+        DIR/state is corrupt: group 2: checksum mismatch in a record
+        DIR/state is corrupt: group 2: checksum mismatch in a record
+        DIR/state is corrupt: group 2: its header lists 60 pairs, but 59 were found
+        DIR/state is corrupt: group 2: chunk 3 of a record is missing
+        DIR/state is corrupt: group 2: checksum mismatch in a record
+        DIR/state is corrupt: group 2: chunk 8 of a record has no preceding chunk
+        DIR/state is corrupt: group 2: found records without a group header
+        DIR/state is corrupt: cleanup marker: a record has no checksum
+        DIR/state is corrupt: the save counter is invalid"#]]
     .assert_eq(&texts.join("\n"));
 }
 
@@ -79,10 +79,10 @@ fn a_state_that_is_not_its_heads_is_noticed() {
     // The record of `a` is what it was at 1.
     with_sled(dir.path(), |sled| first.borrow().iter().for_each(|(key, value)| drop(sled.insert(key, value).unwrap())));
     let text = load();
-    assert!(text.contains("its head has the hash"), "{text}");
+    assert!(text.contains("its header has hash"), "{text}");
     with_sled(dir.path(), |sled| first.borrow().keys().for_each(|key| drop(sled.remove(key).unwrap())));
     let text = load();
-    assert!(text.contains("its head counts 3 pairs, and 1 are there"), "{text}");
+    assert!(text.contains("its header lists 3 pairs, but 1 were found"), "{text}");
 }
 
 #[test]

@@ -64,10 +64,10 @@ fn the_longest_keys_and_values_are_kept_and_longer_ones_refused() {
         store.replace(GROUP, 2, note(2), [Ok((key(KEY_BYTES_MAX + 1, 1), Bytes::new()))].into_iter()).unwrap_err().to_string(),
     ];
     expect_test::expect![[r#"
-        a key of 1025 bytes is longer than can be kept, 1024
-        a value of 16777217 bytes is longer than can be kept, 16777216
-        a note of 3073 bytes is longer than can be kept, 3072
-        a key of 1025 bytes is longer than can be kept, 1024"#]]
+        a key of 1025 bytes is too large to store; the maximum is 1024
+        a value of 16777217 bytes is too large to store; the maximum is 16777216
+        a note of 3073 bytes is too large to store; the maximum is 3072
+        a key of 1025 bytes is too large to store; the maximum is 1024"#]]
     .assert_eq(&texts.join("\n"));
     assert_stored(&store, GROUP, 1, &pairs);
 }

@@ -123,7 +123,7 @@ fn bytes_for_another_place_change_nothing() {
     let mut incoming = Incoming::begin(to.path(), GROUP, sent.name(), sent.size).unwrap();
     incoming.write(0, &bytes[..10]).unwrap();
     let error = incoming.finish().unwrap_err().to_string();
-    assert_eq!(error, format!("a snapshot is refused: 10 of its {} bytes are here", sent.size));
+    assert_eq!(error, format!("snapshot rejected: only 10 of its {} bytes were received", sent.size));
     assert_eq!(Incoming::begin(to.path(), GROUP, sent.name(), sent.size).unwrap().received(), 10);
     // As many as before, or more than are announced now: that is another file.
     assert_eq!(Incoming::begin(to.path(), GROUP, sent.name(), 9).unwrap().received(), 0);
@@ -180,7 +180,7 @@ fn a_name_that_is_not_what_the_file_says_is_refused() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let sent = snapshot(from.path(), &some_pairs(5, 5));
     let error = receive(to.path(), "7-43-00000000000000aa", &contents(&sent)).unwrap_err().to_string();
-    assert!(error.contains("it is of group 7 at 42, which is not what its name says"), "{error}");
+    assert!(error.contains("it contains group 7 at index 42, which does not match its name"), "{error}");
     assert!(files(to.path()).is_empty());
 }
 

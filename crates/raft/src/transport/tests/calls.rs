@@ -50,7 +50,7 @@ async fn a_call_to_nobody_fails_at_once_and_says_why() {
     first.stands(TWO, "unreachable", |standing| matches!(standing.link, crate::transport::peer::Link::Unreachable(_))).await;
     let status = first.ask(TWO).await.expect_err("nobody is there");
     assert_eq!(status.code(), Code::Unavailable);
-    assert!(status.message().starts_with("node 2: no connection to 127.0.0.1:1: "), "{status}");
+    assert!(status.message().starts_with("node 2: could not connect to 127.0.0.1:1: "), "{status}");
     // Never met: it may be anything but proven dead.
     assert!(!first.transport.is_dead(TWO));
     assert!(!first.transport.dies(TWO, LIMIT).await);

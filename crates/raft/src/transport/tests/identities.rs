@@ -23,23 +23,23 @@ fn starts(identity: &Identity, expected: &str) {
 fn files_that_are_no_pem() {
     let good = Authority::new().identity(CLUSTER, ONE);
     assert!(Credentials::new(&good).is_ok());
-    let none = "is not PEM as it should be: there is nothing of that kind in it. Give the file that begins with -----BEGIN.";
-    assert_eq!(error(&Identity { ca: b"nonsense".to_vec(), ..good.clone() }), format!("the cluster's authority {none}"));
+    let none = "is not valid PEM: it contains no PEM section of the expected type. Use the file that starts with -----BEGIN.";
+    assert_eq!(error(&Identity { ca: b"nonsense".to_vec(), ..good.clone() }), format!("the cluster CA {none}"));
     assert_eq!(error(&Identity { certificate: Vec::new(), ..good.clone() }), format!("the node's certificate {none}"));
     assert_eq!(error(&Identity { key: good.certificate.clone(), ..good.clone() }), format!("the node's key {none}"));
     let half = good.certificate[..good.certificate.len() / 2].to_vec();
-    starts(&Identity { certificate: half, ..good }, "the node's certificate is not PEM as it should be: ");
+    starts(&Identity { certificate: half, ..good }, "the node's certificate is not valid PEM: ");
 }
 
 #[test]
 fn certificates_that_say_something_else() {
     let authority = Authority::new();
     let wrong = authority.identity_named(CLUSTER, ONE, &name(CLUSTER, TWO));
-    starts(&wrong, "the node's certificate does not say node-1.test.invalid among its subject alternative names");
+    starts(&wrong, "the node's certificate does not list node-1.test.invalid as a subject alternative name");
     let wrong = authority.identity_named(CLUSTER, ONE, &name("other.invalid", ONE));
-    starts(&wrong, "the node's certificate does not say node-1.test.invalid");
+    starts(&wrong, "the node's certificate does not list node-1.test.invalid");
     let wrong = Identity { cluster: "two words".to_owned(), ..authority.identity(CLUSTER, ONE) };
-    starts(&wrong, "node-1.two words cannot be a DNS name");
+    starts(&wrong, "node-1.two words is not a valid DNS name");
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn certificates_that_no_peer_would_take() {
     let foreign = Identity { ca: authority.identity(CLUSTER, ONE).ca, ..good.clone() };
     starts(&foreign, "the node's certificate, as peers will see it cannot be used: invalid peer certificate: UnknownIssuer");
     let other_key = Identity { key: authority.identity(CLUSTER, ONE).key, ..good };
-    starts(&other_key, "the client's side cannot be used: ");
+    starts(&other_key, "the TLS client configuration cannot be used: ");
     let named = || CertificateParams::new(vec![name(CLUSTER, ONE)]).unwrap();
     let mut expired = named();
     expired.not_after = rcgen::date_time_ymd(2020, 1, 1);

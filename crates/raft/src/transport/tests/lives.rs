@@ -44,7 +44,7 @@ impl Recollection {
 async fn is_refused(change: impl FnOnce(&mut House), reason: &str) {
     let (ours, theirs) = comes_back(change).await.expect_err("it must not be let in");
     assert!(ours.contains(reason), "{ours}");
-    assert!(theirs.starts_with("node 1 refuses this node: node 2 "), "{theirs}");
+    assert!(theirs.starts_with("node 1 rejected this node: node 2 "), "{theirs}");
     assert!(theirs.contains(reason) && theirs.contains("under a new id"), "{theirs}");
 }
 
@@ -60,18 +60,18 @@ async fn a_wiped_node_is_refused() {
 
 #[tokio::test]
 async fn an_old_start_is_refused() {
-    is_refused(|two| two.life.incarnation = 4, "start number 4, but 5 was seen already").await;
+    is_refused(|two| two.life.incarnation = 4, "incarnation 4, but 5 was already seen").await;
 }
 
 #[tokio::test]
 async fn another_life_with_the_same_number_is_refused() {
-    is_refused(|two| two.life.incarnation = 5, "two lives with start number 5").await;
+    is_refused(|two| two.life.incarnation = 5, "two processes with incarnation 5").await;
 }
 
 #[tokio::test]
 async fn less_on_disk_than_before_is_refused() {
     let change = |two: &mut House| two.memory.synced.store(99, Ordering::Relaxed);
-    is_refused(change, "frame 99 is the last on its disk, but 100 was acknowledged").await;
+    is_refused(change, "its last frame is 99, but it acknowledged 100").await;
 }
 
 /// It is enough that one of the two can call the other.
@@ -89,11 +89,11 @@ async fn a_wiped_node_is_refused_when_it_is_called_and_when_it_calls() {
         second.meets(&[(ONE, if wiped_calls { one.address } else { nowhere })]);
         let told = timeout(LIMIT, second.transport.refused_as_unfit()).await.unwrap();
         assert!(
-            told.starts_with("node 1 refuses this node: node 2 came back with an empty or different data directory"),
+            told.starts_with("node 1 rejected this node: node 2 restarted with an empty or different data directory"),
             "{told}"
         );
-        assert!(heard.count("node 1 refuses this node: node 2 came back with an empty") >= 1, "{}", heard.text());
-        assert!(heard.text().lines().any(|line| line.contains("node 2 came back") && !line.contains("refuses this node")));
+        assert!(heard.count("node 1 rejected this node: node 2 restarted with an empty") >= 1, "{}", heard.text());
+        assert!(heard.text().lines().any(|line| line.contains("node 2 restarted with") && !line.contains("rejected this node")));
     }
 }
 
@@ -116,7 +116,7 @@ async fn a_node_that_comes_back_with_less_than_it_said_since_is_refused() {
     let (first, second) = (one.open().await, two.open().await);
     first.meets(&[(TWO, two.address)]);
     second.meets(&[(ONE, one.address)]);
-    assert!(first.refused(TWO).await.contains("frame 49 is the last on its disk, but 50 was acknowledged"));
+    assert!(first.refused(TWO).await.contains("its last frame is 49, but it acknowledged 50"));
 }
 
 #[tokio::test]
@@ -129,7 +129,7 @@ async fn known_at_once_before_it_is_written() {
     let second = two.open().await;
     second.meets(&[(ONE, _one.address)]);
     let told = timeout(LIMIT, second.transport.refused_as_unfit()).await.unwrap();
-    assert!(told.contains("but 50 was acknowledged"), "{told}");
+    assert!(told.contains("but it acknowledged 50"), "{told}");
     drop(first);
 }
 
@@ -172,7 +172,7 @@ async fn a_node_that_stops_does_not_complain_of_its_peers() {
     for _ in 0..20 {
         let (first, _, second, _) = pair(&Authority::new()).await;
         first.transport.stop().await;
-        assert_eq!(heard.count("no answer to a ping"), 0, "{}", heard.text());
+        assert_eq!(heard.count("ping timeout"), 0, "{}", heard.text());
         second.transport.stop().await;
     }
 }

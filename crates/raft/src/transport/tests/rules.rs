@@ -67,71 +67,74 @@ fn refusals_say_what_is_wrong_and_what_to_do() {
     let cases: [(Change, Expect); 15] = [
         (
             |hello, _| hello.protocol = 2,
-            expect![
-                "node 2 speaks version 2 of the protocol between nodes, and this one speaks 1: run versions of the program that fit on both"
-            ],
+            expect!["node 2 uses peer protocol version 2, but this node uses 1: run compatible versions on both"],
         ),
         (
             |hello, _| hello.cluster = "other".to_owned(),
             expect![[
-                r#"node 2 belongs to cluster "other", and this is a node of "test.invalid": correct the address or the cluster's name in the settings"#
+                r#"node 2 belongs to cluster "other", but this node belongs to "test.invalid": correct the address or the cluster name in the settings"#
             ]],
         ),
-        (|hello, _| hello.to = 3, expect!["node 2 looks for node 3, but node 1 is here: correct the address of node 3"]),
+        (
+            |hello, _| hello.to = 3,
+            expect!["node 2 tried to connect to node 3, but reached node 1: correct the address of node 3"],
+        ),
         (
             |_, expected| expected.dialled = Some(crate::NodeId(3)),
-            expect!["node 2 answers where node 3 should be: correct the address of node 3"],
+            expect!["node 2 answered at the address of node 3: correct the address of node 3"],
         ),
         (
             |_, expected| expected.certified = false,
             expect![
-                "who claims to be node 2 shows a certificate that does not say node-2.test.invalid: give it the certificate of that node"
+                "the peer claims to be node 2, but its certificate is not valid for node-2.test.invalid: give it that node's certificate"
             ],
         ),
         (
             |_, expected| expected.absent = Some(Absence::Unknown),
-            expect!["node 2 is not known here so far: if it was invited, it is let in as soon as this node hears of it"],
+            expect![
+                "node 2 is not a known member yet: if it was invited, it is accepted as soon as this node learns of the invitation"
+            ],
         ),
         (
             |_, expected| expected.absent = Some(Absence::Removed),
             expect![
-                "unfit: node 2 was removed from this cluster, or its invitation has run out: it may be switched off, and its directory deleted. It comes back under a new id."
+                "unfit: node 2 was removed from this cluster, or its invitation has expired: shut it down and delete its directory. It can join again under a new id."
             ],
         ),
         (
             |hello, _| hello.storage = Bytes::from_static(&[0x23; 16]),
             expect![
-                "unfit: node 2 came back with an empty or different data directory (storage 23232323232323232323232323232323 instead of 22222222222222222222222222222222); its vote is lost with it. Start it as a new node under a new id; if it has just joined, its token was used for another directory before."
+                "unfit: node 2 restarted with an empty or different data directory (storage 23232323232323232323232323232323 instead of 22222222222222222222222222222222), so its vote is lost. Start it as a new node under a new id; if it has just joined, its token was already used for another directory."
             ],
         ),
         (
             |hello, _| hello.storage = Bytes::from_static(&[0x22; 15]),
             expect![
-                "a greeting that cannot be read: a storage of 15 bytes instead of 16. Whoever speaks there is no node, or one of a version that does not fit."
+                "invalid handshake: the storage id has 15 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version."
             ],
         ),
         (
             |hello, _| hello.life = Bytes::new(),
             expect![
-                "a greeting that cannot be read: a life of 0 bytes instead of 16. Whoever speaks there is no node, or one of a version that does not fit."
+                "invalid handshake: the run id has 0 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version."
             ],
         ),
         (
             |hello, _| hello.incarnation = 0,
             expect![
-                "a greeting that cannot be read: starts are counted from 1, not 0. Whoever speaks there is no node, or one of a version that does not fit."
+                "invalid handshake: the incarnation must be at least 1. The peer is not a Conclave node, or runs an incompatible version."
             ],
         ),
         (
             |hello, _| hello.incarnation = 4,
             expect![
-                "unfit: node 2 came back with an old copy of its data directory (start number 4, but 5 was seen already); what it voted for since is lost. Start it as a new node under a new id."
+                "unfit: node 2 restarted with an old copy of its data directory (incarnation 4, but 5 was already seen), so its later votes are lost. Start it as a new node under a new id."
             ],
         ),
         (
             |hello, _| hello.life = Bytes::from_static(&[6; 16]),
             expect![
-                "unfit: node 2 runs from a copy of its data directory (two lives with start number 5 were seen). Keep the one that is right, and start the other as a new node under a new id."
+                "unfit: node 2 runs from a copy of its data directory (two processes with incarnation 5 were seen). Keep the original, and start the copy as a new node under a new id."
             ],
         ),
         (
@@ -140,13 +143,13 @@ fn refusals_say_what_is_wrong_and_what_to_do() {
                 hello.synced = 99;
             },
             expect![
-                "unfit: node 2 came back with less in its log than it had (frame 99 is the last on its disk, but 100 was acknowledged): an old copy was restored, or the disk forgot. Start it as a new node under a new id."
+                "unfit: node 2 restarted with a truncated log (its last frame is 99, but it acknowledged 100): an old copy was restored, or the disk lost writes. Start it as a new node under a new id."
             ],
         ),
         (
             |hello, _| (hello.incarnation, hello.synced) = (4, 1000),
             expect![
-                "unfit: node 2 came back with an old copy of its data directory (start number 4, but 5 was seen already); what it voted for since is lost. Start it as a new node under a new id."
+                "unfit: node 2 restarted with an old copy of its data directory (incarnation 4, but 5 was already seen), so its later votes are lost. Start it as a new node under a new id."
             ],
         ),
     ];

@@ -61,10 +61,7 @@ async fn a_correct_greeting_is_welcome() {
 #[tokio::test]
 async fn another_protocol_is_refused() {
     let answer = answer_to(&Authority::new(), |hello| hello.protocol = 7).await;
-    assert!(
-        answer.refusal.starts_with("node 2 speaks version 7 of the protocol between nodes, and this one speaks 1"),
-        "{answer:?}"
-    );
+    assert!(answer.refusal.starts_with("node 2 uses peer protocol version 7, but this node uses 1"), "{answer:?}");
 }
 
 #[tokio::test]
@@ -76,13 +73,13 @@ async fn another_cluster_in_the_greeting_is_refused() {
 #[tokio::test]
 async fn a_greeting_for_somebody_else_is_refused() {
     let answer = answer_to(&Authority::new(), |hello| hello.to = 9).await;
-    assert!(answer.refusal.starts_with("node 2 looks for node 9, but node 1 is here"), "{answer:?}");
+    assert!(answer.refusal.starts_with("node 2 tried to connect to node 9, but reached node 1"), "{answer:?}");
 }
 
 #[tokio::test]
 async fn the_certificate_of_one_node_does_not_speak_for_another() {
     let answer = answer_to(&Authority::new(), |hello| hello.node = THREE.0).await;
-    let expected = format!("who claims to be node 3 shows a certificate that does not say {}", name(CLUSTER, THREE));
+    let expected = format!("the peer claims to be node 3, but its certificate is not valid for {}", name(CLUSTER, THREE));
     assert!(answer.refusal.starts_with(&expected), "{answer:?}");
     // What is remembered of node 3 is nobody's business.
     assert_eq!(answer.hello, None);
@@ -92,13 +89,13 @@ async fn the_certificate_of_one_node_does_not_speak_for_another() {
 async fn a_malformed_greeting_is_refused() {
     let authority = Authority::new();
     let answer = answer_to(&authority, |hello| hello.storage = Bytes::from_static(b"short")).await;
-    assert!(answer.refusal.starts_with("a greeting that cannot be read: a storage of 5 bytes"), "{answer:?}");
+    assert!(answer.refusal.starts_with("invalid handshake: the storage id has 5 bytes"), "{answer:?}");
     let (one, _first, _) = door(&authority, TransportLimits::default()).await;
     for bytes in [&5000_u32.to_be_bytes()[..], &[0, 0, 0, 2, 0xff, 0xff]] {
         let mut stream = enter_as(&authority.identity(CLUSTER, TWO), one.address).await;
         stream.write_all(bytes).await.unwrap();
         let answer: Answer = timeout(LIMIT, read_frame(&mut stream)).await.unwrap().unwrap();
-        assert!(answer.refusal.starts_with("a greeting that cannot be read"), "{answer:?}");
+        assert!(answer.refusal.starts_with("invalid handshake"), "{answer:?}");
         assert!(closes(&mut stream).await);
     }
 }
@@ -133,7 +130,7 @@ async fn noise_is_closed() {
         stream.write_all(noise).await.unwrap();
         assert!(closes(&mut stream).await);
     }
-    assert!(heard.count("it cannot be proven who is there") >= 1, "{}", heard.text());
+    assert!(heard.count("could not authenticate the peer") >= 1, "{}", heard.text());
     drop(first);
 }
 
@@ -169,7 +166,7 @@ async fn who_greets_slowly_leaves_room_for_others_but_only_so_much() {
     let since = Instant::now();
     assert!(closes(&mut third).await);
     assert!(since.elapsed() < Duration::from_secs(3), "{:?}", since.elapsed());
-    assert_eq!(heard.count("2 connections have not said who they are"), 1, "{}", heard.text());
+    assert_eq!(heard.count("2 handshakes are pending"), 1, "{}", heard.text());
     // When their time is over a peer gets in.
     assert!(closes(&mut slow[0]).await && closes(&mut slow[1]).await);
     second.meets(&[(ONE, one.address)]);
