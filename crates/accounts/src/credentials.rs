@@ -124,13 +124,13 @@ impl fmt::Display for AccountRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             AccountRefusal::Exists(jid) => {
-                write!(f, "the account {jid} exists already; `conclave user passwd` sets another password")
+                write!(f, "the account {jid} already exists; use `conclave user passwd` to change its password")
             }
             AccountRefusal::Absent(jid) => write!(f, "there is no account {jid}"),
             AccountRefusal::BeingDeleted(jid) => write!(
                 f,
-                "the account {jid} was deleted, but some rooms cannot be reached and still have its rights, which a new account \
-                 of that name would get; `conclave cluster status` shows what is missing"
+                "the account {jid} was deleted, but some unreachable rooms still hold its affiliations, which a new \
+                 account of that name would inherit; `conclave cluster status` shows what is unavailable"
             ),
         }
     }

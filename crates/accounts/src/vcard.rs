@@ -52,7 +52,7 @@ pub fn to_keep(set: &Iq, is_own: bool) -> Result<Option<Fragment>, StanzaError> 
     let vcard = Fragment::of([&empty().with_children(parts)]);
     let bytes = vcard.as_str().len();
     if bytes > BYTES_MAX {
-        let text = format!("the vCard has {bytes} bytes, and an account keeps at most {BYTES_MAX}; send a smaller picture");
+        let text = format!("the vCard has {bytes} bytes; the maximum is {BYTES_MAX}. Send a smaller picture");
         return Err(StanzaError::new(Condition::NotAcceptable).kind(ErrorKind::Modify).text(text));
     }
     Ok(Some(vcard))

@@ -195,7 +195,7 @@ impl<H: Clone> Edge<H> {
     pub fn left(&mut self, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
         self.attends = false;
         for request in std::mem::take(&mut self.relayed).into_values() {
-            give_up(&request, &StanzaError::wait("the way to the room's server broke meanwhile; ask again"), sessions, out);
+            give_up(&request, &StanzaError::wait("the connection to the room's server was lost; try again"), sessions, out);
             sessions.find(&request.session).inspect(|handle| sessions.settled(handle, request.number));
         }
     }
@@ -281,7 +281,7 @@ impl<H: Clone> Edge<H> {
         for place in late {
             let Some(Waiting { request, .. }) = self.waiting.remove(&place) else { continue };
             self.places.remove(&(request.session.id, request.number));
-            let text = "the room's servers cannot be reached at the moment; whether this was carried out is not known";
+            let text = "the room's servers are currently unreachable; it is not known whether the request was carried out";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }
     }
@@ -392,7 +392,8 @@ impl<H: Clone> Edge<H> {
             }
             (_, Some(request)) if matches!(request.ask, Ask::LeaveRooms(_)) => self.forget_before(&request, sessions, out),
             (Verdict::Unreadable, Some(request)) => {
-                let error = StanzaError::new(Condition::InternalServerError).text("the servers do not understand each other");
+                let error =
+                    StanzaError::new(Condition::InternalServerError).text("the room's server could not decode the request");
                 return give_up(&request, &error, sessions, out);
             }
             _ => {}
@@ -414,7 +415,7 @@ impl<H: Clone> Edge<H> {
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
         let is_of_node = |ask: &Ask| ask.is_repeated_until_answered() && !matches!(ask, Ask::LeaveRooms(_));
         for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {
-            let text = "the answer to this was lost before you left; whether it was carried out is not known";
+            let text = "the response was lost before you left; it is not known whether the request was carried out";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }
     }

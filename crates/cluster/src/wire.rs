@@ -24,7 +24,7 @@ pub struct Undecodable {
 
 impl fmt::Display for Undecodable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "what was stored or said cannot be read: {}; was it written by a newer version?", self.what)
+        write!(f, "could not decode a stored record or peer message: {}; was it written by a newer version?", self.what)
     }
 }
 

@@ -159,14 +159,15 @@ impl Home {
             return self.tell_directly(receivers.into_iter().map(typing).collect(), asking, out);
         }
         if self.is_overtaken(shard, request) {
-            let error = StanzaError::wait("this was not delivered, and the answer that said why was lost; send it again");
+            let error = StanzaError::wait("the stanza was not delivered, and the original error was lost; send it again");
             return self.answer_user(stanza.error_reply(&error), asking, out);
         }
         let to = receivers.into_iter().map(|receiver| receiver.session).collect();
         let change = ShardChange::User { origin: origin(asking), to, stanza: bytes };
         if !self.propose(change, Some((request.session.id, request.number)), out) {
             self.refused.size += 1;
-            let error = StanzaError::new(Condition::PolicyViolation).text(format!("this has more than {ENTRY_BYTES_MAX} bytes"));
+            let error = StanzaError::new(Condition::PolicyViolation)
+                .text(format!("the stanza exceeds the maximum of {ENTRY_BYTES_MAX} bytes"));
             self.answer_user(stanza.error_reply(&error), asking, out);
         }
     }
@@ -255,7 +256,7 @@ impl Home {
 
     pub(super) fn refuse_size(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, out: &mut Vec<Output>) {
         self.refused.size += 1;
-        let text = format!("what follows from this has more than {ENTRY_BYTES_MAX} bytes");
+        let text = format!("the resulting change exceeds the maximum of {ENTRY_BYTES_MAX} bytes");
         let error = StanzaError::new(Condition::PolicyViolation).text(text);
         self.refuse(room, stanza, asking, &error, out);
     }

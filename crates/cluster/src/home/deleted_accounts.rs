@@ -58,7 +58,9 @@ impl Home {
         match &request.ask {
             Ask::User(..) => return false,
             Ask::Room(room, stanza) => {
-                let error = StanzaError::wait("the rooms are forgetting an account of your name; try again in a moment");
+                let error = StanzaError::wait(
+                    "a deleted account with your name is still being removed from the rooms; try again in a moment",
+                );
                 self.refuse(room, stanza, asking, &error, out);
             }
             Ask::SetVCard(_) => self.tell(asking, Verdict::Declined, out),

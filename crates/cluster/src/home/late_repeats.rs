@@ -29,7 +29,7 @@ impl Home {
         if matches!(change, Change::Presence(_)) {
             return self.done(asking, out);
         }
-        let error = StanzaError::wait("this was not done, and the answer that said why was lost; ask again");
+        let error = StanzaError::wait("the request was not carried out, and the original error was lost; try again");
         self.refuse(room, stanza, asking, &error, out);
     }
 }

@@ -30,7 +30,7 @@ impl Reading {
     /// Refuses the answer if the room has ended meanwhile. Its messages may have been wiped while they were read.
     pub(crate) fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
         let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
-        same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room has ended meanwhile"))
+        same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room no longer exists"))
     }
 
     fn archive_in(&self, shard: &Shard) -> Option<u64> {

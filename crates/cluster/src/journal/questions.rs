@@ -19,7 +19,7 @@ pub struct Questions {
 impl Questions {
     /// The home has passed on an IQ.
     pub fn ask(&mut self, number: u64, iq: &Stanza) {
-        if let Some(error) = iq.error_reply(&StanzaError::wait("your session has gone to another server meanwhile; ask again")) {
+        if let Some(error) = iq.error_reply(&StanzaError::wait("your session has moved to another server; try again")) {
             self.note(number, error);
         }
     }

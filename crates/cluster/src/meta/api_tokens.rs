@@ -64,7 +64,7 @@ impl ApiToken {
     /// A token with this secret. `now` is in seconds since 1970. An error says what cannot be, and what can.
     pub fn new(secret: &str, may: &[String], days: u32, now: u64) -> Result<ApiToken, String> {
         if !(1..=DAYS_MAX).contains(&days) {
-            return Err(format!("a token holds for 1 to {DAYS_MAX} days, not for {days}"));
+            return Err(format!("a token must be valid for 1 to {DAYS_MAX} days, not {days}"));
         }
         let until = now.saturating_add(u64::from(days) * DAY_SECONDS);
         Ok(ApiToken { digest: ApiToken::digest_of(secret), may: rights(may)?, until })
@@ -88,8 +88,8 @@ impl ApiToken {
             return Ok(());
         }
         Err(format!(
-            "{name:?} cannot be the name of a token: take up to {NAME_CHARS_MAX} letters and digits of ASCII, with dots, hyphens and \
-             underscores behind the first, such as billing-2"
+            "invalid token name {name:?}: use up to {NAME_CHARS_MAX} ASCII letters, digits, dots, hyphens and underscores, \
+             starting with a letter or digit, such as billing-2"
         ))
     }
 }
@@ -99,10 +99,10 @@ fn rights(names: &[String]) -> Result<BTreeSet<ApiRight>, String> {
     let all = || ApiRight::ALL.map(|(name, _)| name).join(", ");
     let right = |name: &String| {
         let known = ApiRight::ALL.iter().find(|(known, _)| known == name);
-        known.map(|(_, right)| *right).ok_or_else(|| format!("there is no right {name:?}; there are {}", all()))
+        known.map(|(_, right)| *right).ok_or_else(|| format!("unknown right {name:?}; valid rights are {}", all()))
     };
     let rights = names.iter().map(right).collect::<Result<BTreeSet<_>, _>>()?;
-    if rights.is_empty() { Err(format!("a token needs at least one right of {}", all())) } else { Ok(rights) }
+    if rights.is_empty() { Err(format!("a token needs at least one of these rights: {}", all())) } else { Ok(rights) }
 }
 
 impl Meta {
@@ -222,10 +222,10 @@ mod tests {
             let may: Vec<String> = may.iter().map(|name| (*name).to_owned()).collect();
             ApiToken::new("one", &may, days, NOW).unwrap_err()
         };
-        assert_eq!(new(&["rooms", "all"], 1), "there is no right \"all\"; there are rooms, messages, accounts, cluster");
-        assert_eq!(new(&[], 1), "a token needs at least one right of rooms, messages, accounts, cluster");
-        assert_eq!(new(&["rooms"], 0), "a token holds for 1 to 3650 days, not for 0");
-        assert_eq!(new(&["rooms"], 3_651), "a token holds for 1 to 3650 days, not for 3651");
+        assert_eq!(new(&["rooms", "all"], 1), "unknown right \"all\"; valid rights are rooms, messages, accounts, cluster");
+        assert_eq!(new(&[], 1), "a token needs at least one of these rights: rooms, messages, accounts, cluster");
+        assert_eq!(new(&["rooms"], 0), "a token must be valid for 1 to 3650 days, not 0");
+        assert_eq!(new(&["rooms"], 3_651), "a token must be valid for 1 to 3650 days, not 3651");
         for name in ["a", "billing-2", "7.x_y", &"a".repeat(64)] {
             ApiToken::check_name(name).unwrap();
         }

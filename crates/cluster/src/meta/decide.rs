@@ -194,11 +194,11 @@ impl Meta {
 fn check_beginning(cluster: &str, nodes: &[NewNode]) -> Result<(), MetaRefusal> {
     let numbers: BTreeSet<u32> = nodes.iter().map(|new| new.node).collect();
     let what = if !is_label(cluster) {
-        format!("its name {cluster:?} is no DNS label")
+        format!("its name {cluster:?} is not a valid DNS label")
     } else if numbers.is_empty() {
-        "it has no node".to_owned()
+        "it has no nodes".to_owned()
     } else if numbers.contains(&0) || numbers.len() != nodes.len() {
-        "its nodes are not numbered from 1, each by a number of its own".to_owned()
+        "its node ids must be unique and at least 1".to_owned()
     } else {
         return Ok(());
     };

@@ -80,7 +80,7 @@ impl Forming {
             let (seed, cluster, ..) = others.first()?;
             let wanted = self.cluster.as_deref().unwrap_or_default();
             return Some(Step::Wait(format!(
-                "because {seed} belongs to the cluster {cluster}, and `cluster` says {wanted}: correct one of them"
+                "because {seed} belongs to the cluster {cluster}, but `cluster` is set to {wanted}: correct one of them"
             )));
         };
         if let Some((other_seed, other, ..)) = ours.iter().find(|(_, other, ..)| *other != cluster) {
@@ -90,8 +90,8 @@ impl Forming {
         }
         if (domain, service_domain) != (&self.me.domain, &self.me.service_domain) {
             return Some(Step::Wait(format!(
-                "because {seed} serves {domain} with rooms at {service_domain}, and this node {} with rooms at {}: correct `domain`, \
-                 `service_domain` or `seeds`",
+                "because {seed} serves {domain} with rooms at {service_domain}, but this node serves {} with rooms at {}: \
+                 correct `domain`, `service_domain` or `seeds`",
                 self.me.domain, self.me.service_domain
             )));
         }
@@ -101,12 +101,12 @@ impl Forming {
     /// Every seed must have said that it is new. An error says what stands in the way.
     fn found(&self, answers: &BTreeMap<String, Answered>) -> Result<(), String> {
         if let Some(cluster) = &self.cluster {
-            return Err(format!("for a member of the cluster {cluster}, which `cluster` names; no seed is one"));
+            return Err(format!("for a member of the cluster {cluster}, which `cluster` names; no seed is a member"));
         }
         let missing = |seed: &&String| !matches!(answers.get(*seed), Some(Answered::New(_)));
         let silent: Vec<String> = self.me.seeds.iter().filter(missing).map(|seed| self.silent(seed, answers)).collect();
         if !silent.is_empty() {
-            return Err(format!("for all seeds, because each of them may know a cluster: {}", silent.join("; ")));
+            return Err(format!("for all seeds, because any of them may already belong to a cluster: {}", silent.join("; ")));
         }
         let new =
             || answers.iter().filter_map(|(seed, answer)| if let Answered::New(new) = answer { Some((seed, new)) } else { None });
@@ -115,12 +115,12 @@ impl Forming {
         if let Some((one, other)) = new().find_map(|(seed, new_one)| {
             new().find(|(other, new)| *other > seed && new.id == new_one.id).map(|(other, _)| (seed, other))
         }) {
-            return Err(format!("because {one} and {other} lead to the same node: are their names up to date?"));
+            return Err(format!("because {one} and {other} resolve to the same node: are their DNS records up to date?"));
         }
         match new().min_by_key(|(seed, _)| *seed) {
             Some((_, first)) if first.id == self.me.id => Ok(()),
-            Some((first, _)) => Err(format!("for {first}, which founds the cluster")),
-            None => Err("for seeds; there are none".to_owned()),
+            Some((first, _)) => Err(format!("for {first} to create the cluster")),
+            None => Err("for seeds; none are configured".to_owned()),
         }
     }
 
@@ -140,17 +140,18 @@ impl Forming {
             seeds
         };
         if sorted(&new.seeds) != sorted(&self.me.seeds) {
-            return Err(format!("because {seed} has other `seeds`: {}; all nodes need the same", new.seeds.join(", ")));
+            return Err(format!("because {seed} has different `seeds`: {}; all nodes need the same list", new.seeds.join(", ")));
         }
         if (&new.domain, &new.service_domain) != (&self.me.domain, &self.me.service_domain) {
             return Err(format!(
-                "because {seed} is to serve {} with rooms at {}, and this node {} with rooms at {}: all nodes need the same",
+                "because {seed} is configured for {} with rooms at {}, but this node for {} with rooms at {}: all nodes \
+                 need the same domains",
                 new.domain, new.service_domain, self.me.domain, self.me.service_domain
             ));
         }
         if host(seed) != host(&new.peer) {
             return Err(format!(
-                "because the node that answers at {seed} calls itself {}: let `seeds` and `peer_advertise` name the same host",
+                "because the node at {seed} advertises itself as {}: use the same host in `seeds` and `peer_advertise`",
                 new.peer
             ));
         }

@@ -252,80 +252,82 @@ pub enum MetaRefusal {
 impl fmt::Display for MetaRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MetaRefusal::HasBegun => f.write_str("the cluster has begun already"),
-            MetaRefusal::NotBegun => f.write_str("the cluster has not begun yet; try again when its first node runs"),
+            MetaRefusal::HasBegun => f.write_str("the cluster is already initialized"),
+            MetaRefusal::NotBegun => f.write_str("the cluster is not initialized yet; try again when its first node is running"),
             MetaRefusal::NoSuchNode(node) => {
                 write!(
                     f,
-                    "there is no node {node}: it was removed, or its invitation has run out; `conclave cluster status` lists those that there are"
+                    "there is no node {node}: it was removed, or its invitation has expired; `conclave cluster status` \
+                     lists the nodes"
                 )
             }
             MetaRefusal::LastNode(node) => {
-                write!(f, "node {node} is the only one that runs and could serve; start or join another first")
+                write!(f, "node {node} is the only running node that can serve; start or join another node first")
             }
             MetaRefusal::Making(node) => {
                 write!(
                     f,
-                    "node {node} is about to make the replicas of a shard; start it if it does not run, and try again in a moment"
+                    "node {node} is about to create the replicas of a shard; start it if it is down, and try again in a moment"
                 )
             }
             MetaRefusal::TooFewRun { node, silent } => {
                 write!(
                     f,
-                    "node {node} cannot be taken out now: with the nodes that do not run ({}) away as well, some shards would have no majority; start those \
-                     first, or take them out before it",
+                    "node {node} cannot be removed now: some shards would lose their majority, because other nodes are \
+                     down ({}); start or remove those nodes first",
                     listed(silent)
                 )
             }
             MetaRefusal::TooManyInvited { max } => {
                 write!(
                     f,
-                    "{max} nodes are invited and have not come; `conclave cluster remove` withdraws an invitation, and each runs out, after an hour at the earliest"
+                    "{max} invitations are pending, which is the maximum; withdraw one with `conclave cluster remove`, or \
+                     wait until one expires (after an hour at the earliest)"
                 )
             }
-            MetaRefusal::NoNumberLeft => f.write_str("there is no number left for it; a new cluster has to be made"),
-            MetaRefusal::BadBeginning(what) => write!(f, "a cluster cannot begin like this: {what}"),
-            MetaRefusal::Level { is } => write!(f, "the feature level is {is} and never goes back"),
+            MetaRefusal::NoNumberLeft => {
+                f.write_str("the cluster has run out of node ids or incarnation numbers; create a new cluster")
+            }
+            MetaRefusal::BadBeginning(what) => write!(f, "cannot initialize the cluster: {what}"),
+            MetaRefusal::Level { is } => write!(f, "the feature level is {is} and cannot be lowered"),
             MetaRefusal::Behind { nodes, level } => {
                 let (which, speak) = if nodes.len() == 1 { ("node", "does") } else { ("nodes", "do") };
-                write!(
-                    f,
-                    "{which} {} {speak} not speak feature level {level}: start a newer version of the program there first",
-                    listed(nodes)
-                )
+                write!(f, "{which} {} {speak} not support feature level {level}: upgrade the program there first", listed(nodes))
             }
             MetaRefusal::Differs { node, key, theirs, ours } => {
                 write!(
                     f,
-                    "`{key}` of node {node} is {theirs:?}, and this service is at {ours:?} for ever: set it so, or make a new cluster for another service"
+                    "`{key}` is {theirs:?} on node {node}, but the cluster's value is {ours:?} and cannot be changed: use \
+                     that value, or create a new cluster"
                 )
             }
             MetaRefusal::NoSuchSetting(key) => {
-                write!(f, "the service has no setting `{key}`; `conclave settings list` shows those that it has")
+                write!(f, "the service has no setting `{key}`; `conclave settings list` shows all settings")
             }
             MetaRefusal::Lasting(key) => {
-                write!(f, "`{key}` is as it was when the cluster was made, for ever: accounts and rooms are named by it")
+                write!(f, "`{key}` cannot be changed after the cluster is created: it is part of every account or room address")
             }
             MetaRefusal::Account(refusal) => refusal.fmt(f),
             MetaRefusal::Away { node, away } if away.is_empty() => {
-                write!(f, "node {node} cannot go now: some of its shards need it for a majority")
+                write!(f, "node {node} cannot be drained now: some of its shards need it for a majority")
             }
             MetaRefusal::Away { node, away } => {
-                let verb = if away.len() == 1 { "node is" } else { "nodes are" };
-                write!(f, "node {node} cannot go now, because another {verb} away: {}", listed(away))
+                let verb = if away.len() == 1 { "another node is" } else { "other nodes are" };
+                write!(f, "node {node} cannot be drained now, because {verb} down or drained: {}", listed(away))
             }
             MetaRefusal::ApiTokenExists(name) => {
-                write!(f, "there is a token {name:?} already; choose another name, or delete that token first")
+                write!(f, "a token named {name:?} already exists; choose another name, or delete that token first")
             }
             MetaRefusal::NoSuchApiToken(name) => {
-                write!(f, "there is no token {name:?}; `conclave token list` shows those that there are")
+                write!(f, "there is no token {name:?}; `conclave token list` shows all tokens")
             }
             MetaRefusal::TooManyApiTokens { max } => {
-                write!(f, "there are {max} tokens, and there may be no more; delete some first")
+                write!(f, "the maximum of {max} tokens is reached; delete some first")
             }
             MetaRefusal::LevelTooLow { is, needs } => write!(
                 f,
-                "this needs feature level {needs}, and the cluster has level {is}; when all nodes run this version, `conclave cluster upgrade` raises it"
+                "this needs feature level {needs}, but the cluster is at level {is}; once all nodes run this version, \
+                 raise it with `conclave cluster upgrade`"
             ),
         }
     }

@@ -70,7 +70,7 @@ impl Meta {
             } else if key == SECRET || key.starts_with(ACCOUNT) {
                 meta.accounts.apply(&accounts::decode_change(value).map_err(Undecodable::garbled)?);
             } else {
-                return Err(Undecodable::lacks("a kind of record that is known"));
+                return Err(Undecodable::lacks("a known record type"));
             }
         }
         Ok(meta)

@@ -110,7 +110,7 @@ impl Shard {
                 (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
                 (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
             } else if let Some(session) = key.strip_prefix(REPEATS) {
-                let session = session.try_into().map_err(|_| Undecodable::lacks("the eight bytes of a session's id"))?;
+                let session = session.try_into().map_err(|_| Undecodable::lacks("an 8-byte session id"))?;
                 shard.repeats.put(u64::from_be_bytes(session), wire::shard::decode_repeats(value)?);
             }
         }

@@ -69,7 +69,7 @@ pub fn read<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<B
     let mut rooms: BTreeMap<&[u8], Parts> = BTreeMap::new();
     for (key, value) in records {
         let Some(rest) = key.strip_prefix(ROOM) else { continue };
-        let (room, part) = split(rest).ok_or_else(|| Undecodable::lacks("the end of a room's address in a key"))?;
+        let (room, part) = split(rest).ok_or_else(|| Undecodable::lacks("the terminator of the room address in a key"))?;
         rooms.entry(room).or_default().take(part, value)?;
     }
     rooms.into_values().map(Parts::room).collect()
@@ -286,7 +286,7 @@ impl<'a> Parts<'a> {
         } else if let Some(id) = part.strip_prefix(MODERATED.as_bytes()) {
             self.moderated.insert(id, room::decode_moderated(value)?.into());
         } else {
-            return Err(Undecodable::lacks("a part of a room that is known"));
+            return Err(Undecodable::lacks("a known room record type"));
         }
         Ok(())
     }
@@ -296,7 +296,7 @@ impl<'a> Parts<'a> {
             let (jid, grave) = room::decode_grave(grave)?;
             return Ok((jid.clone(), Room::buried(jid, grave.into())));
         }
-        let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the head of a room"))?)?;
+        let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
         let jid = head.jid;
         let message = |bytes: &[u8]| room::decode_message(bytes, &jid).map(Arc::new);
         let state = RoomState {

@@ -20,7 +20,7 @@ pub struct UndecodableAccount {
 
 impl fmt::Display for UndecodableAccount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a record of an account cannot be read: {}; was it written by a newer version?", self.what)
+        write!(f, "could not decode an account record: {}; was it written by a newer version?", self.what)
     }
 }
 
@@ -52,7 +52,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
 /// Reads a change from the log or the state.
 pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     use proto::change::Change as From;
-    let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a change that is known"))?;
+    let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
         From::Put(account) => AccountChange::Put(BareJid::from_stored(&account.jid), to_credentials(account.credentials)?),
@@ -61,7 +61,7 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
 }
 
 fn to_secret(bytes: &[u8]) -> Decoded<Secret> {
-    bytes.try_into().map(Secret).map_err(|_| lacks("the 32 bytes of a secret"))
+    bytes.try_into().map(Secret).map_err(|_| lacks("a 32-byte secret"))
 }
 
 fn from_credentials(credentials: &Credentials) -> proto::Credentials {
@@ -77,7 +77,7 @@ fn from_credentials(credentials: &Credentials) -> proto::Credentials {
 fn to_credentials(credentials: Option<proto::Credentials>) -> Decoded<Credentials> {
     let credentials = credentials.ok_or_else(|| lacks("credentials"))?;
     if credentials.salt.is_empty() || credentials.iterations == 0 {
-        return Err(lacks("a salt and a number of iterations"));
+        return Err(lacks("a salt and an iteration count"));
     }
     Ok(Credentials {
         salt: credentials.salt,
@@ -89,7 +89,7 @@ fn to_credentials(credentials: Option<proto::Credentials>) -> Decoded<Credential
 
 /// Refuses keys of another length. They are damaged: no proof would match them, so the account could never log in.
 fn to_keys(keys: Option<proto::ScramKeys>, length: usize) -> Decoded<ScramKeys> {
-    let keys = keys.ok_or_else(|| lacks("the keys of a hash"))?;
+    let keys = keys.ok_or_else(|| lacks("the keys for a hash algorithm"))?;
     if keys.stored_key.len() != length || keys.server_key.len() != length {
         return Err(UndecodableAccount { what: format!("its keys are not {length} bytes long") });
     }
@@ -142,10 +142,10 @@ mod tests {
         ];
         let texts: Vec<String> = cases.iter().map(ToString::to_string).collect();
         expect![[r#"
-            a record of an account cannot be read: it lacks a change that is known; was it written by a newer version?
-            a record of an account cannot be read: failed to decode Protobuf message: Change.change: invalid varint; was it written by a newer version?
-            a record of an account cannot be read: its keys are not 32 bytes long; was it written by a newer version?
-            a record of an account cannot be read: it lacks a salt and a number of iterations; was it written by a newer version?
-            a record of an account cannot be read: it lacks the 32 bytes of a secret; was it written by a newer version?"#]].assert_eq(&texts.join("\n"));
+            could not decode an account record: it lacks a known change type; was it written by a newer version?
+            could not decode an account record: failed to decode Protobuf message: Change.change: invalid varint; was it written by a newer version?
+            could not decode an account record: its keys are not 32 bytes long; was it written by a newer version?
+            could not decode an account record: it lacks a salt and an iteration count; was it written by a newer version?
+            could not decode an account record: it lacks a 32-byte secret; was it written by a newer version?"#]].assert_eq(&texts.join("\n"));
     }
 }

@@ -39,7 +39,7 @@ pub fn encode(kept: &Kept) -> Vec<u8> {
 pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded<Kept> {
     let kept = proto::Kept::decode(bytes).map_err(Undecodable::garbled)?;
     if kept.message.is_empty() {
-        return Err(Undecodable::lacks("the message of a record in an archive"));
+        return Err(Undecodable::lacks("the message of an archive record"));
     }
     let sender = kept.sender.map(|sender| Sender {
         jid: BareJid::from_stored(&sender.jid),

@@ -113,9 +113,13 @@ impl ToHome {
     pub fn decode(bytes: &[u8]) -> Decoded<ToHome> {
         use proto::to_home::What;
         Ok(
-            match proto::ToHome::decode(bytes).map_err(Undecodable::garbled)?.what.ok_or_else(|| Undecodable::lacks("a word"))? {
+            match proto::ToHome::decode(bytes)
+                .map_err(Undecodable::garbled)?
+                .what
+                .ok_or_else(|| Undecodable::lacks("a message type"))?
+            {
                 What::Attend(attend) => ToHome::Attend(Attend {
-                    shard: u16::try_from(attend.shard).map_err(|_| Undecodable::lacks("a shard that there can be"))?,
+                    shard: u16::try_from(attend.shard).map_err(|_| Undecodable::lacks("a valid shard id"))?,
                     incarnation: attend.incarnation,
                     lives: attend.lives,
                     after: attend.after,
@@ -148,7 +152,7 @@ impl ToEdge {
     pub fn decode(bytes: impl bytes::Buf) -> Decoded<ToEdge> {
         use proto::to_edge::What;
         let said = proto::ToEdge::decode(bytes).map_err(Undecodable::garbled)?;
-        Ok(match said.what.ok_or_else(|| Undecodable::lacks("a word"))? {
+        Ok(match said.what.ok_or_else(|| Undecodable::lacks("a message type"))? {
             What::Frame(frame) => ToEdge::Frame { previous: said.previous, frame: SharedFrame::new(decode_frame(frame)?) },
             What::Joined(joined) => ToEdge::Joined { epoch: joined.epoch, from: joined.from, reset: joined.reset },
             What::NotHome(not) => ToEdge::NotHome { home: Some(not.home).filter(|home| *home != 0) },
@@ -321,7 +325,8 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<Ask> {
         From::RoomsOf(account) => Ask::Search(Search::Of(BareJid::from_stored(&account))),
         From::IdleRooms(days) => Ask::Search(Search::IdleFor(days)),
         From::Sessions(which) => {
-            let of = which.of.as_deref().map(Jid::parse).transpose().map_err(|_| Undecodable::lacks("the JID of sessions"))?;
+            let of =
+                which.of.as_deref().map(Jid::parse).transpose().map_err(|_| Undecodable::lacks("the JID of the sessions"))?;
             let behind = which.behind.as_deref().map(full_jid).transpose()?;
             Ask::Sessions(WhichSessions { of, behind, max: which.max })
         }

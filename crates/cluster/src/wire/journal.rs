@@ -86,7 +86,7 @@ fn decode_page(page: proto::Page, stanzas: &[Outgoing]) -> Decoded<Option<Page>>
     let at = |place: &u32| stanzas.get(*place as usize).cloned().ok_or_else(|| Undecodable::lacks("a stanza of a page"));
     let held = |place: &u32| match at(place)? {
         Outgoing::Stanza(presence) => Ok(presence),
-        Outgoing::Whole(_) | Outgoing::Copy(_) => Err(Undecodable::lacks("a presence that is held back")),
+        Outgoing::Whole(_) | Outgoing::Copy(_) => Err(Undecodable::lacks("a deferred presence")),
     };
     let backlog = Excerpt {
         before: page.before,
@@ -124,7 +124,7 @@ fn decode_cover(cover: proto::Cover) -> Decoded<Cover> {
 }
 
 fn by_shard<T>(all: BTreeMap<u32, u64>, read: impl Fn(u64) -> T) -> Decoded<BTreeMap<u16, T>> {
-    let shard = |shard| u16::try_from(shard).map_err(|_| Undecodable::lacks("a shard that there can be"));
+    let shard = |shard| u16::try_from(shard).map_err(|_| Undecodable::lacks("a valid shard id"));
     all.into_iter().map(|(number, index)| Ok((shard(number)?, read(index)))).collect()
 }
 

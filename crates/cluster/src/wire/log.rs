@@ -97,7 +97,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             ShardChange::Resumed { session: read_session(session)?, attachment: Attachment(attachment), moves }
         }
         From::User(user) => ShardChange::User {
-            origin: origin.ok_or_else(|| lacks("who sent a stanza"))?,
+            origin: origin.ok_or_else(|| lacks("the sender of a stanza"))?,
             to: user.to.into_iter().map(|to| read_session(Some(to))).collect::<Decoded<_>>()?,
             stanza: user.stanza,
         },

@@ -88,13 +88,13 @@ fn encode_begin(cluster: &str, shards: u16, wait_for: u32, authority: &Authority
 }
 
 fn decode_begin(begin: proto::Begin) -> Decoded<(String, u16, u32, Authority)> {
-    let authority = begin.authority.ok_or_else(|| Undecodable::lacks("who signs"))?;
+    let authority = begin.authority.ok_or_else(|| Undecodable::lacks("the signer"))?;
     let authority = Authority { certificate: authority.certificate, key: authority.key };
     Ok((begin.cluster, shard(begin.shards)?, begin.wait_for, authority))
 }
 
 fn shard(number: u32) -> Decoded<u16> {
-    u16::try_from(number).map_err(|_| Undecodable::lacks("a number of shards that there can be"))
+    u16::try_from(number).map_err(|_| Undecodable::lacks("a valid shard count"))
 }
 
 fn encode_node(node: u32, entry: &NodeEntry) -> proto::Node {
@@ -133,7 +133,7 @@ fn decode_node(node: proto::Node) -> Decoded<NodeEntry> {
         Ok(proto::NodeState::Invited) => NodeState::Invited,
         Ok(proto::NodeState::Member) => NodeState::Member,
         Ok(proto::NodeState::Leaving) => NodeState::Leaving,
-        Ok(proto::NodeState::Unspecified) | Err(_) => return Err(Undecodable::lacks("a state of a node that is known")),
+        Ok(proto::NodeState::Unspecified) | Err(_) => return Err(Undecodable::lacks("a known node state")),
     };
     Ok(NodeEntry {
         peer: node.peer,
@@ -204,7 +204,7 @@ fn encode_api_token(name: &str, token: &ApiToken) -> proto::ApiToken {
 }
 
 fn decode_api_token(token: proto::ApiToken) -> Decoded<(String, ApiToken)> {
-    let digest = token.digest.try_into().map_err(|_| Undecodable::lacks("the 32 bytes of a digest"))?;
+    let digest = token.digest.try_into().map_err(|_| Undecodable::lacks("a 32-byte digest"))?;
     let may = token.may.into_iter().map(decode_right).collect::<Decoded<_>>()?;
     Ok((token.name, ApiToken { digest, may, until: token.until }))
 }
@@ -224,7 +224,7 @@ fn decode_right(right: i32) -> Decoded<ApiRight> {
         Ok(proto::ApiRight::Messages) => Ok(ApiRight::Messages),
         Ok(proto::ApiRight::Accounts) => Ok(ApiRight::Accounts),
         Ok(proto::ApiRight::Cluster) => Ok(ApiRight::Cluster),
-        Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a right that is known")),
+        Ok(proto::ApiRight::Unspecified) | Err(_) => Err(Undecodable::lacks("a known right")),
     }
 }
 
@@ -304,11 +304,11 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
 pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
     use proto::request::Request as From;
     let request = proto::Request::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(match request.request.ok_or_else(|| Undecodable::lacks("what is asked"))? {
+    Ok(match request.request.ok_or_else(|| Undecodable::lacks("a request type"))? {
         From::Begin(begin) => {
             let (cluster, shards, wait_for, authority) =
-                decode_begin(begin.begin.ok_or_else(|| Undecodable::lacks("how it begins"))?)?;
-            let secret = begin.secret.try_into().map_err(|_| Undecodable::lacks("the 32 bytes of a secret"))?;
+                decode_begin(begin.begin.ok_or_else(|| Undecodable::lacks("the initial cluster settings"))?)?;
+            let secret = begin.secret.try_into().map_err(|_| Undecodable::lacks("a 32-byte secret"))?;
             let nodes = begin.nodes.into_iter().map(|node| NewNode { node: node.node, peer: node.peer }).collect();
             let service = decode_service(begin.service);
             MetaRequest::Begin { cluster, shards, wait_for, secret: Secret(secret), authority, nodes, service }
@@ -371,7 +371,7 @@ fn decode_account(request: &proto::AccountRequest) -> Decoded<AccountRequest> {
         (AccountChange::Put(jid, credentials), true) => AccountRequest::Add(jid, credentials),
         (AccountChange::Put(jid, credentials), false) => AccountRequest::SetPassword(jid, credentials),
         (AccountChange::Delete(jid), _) => AccountRequest::Delete(jid),
-        (AccountChange::Begin(_), _) => return Err(Undecodable::lacks("a request of accounts")),
+        (AccountChange::Begin(_), _) => return Err(Undecodable::lacks("an account request")),
     })
 }
 
@@ -425,7 +425,7 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
 pub fn decode_outcome(bytes: &[u8]) -> Decoded<Result<MetaDone, MetaRefusal>> {
     use proto::outcome::Outcome as From;
     let outcome = proto::Outcome::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(match outcome.outcome.ok_or_else(|| Undecodable::lacks("what came of it"))? {
+    Ok(match outcome.outcome.ok_or_else(|| Undecodable::lacks("an outcome"))? {
         From::Done(_) => Ok(MetaDone::Done),
         From::Registered(new) => Ok(MetaDone::Registered(Incarnation { node: new.node, number: new.incarnation })),
         From::Invited(node) => Ok(MetaDone::Invited(node)),

@@ -73,7 +73,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<Head> {
 }
 
 fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {
-    key.try_into().map_err(|_| Undecodable::lacks("the 32 bytes of a room's key"))
+    key.try_into().map_err(|_| Undecodable::lacks("a 32-byte room key"))
 }
 
 fn wire_muted((jid, muted): (&BareJid, &Muted)) -> proto::Muted {
@@ -81,7 +81,7 @@ fn wire_muted((jid, muted): (&BareJid, &Muted)) -> proto::Muted {
 }
 
 fn read_muted(muted: proto::Muted) -> Decoded<(BareJid, Muted)> {
-    let until = muted.until.map(read_end).ok_or_else(|| Undecodable::lacks("the end of a loss of voice"))?;
+    let until = muted.until.map(read_end).ok_or_else(|| Undecodable::lacks("the expiry time of a mute"))?;
     Ok((BareJid::from_stored(&muted.jid), Muted { until, had_voice: muted.had_voice }))
 }
 
@@ -194,7 +194,7 @@ pub(crate) fn decode_affiliate(bytes: &[u8]) -> Decoded<(BareJid, Affiliate)> {
         Ok(proto::Affiliation::Member) => Affiliation::Member,
         Ok(proto::Affiliation::Admin) => Affiliation::Admin,
         Ok(proto::Affiliation::Owner) => Affiliation::Owner,
-        Ok(proto::Affiliation::Unspecified) | Err(_) => return Err(Undecodable::lacks("an affiliation that is known")),
+        Ok(proto::Affiliation::Unspecified) | Err(_) => return Err(Undecodable::lacks("a known affiliation")),
     };
     let nick = affiliate.nick.as_deref().map(Nick::from_stored);
     let until = affiliate.until.map(read_end);
@@ -233,7 +233,7 @@ pub(crate) fn decode_moderated(bytes: &[u8]) -> Decoded<Moderated> {
         actor: Actor { nick: nick(moderated.by_nick), jid },
         jid: BareJid::from_stored(&moderated.jid),
         nick: nick(moderated.nick),
-        given: role.or(affiliation).ok_or_else(|| Undecodable::lacks("a role or an affiliation that is known"))?,
+        given: role.or(affiliation).ok_or_else(|| Undecodable::lacks("a known role or affiliation"))?,
         reason: moderated.reason,
         until: moderated.until_ms.map(Timestamp),
     })
@@ -263,7 +263,7 @@ pub(crate) fn decode_occupant(bytes: &[u8]) -> Decoded<Occupant> {
         Ok(proto::Role::Visitor) => Role::Visitor,
         Ok(proto::Role::Participant) => Role::Participant,
         Ok(proto::Role::Moderator) => Role::Moderator,
-        Ok(proto::Role::Unspecified) | Err(_) => return Err(Undecodable::lacks("a role that is known")),
+        Ok(proto::Role::Unspecified) | Err(_) => return Err(Undecodable::lacks("a known role")),
     };
     if occupant.seats.is_empty() {
         return Err(Undecodable::lacks("a session of an occupant"));
@@ -322,7 +322,7 @@ pub(crate) fn encode_versions(Versions { affiliations, presences }: &Versions) -
 pub(crate) fn decode_versions(bytes: &[u8]) -> Decoded<Versions> {
     let versions = proto::Versions::decode(bytes).map_err(Undecodable::garbled)?;
     let reaffiliated = |one: &proto::Reaffiliated| {
-        let former = Affiliation::parse(&one.former).ok_or_else(|| Undecodable::lacks("an affiliation that is known"))?;
+        let former = Affiliation::parse(&one.former).ok_or_else(|| Undecodable::lacks("a known affiliation"))?;
         Ok(Reaffiliated { jid: BareJid::from_stored(&one.jid), former })
     };
     let presence = |one: &proto::PresenceChange| PresenceChange {

@@ -46,7 +46,7 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
 pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
     use proto::change::Change as From;
     let change = proto::Change::decode(bytes).map_err(Undecodable::garbled)?.change;
-    Ok(match change.ok_or_else(|| Undecodable::lacks("a change of sessions that is known"))? {
+    Ok(match change.ok_or_else(|| Undecodable::lacks("a known session change"))? {
         From::Bound(bound) => SessionChange::Bound {
             session: to_session(bound.session)?,
             attachment: Attachment(bound.attachment),
@@ -203,7 +203,7 @@ mod tests {
         let texts = cases.map(|case| case.to_string());
         let causes = texts.each_ref().map(|text| text.split(';').next().and_then(|text| text.split_once(": ")).unwrap().1);
         expect![[r#"
-            it lacks a change of sessions that is known
+            it lacks a known session change
             failed to decode Protobuf message: Change.change: invalid varint
             it lacks the resource of a full JID
             it lacks a priority from -128 to 127

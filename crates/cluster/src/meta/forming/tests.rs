@@ -43,9 +43,9 @@ fn waits(forming: &Forming, answers: &BTreeMap<String, Answered>) -> String {
 #[test]
 fn of_new_nodes_the_first_founds_the_cluster() {
     assert_eq!(forming(0).next(&all_new()), Step::Found);
-    assert_eq!(waits(&forming(1), &all_new()), "for node0:7401, which founds the cluster");
+    assert_eq!(waits(&forming(1), &all_new()), "for node0:7401 to create the cluster");
     // A fourth node is no seed, and founds nothing.
-    assert_eq!(waits(&forming(3), &all_new()), "for node0:7401, which founds the cluster");
+    assert_eq!(waits(&forming(3), &all_new()), "for node0:7401 to create the cluster");
 }
 
 #[test]
@@ -53,7 +53,10 @@ fn a_silent_seed_is_waited_for() {
     let mut answers = all_new();
     answers.insert(seed(2), Answered::Nothing("it does not accept our secret".to_owned()));
     let why = waits(&forming(0), &answers);
-    assert_eq!(why, "for all seeds, because each of them may know a cluster: node2:7401 (it does not accept our secret)");
+    assert_eq!(
+        why,
+        "for all seeds, because any of them may already belong to a cluster: node2:7401 (it does not accept our secret)"
+    );
     answers.insert(seed(1), member("c"));
     assert_eq!(forming(0).next(&answers), Step::Enter(seed(1)), "one member is enough");
 }
@@ -62,13 +65,13 @@ fn a_silent_seed_is_waited_for() {
 fn what_does_not_fit_together_is_named() {
     let with = |node: usize, answer: Answered| all_new().into_iter().chain([(seed(node), answer)]).collect::<BTreeMap<_, _>>();
     let other_seeds = Newcomer { seeds: vec![seed(1)], ..newcomer(1, 0) };
-    assert!(waits(&forming(0), &with(1, Answered::New(other_seeds))).contains("node1:7401 has other `seeds`"));
+    assert!(waits(&forming(0), &with(1, Answered::New(other_seeds))).contains("node1:7401 has different `seeds`"));
     let other_domain = Newcomer { domain: "example.net".to_owned(), ..newcomer(1, 0) };
-    assert!(waits(&forming(0), &with(1, Answered::New(other_domain))).contains("is to serve example.net"));
+    assert!(waits(&forming(0), &with(1, Answered::New(other_domain))).contains("is configured for example.net"));
     // An old name leads to a node that took over the address of another.
-    assert!(waits(&forming(0), &with(1, Answered::New(newcomer(3, 0)))).contains("calls itself node3:7400"));
+    assert!(waits(&forming(0), &with(1, Answered::New(newcomer(3, 0)))).contains("advertises itself as node3:7400"));
     let same = Newcomer { id: vec![0, 0], ..newcomer(1, 0) };
-    assert!(waits(&forming(0), &with(1, Answered::New(same))).contains("lead to the same node"));
+    assert!(waits(&forming(0), &with(1, Answered::New(same))).contains("resolve to the same node"));
     let of_other_domain =
         Answered::Member { cluster: "c".to_owned(), domain: "example.net".to_owned(), service_domain: String::new() };
     assert!(waits(&forming(0), &with(1, of_other_domain)).contains("serves example.net"));
@@ -76,7 +79,7 @@ fn what_does_not_fit_together_is_named() {
     assert!(waits(&forming(0), &two).contains("two clusters"));
     let named = Forming { cluster: Some("d".to_owned()), ..forming(0) };
     assert_eq!(named.next(&two), Step::Enter(seed(2)));
-    assert!(waits(&named, &with(1, member("c"))).contains("`cluster` says d"));
+    assert!(waits(&named, &with(1, member("c"))).contains("`cluster` is set to d"));
     assert!(waits(&named, &all_new()).starts_with("for a member of the cluster d"));
 }
 

@@ -64,27 +64,27 @@ fn a_refusal_says_what_can_be_done() {
     .map(|(mut meta, request)| ask(&mut meta, request).unwrap_err().to_string())
     .collect();
     expect![[r#"
-        the cluster has not begun yet; try again when its first node runs
-        a cluster cannot begin like this: its name "" is no DNS label
-        a cluster cannot begin like this: its name "-c" is no DNS label
-        a cluster cannot begin like this: its name "Upper" is no DNS label
-        a cluster cannot begin like this: its name "two.labels" is no DNS label
-        a cluster cannot begin like this: it has no node
-        a cluster cannot begin like this: its nodes are not numbered from 1, each by a number of its own
-        a cluster cannot begin like this: its nodes are not numbered from 1, each by a number of its own
-        the cluster has begun already
-        there is no node 2: it was removed, or its invitation has run out; `conclave cluster status` lists those that there are
-        node 1 is the only one that runs and could serve; start or join another first
-        node 2 is the only one that runs and could serve; start or join another first
-        node 2 is the only one that runs and could serve; start or join another first
-        there is no node 4: it was removed, or its invitation has run out; `conclave cluster status` lists those that there are
-        node 2 cannot be taken out now: with the nodes that do not run (3) away as well, some shards would have no majority; start those first, or take them out before it
-        node 1 is about to make the replicas of a shard; start it if it does not run, and try again in a moment
-        there is no number left for it; a new cluster has to be made
-        there is no number left for it; a new cluster has to be made
-        the feature level is 9 and never goes back
-        node 1 does not speak feature level 9: start a newer version of the program there first
-        nodes 2, 3 do not speak feature level 9: start a newer version of the program there first"#]].assert_eq(&refusals.join("\n"));
+        the cluster is not initialized yet; try again when its first node is running
+        cannot initialize the cluster: its name "" is not a valid DNS label
+        cannot initialize the cluster: its name "-c" is not a valid DNS label
+        cannot initialize the cluster: its name "Upper" is not a valid DNS label
+        cannot initialize the cluster: its name "two.labels" is not a valid DNS label
+        cannot initialize the cluster: it has no nodes
+        cannot initialize the cluster: its node ids must be unique and at least 1
+        cannot initialize the cluster: its node ids must be unique and at least 1
+        the cluster is already initialized
+        there is no node 2: it was removed, or its invitation has expired; `conclave cluster status` lists the nodes
+        node 1 is the only running node that can serve; start or join another node first
+        node 2 is the only running node that can serve; start or join another node first
+        node 2 is the only running node that can serve; start or join another node first
+        there is no node 4: it was removed, or its invitation has expired; `conclave cluster status` lists the nodes
+        node 2 cannot be removed now: some shards would lose their majority, because other nodes are down (3); start or remove those nodes first
+        node 1 is about to create the replicas of a shard; start it if it is down, and try again in a moment
+        the cluster has run out of node ids or incarnation numbers; create a new cluster
+        the cluster has run out of node ids or incarnation numbers; create a new cluster
+        the feature level is 9 and cannot be lowered
+        node 1 does not support feature level 9: upgrade the program there first
+        nodes 2, 3 do not support feature level 9: upgrade the program there first"#]].assert_eq(&refusals.join("\n"));
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn set(key: &str, value: &str) -> MetaRequest {
 fn a_node_of_another_domain_does_not_come() {
     let mut meta = cluster_of(3);
     let refused = ask(&mut meta, registering(3, settings(&[("domain", "other.org")]))).unwrap_err().to_string();
-    assert!(refused.starts_with("`domain` of node 3 is \"other.org\", and this service is at \"example.org\""), "{refused}");
+    assert!(refused.starts_with("`domain` is \"other.org\" on node 3, but the cluster's value is \"example.org\""), "{refused}");
     let refused = ask(&mut meta, set("domain", "other.org")).unwrap_err();
     assert_eq!(refused, MetaRefusal::Lasting("domain".to_owned()));
     assert_eq!(ask(&mut meta, set("domain", "example.org")), Ok(MetaDone::Set("example.org".to_owned())), "it is so");

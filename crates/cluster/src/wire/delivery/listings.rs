@@ -63,7 +63,7 @@ pub(super) fn encode_query(query: &RoomQuery) -> proto::RoomQuery {
 
 pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
     use proto::room_query::Place as From;
-    let place = match query.place.ok_or_else(|| Undecodable::lacks("the place of a page"))? {
+    let place = match query.place.ok_or_else(|| Undecodable::lacks("a page cursor"))? {
         From::Index(index) => Place::Index(size(index)),
         From::After(key) => Place::After(key),
         From::Before(key) => Place::Before(key),

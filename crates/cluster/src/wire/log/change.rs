@@ -104,7 +104,7 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         From::Admission(admission) => Change::Admit(Box::new(change::Admission {
             token: admission.token.into(),
             membership: decode_item(admission.membership.ok_or_else(|| lacks("a membership"))?)?,
-            join: decode_join(admission.join.ok_or_else(|| lacks("who enters"))?)?,
+            join: decode_join(admission.join.ok_or_else(|| lacks("the joining occupant"))?)?,
         })),
         From::Token(change) => Change::Token(decode_token_change(change)?),
         From::Leave(leave) => Change::Leave(change::Leave {
@@ -132,12 +132,12 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         }),
         From::Create(whole) => Change::Create(Box::new(change::WholeRoom {
             config: decode_config(whole.config.ok_or_else(|| lacks("a configuration"))?)?,
-            occupant_key: whole.occupant_key.try_into().map_err(|_| lacks("the 32 bytes of a key"))?,
+            occupant_key: whole.occupant_key.try_into().map_err(|_| lacks("a 32-byte key"))?,
             items: whole.items.into_iter().map(decode_item).collect::<Decoded<_>>()?,
             notes_time: whole.notes_time,
         })),
         From::Subject(subject) => {
-            let said = decode_said(subject.said.ok_or_else(|| lacks("what was said"))?);
+            let said = decode_said(subject.said.ok_or_else(|| lacks("the message"))?);
             Change::Subject { said, text: subject.text }
         }
         From::Private(private) => Change::Private(decode_private(private)?),
@@ -180,7 +180,7 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         | From::Resumed(_)
         | From::Session(_)
         | From::User(_) => {
-            return Err(lacks("a change of a room"));
+            return Err(lacks("a room change"));
         }
     })
 }
@@ -232,7 +232,7 @@ fn encode_join(join: &change::Join, level: u32) -> proto::Join {
 fn decode_join(join: proto::Join) -> Decoded<change::Join> {
     let creation = join.creation.map(|creation| {
         let config = decode_config(creation.config.ok_or_else(|| lacks("a configuration"))?)?;
-        let occupant_key = creation.occupant_key.try_into().map_err(|_| lacks("the 32 bytes of a key"))?;
+        let occupant_key = creation.occupant_key.try_into().map_err(|_| lacks("a 32-byte key"))?;
         let locked_until = creation.locked_until_ms.map(Timestamp);
         Ok(Box::new(Creation { config, occupant_key, locked_until, notes_time: creation.notes_time }))
     });
@@ -302,7 +302,7 @@ fn decode_private(private: proto::Private) -> Decoded<change::Private> {
         Ok(proto::MessageKind::Normal) => MessageKind::Normal,
         Ok(proto::MessageKind::Chat) => MessageKind::Chat,
         Ok(proto::MessageKind::Headline) => MessageKind::Headline,
-        Ok(proto::MessageKind::Unspecified) | Err(_) => return Err(lacks("a type of message that is known")),
+        Ok(proto::MessageKind::Unspecified) | Err(_) => return Err(lacks("a known message type")),
     };
     Ok(change::Private {
         from: Nick::from_stored(&private.from),

@@ -57,7 +57,7 @@ pub(crate) fn decode_config(config: proto::RoomConfig) -> Decoded<RoomConfig> {
         Ok(proto::AllowPm::Moderators) => AllowPm::Moderators,
         Ok(proto::AllowPm::Affiliated) => AllowPm::Affiliated,
         Ok(proto::AllowPm::Nobody) => AllowPm::Nobody,
-        Ok(proto::AllowPm::Unspecified) | Err(_) => return Err(lacks("a choice of private messages that is known")),
+        Ok(proto::AllowPm::Unspecified) | Err(_) => return Err(lacks("a known private message policy")),
     };
     Ok(RoomConfig {
         name: config.name,
@@ -110,6 +110,6 @@ pub(super) fn read_role(role: i32) -> Decoded<Role> {
         Ok(proto::Role::Visitor) => Ok(Role::Visitor),
         Ok(proto::Role::Participant) => Ok(Role::Participant),
         Ok(proto::Role::Moderator) => Ok(Role::Moderator),
-        Ok(proto::Role::Unspecified) | Err(_) => Err(lacks("a role that is known")),
+        Ok(proto::Role::Unspecified) | Err(_) => Err(lacks("a known role")),
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn encode_token_change(change: &TokenChange) -> proto::TokenChange {
 
 pub(super) fn decode_token_change(change: proto::TokenChange) -> Decoded<TokenChange> {
     use proto::token_change::Change as From;
-    Ok(match change.change.ok_or_else(|| lacks("a change of tokens"))? {
+    Ok(match change.change.ok_or_else(|| lacks("a token change"))? {
         From::Issued(token) => TokenChange::Issued(decode_token(token)),
         From::Revoked(token) => TokenChange::Revoked(token.into()),
     })

@@ -109,6 +109,6 @@ pub(super) fn decode_affiliation(affiliation: i32) -> Decoded<Affiliation> {
         Ok(proto::Affiliation::Member) => Ok(Affiliation::Member),
         Ok(proto::Affiliation::Admin) => Ok(Affiliation::Admin),
         Ok(proto::Affiliation::Owner) => Ok(Affiliation::Owner),
-        Ok(proto::Affiliation::Unspecified) | Err(_) => Err(lacks("an affiliation that is known")),
+        Ok(proto::Affiliation::Unspecified) | Err(_) => Err(lacks("a known affiliation")),
     }
 }

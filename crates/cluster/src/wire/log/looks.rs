@@ -39,7 +39,7 @@ pub(super) fn encode_hat_change(change: &HatChange) -> proto::HatChange {
 
 pub(super) fn decode_hat_change(change: proto::HatChange) -> Decoded<HatChange> {
     use proto::hat_change::Step as From;
-    let step = match change.step.ok_or_else(|| lacks("a change of hats that is known"))? {
+    let step = match change.step.ok_or_else(|| lacks("a known hat change"))? {
         From::Create(proto::Hat { uri, title, hue }) => HatStep::Create { uri, title, hue },
         From::Destroy(uri) => HatStep::Destroy { uri },
         From::Assign(proto::Wearer { jid, uri }) => HatStep::Assign { jid: BareJid::from_stored(&jid), uri },
