@@ -207,7 +207,9 @@ fn of_one_sender<S: Source>(query: &Query, selection: &Selection, mut wanted: Wa
             if !found.is_empty() {
                 return Ok(Ok(cut(Page { messages: found, complete: false }, wanted.newest, selection.max)));
             }
-            let text = format!("none of {looked_at} messages is from this sender; ask for a shorter time, by start and end");
+            let text = format!(
+                "none of the {looked_at} messages searched is from this sender; narrow the time range with start and end"
+            );
             return Ok(Err(StanzaError::wait(&text)));
         }
     }

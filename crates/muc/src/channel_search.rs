@@ -40,7 +40,7 @@ pub(crate) fn read(search: &Element, x: &Element) -> Result<RoomQuery, StanzaErr
     let (words, places) = (words(&form)?, places(&form)?);
     let searches = places.name || places.description || places.address;
     if !words.is_empty() && !searches {
-        let text = "names, descriptions and addresses are all left out, so there is nothing to search in";
+        let text = "select at least one of names, descriptions and addresses to search in";
         return Err(conflict(&["sinname", "sindescription", "sinaddr"], text));
     }
     let page = page_asked(search.child("set", ns::RSM))?;
@@ -53,17 +53,17 @@ fn words(form: &DataForm) -> Result<Vec<String>, StanzaError> {
     match (is_set(form, "all", false)?, query) {
         (true, "") => return Ok(Vec::new()),
         (true, _) => {
-            return Err(conflict(&["all", "q"], "a search lists all rooms, or those that have certain words, but not both"));
+            return Err(conflict(&["all", "q"], "a search can list all rooms or match search terms, but not both"));
         }
         (false, "") => {
             let error = StanzaError::new(Condition::BadRequest).kind(ErrorKind::Cancel);
-            return Err(error.text("the field q has to say what to search for").detail(condition("no-search-conditions")));
+            return Err(error.text("the field q must contain the search terms").detail(condition("no-search-conditions")));
         }
         (false, _) => {}
     }
     let words = split(query);
     if words.is_empty() || words.len() > WORDS_MAX || query.chars().count() > QUERY_CHARS_MAX {
-        let text = format!("a search takes 1 to {WORDS_MAX} words with {QUERY_CHARS_MAX} characters at most");
+        let text = format!("a search must have 1 to {WORDS_MAX} words and at most {QUERY_CHARS_MAX} characters");
         return Err(StanzaError::new(Condition::BadRequest).text(text).detail(condition("invalid-search-terms")));
     }
     Ok(words)
@@ -94,7 +94,7 @@ fn order(form: &DataForm) -> Result<RoomOrder, StanzaError> {
         BY_OCCUPANTS => Ok(RoomOrder::Occupants),
         BY_ADDRESS => Ok(RoomOrder::Address),
         _ => {
-            let text = format!("rooms cannot be sorted by \"{key}\"; the form has the possible values");
+            let text = format!("rooms cannot be sorted by \"{key}\"; the search form lists the valid values");
             let error = StanzaError::new(Condition::FeatureNotImplemented).kind(ErrorKind::Modify).text(text);
             Err(error.detail(condition("invalid-sort-key")))
         }

@@ -211,7 +211,10 @@ pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataF
         let mut all = known(FIELDS, service).chain(known(NOT_SHOWN, service)).map(|known| known.var);
         let Some(var) = all.find(|var| *var == field.var || short_name(var) == field.var) else {
             let names: Vec<&str> = known(FIELDS, service).map(|known| short_name(known.var)).collect();
-            return Err(FormError::new(&field.var, format!("is no field of a room; there are {}", names.join(", "))));
+            return Err(FormError::new(
+                &field.var,
+                format!("is not a room configuration field; valid fields are {}", names.join(", ")),
+            ));
         };
         field.var = var.to_owned();
         // An empty value stands for none: no item of a list is empty.
@@ -236,7 +239,7 @@ impl RoomConfig {
     pub fn form(&self, service: &Service) -> DataForm {
         let mut form = DataForm::new(FormKind::Form, ns::MUC_ROOMCONFIG);
         form.title = Some("Configuration of this room".to_owned());
-        form.instructions = Some("Fields that you leave out of your answer keep their value.".to_owned());
+        form.instructions = Some("Fields that you omit keep their current value.".to_owned());
         form.fields = known(FIELDS, service).map(|field| self.offered(field, service)).collect();
         form
     }
@@ -284,14 +287,14 @@ pub(crate) fn show_boolean(var: &'static str, label: &str, value: bool) -> Field
 pub(crate) fn text_of(field: &Field, chars_max: usize) -> Result<String, FormError> {
     let text = field.value()?;
     if text.chars().count() > chars_max {
-        return Err(FormError::forbidden(&field.var, format!("takes at most {chars_max} characters")));
+        return Err(FormError::forbidden(&field.var, format!("must have at most {chars_max} characters")));
     }
     Ok(text.to_owned())
 }
 
 /// Reads a number from 0 to `max`.
 pub(crate) fn number_of(field: &Field, max: u32) -> Result<u32, FormError> {
-    let allowed = format!("takes a whole number from 0 to {max}");
+    let allowed = format!("must be an integer from 0 to {max}");
     let text = field.value()?;
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(FormError::new(&field.var, allowed));
@@ -302,5 +305,5 @@ pub(crate) fn number_of(field: &Field, max: u32) -> Result<u32, FormError> {
 
 /// The error for a value that is not among the choices of a list.
 pub(crate) fn unknown_choice(field: &Field, allowed: &str) -> FormError {
-    FormError::new(&field.var, format!("takes one of: {allowed}"))
+    FormError::new(&field.var, format!("must be one of: {allowed}"))
 }

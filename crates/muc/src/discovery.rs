@@ -37,10 +37,14 @@ pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> Reply {
         Stanza::Presence(Presence { kind: PresenceKind::Available, payloads, .. })
             if payloads.iter().any(|x| x.is("x", ns::MUC)) =>
         {
-            stanza.error_reply(&StanzaError::new(Condition::JidMalformed).text("a room has a localpart: room@service/nick"))
+            stanza.error_reply(
+                &StanzaError::new(Condition::JidMalformed).text("a room address needs a localpart: room@service/nick"),
+            )
         }
         Stanza::Message(Message { kind: MessageKind::Error, .. }) | Stanza::Iq(_) | Stanza::Presence(_) => None,
-        Stanza::Message(_) => stanza.error_reply(&StanzaError::new(Condition::ServiceUnavailable).text("messages go to rooms")),
+        Stanza::Message(_) => {
+            stanza.error_reply(&StanzaError::new(Condition::ServiceUnavailable).text("messages must be addressed to a room"))
+        }
     })
 }
 

@@ -115,7 +115,7 @@ pub(crate) fn page_asked(set: Option<&Element>) -> Result<PageRequest, StanzaErr
     if matches!(page.place, Place::Index(index) if index > INDEX_MAX) {
         // XEP-0059 §2.6
         let text =
-            format!("a list of rooms has no index above {INDEX_MAX}; ask for what comes after the last room that you know");
+            format!("the maximum index in a room list is {INDEX_MAX}; page with after and the last room that you received");
         return Err(StanzaError::new(Condition::FeatureNotImplemented).text(text));
     }
     Ok(page)

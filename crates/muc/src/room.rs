@@ -164,7 +164,7 @@ impl Room {
                 if join::is_asked_for(presence) {
                     return join::decide(self, presence, request, context);
                 }
-                Err(Refusal::no_room("§7.2.1: entering takes a presence with the muc element"))
+                Err(Refusal::no_room("§7.2.1: to join, send a presence with the muc element"))
             }
             PresenceKind::Available => presence::decide(self, presence, request, context),
             PresenceKind::Unavailable => Ok(leave::decide(self, presence, request)),
@@ -189,7 +189,7 @@ impl Room {
                 leaves => Ok(leaves),
             },
             (Groupchat, None) => message::decide(self, message, request, context),
-            (Groupchat, Some(_)) => Err(Refusal::bad_request("§7.5: a private message is not of type groupchat")),
+            (Groupchat, Some(_)) => Err(Refusal::bad_request("§7.5: a private message must not be of type groupchat")),
             (_, Some(nick)) => private_message::decide(self, message, &nick, request),
             (_, None) => to_room::decide(self, message, request, context),
         }
@@ -217,7 +217,7 @@ impl Room {
             ("command", ns::COMMANDS) => commands::decide(self, existing, iq, payload, request, context),
             ("ping", ns::PING) => Ok(answer(request, iq.result(None))),
             ("moderations", ns::MODERATION) => audit::decide(existing, iq, request, context),
-            _ => Err(Refusal::service_unavailable("a room does not do that")),
+            _ => Err(Refusal::service_unavailable("the room does not support this request")),
         }
     }
 

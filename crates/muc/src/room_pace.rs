@@ -52,8 +52,8 @@ impl Budget {
     fn rate(self, lines: u64) -> (u64, &'static str) {
         match self {
             Budget::Talk => (lines, "messages"),
-            Budget::Signals => (lines * SIGNALS_PER_LINE, "markers, reactions and the like"),
-            Budget::Presences => (lines * SIGNALS_PER_LINE, "changes of presence or nickname"),
+            Budget::Signals => (lines * SIGNALS_PER_LINE, "markers, reactions and similar messages"),
+            Budget::Presences => (lines * SIGNALS_PER_LINE, "presence or nickname changes"),
             Budget::Declines => (lines.div_ceil(LINES_PER_DECLINE), "declined invitations"),
             Budget::Invitations { .. } => (lines, "invitations"),
             Budget::Mentions { .. } => (lines, "mentions"),
@@ -147,9 +147,9 @@ impl RoomPace {
     pub fn count(&mut self, room: &BareJid, cost: Cost, per_second: u32, now: Timestamp) -> Result<(), StanzaError> {
         let (per_second, what) = cost.budget.rate(u64::from(per_second));
         let levels = self.0.entry(cost.budget).or_default();
-        levels
-            .count(room, cost, per_second, now)
-            .map_err(|wait| StanzaError::wait(format!("this room takes {per_second} {what} a second; try again in {wait} ms")))
+        levels.count(room, cost, per_second, now).map_err(|wait| {
+            StanzaError::wait(format!("this room is limited to {per_second} {what} per second; try again in {wait} ms"))
+        })
     }
 }
 
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(taken(&mut pace, &room, LINE, 5300), 3);
         assert_eq!(
             pace.count(&room, LINE, 10, Timestamp(5300)).unwrap_err().text.unwrap(),
-            "this room takes 10 messages a second; try again in 100 ms"
+            "this room is limited to 10 messages per second; try again in 100 ms"
         );
         assert_eq!(taken(&mut pace, &room, LINE, 60_000), 11);
         assert_eq!(taken(&mut pace, &room, LINE, 1000), 0, "a clock that is set back stops nobody");
@@ -236,7 +236,7 @@ mod tests {
         assert_eq!(taken(&mut pace, &room, LINE, 5000), 11);
         assert_eq!(
             pace.count(&room, SIGNAL, 10, Timestamp(5000)).unwrap_err().text.unwrap(),
-            "this room takes 40 markers, reactions and the like a second; try again in 25 ms"
+            "this room is limited to 40 markers, reactions and similar messages per second; try again in 25 ms"
         );
     }
 

@@ -22,7 +22,7 @@ impl VoicePace {
         self.0.retain(|_, asked| *asked <= now && asked.plus(INTERVAL_MS) > now);
         if let Some(asked) = self.0.get(by) {
             let minutes = (asked.plus(INTERVAL_MS).0 - now.0).div_ceil(60_000);
-            let text = format!("the moderators have your request for voice already; you may ask again in {minutes} min");
+            let text = format!("you have already requested voice; you may ask again in {minutes} min");
             return Err(StanzaError::wait(text));
         }
         if self.0.len() >= REMEMBERED_MAX {

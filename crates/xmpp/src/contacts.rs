@@ -16,11 +16,11 @@ impl Contacts {
     pub fn parse(texts: &[String]) -> Result<Contacts, String> {
         let mut contacts = BTreeMap::<_, Vec<String>>::new();
         for text in texts {
-            let (purpose, uri) = text.split_once('=').ok_or_else(|| format!("\"{text}\" has no ="))?;
+            let (purpose, uri) = text.split_once('=').ok_or_else(|| format!("\"{text}\" is not of the form purpose=URI"))?;
             let known = PURPOSES.into_iter().find(|known| *known == purpose);
-            let known = known.ok_or_else(|| format!("\"{purpose}\" is none of {}", PURPOSES.join(", ")))?;
+            let known = known.ok_or_else(|| format!("\"{purpose}\" is not one of {}", PURPOSES.join(", ")))?;
             if !is_uri(uri) {
-                return Err(format!("\"{uri}\" is no URI; one begins with mailto:, xmpp: or https:"));
+                return Err(format!("\"{uri}\" is not a URI, such as one that starts with mailto:, xmpp: or https:"));
             }
             contacts.entry(known).or_default().push(uri.to_owned());
         }
@@ -81,11 +81,11 @@ mod tests {
     #[test]
     fn what_is_no_address_is_named() {
         for (text, error) in [
-            ("abuse@h", "\"abuse@h\" has no ="),
-            ("boss=mailto:a@h", "\"boss\" is none of abuse, admin, feedback, sales, security, status, support"),
-            ("abuse=abuse@h", "\"abuse@h\" is no URI; one begins with mailto:, xmpp: or https:"),
-            ("abuse=mailto:", "\"mailto:\" is no URI; one begins with mailto:, xmpp: or https:"),
-            ("abuse=mailto:a b", "\"mailto:a b\" is no URI; one begins with mailto:, xmpp: or https:"),
+            ("abuse@h", "\"abuse@h\" is not of the form purpose=URI"),
+            ("boss=mailto:a@h", "\"boss\" is not one of abuse, admin, feedback, sales, security, status, support"),
+            ("abuse=abuse@h", "\"abuse@h\" is not a URI, such as one that starts with mailto:, xmpp: or https:"),
+            ("abuse=mailto:", "\"mailto:\" is not a URI, such as one that starts with mailto:, xmpp: or https:"),
+            ("abuse=mailto:a b", "\"mailto:a b\" is not a URI, such as one that starts with mailto:, xmpp: or https:"),
         ] {
             assert_eq!(parse(&[text]), Err(error.to_owned()));
         }

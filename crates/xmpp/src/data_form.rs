@@ -122,7 +122,7 @@ impl Field {
         match self.values.as_slice() {
             [] => Ok(""),
             [value] => Ok(value),
-            _ => Err(FormError::new(&self.var, "takes one value")),
+            _ => Err(FormError::new(&self.var, "must have only one value")),
         }
     }
 
@@ -131,7 +131,7 @@ impl Field {
         match self.value()? {
             "1" | "true" => Ok(true),
             "0" | "false" | "" => Ok(false),
-            _ => Err(FormError::new(&self.var, "takes 0, 1, false or true")),
+            _ => Err(FormError::new(&self.var, "must be 0, 1, false or true")),
         }
     }
 
@@ -188,7 +188,7 @@ impl DataForm {
     pub fn get(&self, var: &str) -> Result<Option<&Field>, FormError> {
         let mut found = self.fields.iter().filter(|field| field.var == var);
         match (found.next(), found.next()) {
-            (_, Some(_)) => Err(FormError::new(var, "stands twice")),
+            (_, Some(_)) => Err(FormError::new(var, "appears twice")),
             (field, None) => Ok(field),
         }
     }
@@ -309,7 +309,7 @@ mod tests {
     #[test]
     fn only_a_field_that_is_looked_for_must_stand_once() {
         let form = DataForm::parse(&submit(&[("a", &[]), ("b", &["1"]), ("a", &[]), ("", &["2"])])).unwrap();
-        assert_eq!(form.get("a").map_err(|e| e.to_string()), Err("a stands twice".into()));
+        assert_eq!(form.get("a").map_err(|e| e.to_string()), Err("a appears twice".into()));
         assert_eq!(form.get("b").unwrap().unwrap().values, ["1"]);
         assert_eq!(form.get("c"), Ok(None));
     }
@@ -320,8 +320,8 @@ mod tests {
             DataForm::parse(&submit(&[("yes", &["true"]), ("no", &[]), ("what", &["maybe"]), ("two", &["a", "b"])])).unwrap();
         let boolean = |var| form.get(var).unwrap().unwrap().boolean().map_err(|e| e.to_string());
         assert_eq!((boolean("yes"), boolean("no")), (Ok(true), Ok(false)));
-        assert_eq!(boolean("what"), Err("what takes 0, 1, false or true".into()));
-        assert_eq!(boolean("two"), Err("two takes one value".into()));
+        assert_eq!(boolean("what"), Err("what must be 0, 1, false or true".into()));
+        assert_eq!(boolean("two"), Err("two must have only one value".into()));
     }
 
     #[test]

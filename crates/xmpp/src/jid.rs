@@ -41,14 +41,12 @@ fn refused(part: &str, place: &str, is_allowed: impl Fn(&str) -> bool) -> String
     match part.chars().find(|c| !is_allowed(c.encode_utf8(&mut [0; 4]))) {
         Some(c) if stringprep::tables::unassigned_code_point(c) => {
             format!(
-                "{c:?} (U+{:04X}) may not stand {place}, nor may other emoji or characters that are newer than Unicode 3.2",
+                "{c:?} (U+{:04X}) is not allowed {place}, nor are other emoji or characters newer than Unicode 3.2",
                 u32::from(c)
             )
         }
-        Some(c) => format!("{c:?} (U+{:04X}) may not stand {place}", u32::from(c)),
-        None => format!(
-            "letters that are written from right to left may not stand {place} together with others, or with a digit at an end"
-        ),
+        Some(c) => format!("{c:?} (U+{:04X}) is not allowed {place}", u32::from(c)),
+        None => format!("right-to-left letters {place} cannot be mixed with left-to-right letters, or start or end with a digit"),
     }
 }
 
@@ -148,7 +146,7 @@ impl BareJid {
         let jid = Jid::parse(text)?;
         match jid.resource() {
             None => Ok(BareJid(jid)),
-            Some(_) => Err(JidError::new(text, "a resource does not belong here")),
+            Some(_) => Err(JidError::new(text, "it must not have a resource")),
         }
     }
 
@@ -181,7 +179,7 @@ pub struct FullJid(Jid);
 impl FullJid {
     /// Prepares and checks; a missing resource is an error.
     pub fn parse(text: &str) -> Result<FullJid, JidError> {
-        Jid::parse(text)?.to_full().ok_or_else(|| JidError::new(text, "it lacks a resource"))
+        Jid::parse(text)?.to_full().ok_or_else(|| JidError::new(text, "the resource is missing"))
     }
 
     /// An address that [`FullJid::parse`] prepared before it was stored; nothing if it has no resource.

@@ -146,9 +146,9 @@ mod tests {
         };
         assert_eq!(
             text("Ada \u{1f600}"),
-            "\"Ada \u{1f600}\" is not a JID: '\u{1f600}' (U+1F600) may not stand in a nickname or resource, nor may other emoji or characters \
-             that are newer than Unicode 3.2"
+            "\"Ada \u{1f600}\" is not a JID: '\u{1f600}' (U+1F600) is not allowed in a nickname or resource, nor are other \
+             emoji or characters newer than Unicode 3.2"
         );
-        assert!(text("a\u{5d0}").contains("from right to left"), "{}", text("a\u{5d0}"));
+        assert!(text("a\u{5d0}").contains("right-to-left"), "{}", text("a\u{5d0}"));
     }
 }

@@ -109,9 +109,9 @@ enum Limit {
 impl Limit {
     fn text(self, limits: &Limits) -> String {
         match self {
-            Limit::Stanza => format!("a stanza has more than {} bytes", limits.stanza_bytes_max),
+            Limit::Stanza => format!("the stanza exceeds the maximum of {} bytes", limits.stanza_bytes_max),
             Limit::Stream => {
-                format!("more than {} bytes came before authentication", limits.stream_bytes_max.unwrap_or_default())
+                format!("more than {} bytes were sent before authentication", limits.stream_bytes_max.unwrap_or_default())
             }
         }
     }
@@ -264,7 +264,7 @@ impl Parser {
             (TokenKind::StartTag | TokenKind::EmptyTag, Place::Stream | Place::Stanza) => {
                 let name = &text[1..=well_formed::start_tag(text)?];
                 if place == Place::Stream && name == self.stream_name {
-                    return Err(bad_format("a stream has one header"));
+                    return Err(bad_format("duplicate stream header"));
                 }
                 let start = token.bytes.start + 1;
                 self.open.open(start..start + name.len(), self.limits.depth_max)?;
@@ -274,10 +274,10 @@ impl Parser {
             }
             (TokenKind::EndTag, Place::Stanza) => self.open.close(item, well_formed::end_tag(text)?)?,
             (TokenKind::EndTag, Place::Stream) if well_formed::end_tag(text)? == self.stream_name => return Ok(Found::Close),
-            (TokenKind::EndTag, _) => return Err(Fault::malformed(0, "this end tag closes nothing that is open")),
-            (TokenKind::EmptyTag, Place::Prolog) => return Err(bad_format("a stream does not end in its header")),
-            (TokenKind::CData, Place::Prolog) => return Err(Fault::malformed(0, "a stream begins with its header")),
-            (TokenKind::CData, Place::Stream) => return Err(bad_format("text must stand within a stanza")),
+            (TokenKind::EndTag, _) => return Err(Fault::malformed(0, "end tag without a matching start tag")),
+            (TokenKind::EmptyTag, Place::Prolog) => return Err(bad_format("the stream header must not be self-closing")),
+            (TokenKind::CData, Place::Prolog) => return Err(Fault::malformed(0, "the stream must start with a stream header")),
+            (TokenKind::CData, Place::Stream) => return Err(bad_format("text is not allowed outside a stanza")),
         }
         let complete = matches!(token.kind, TokenKind::EmptyTag | TokenKind::EndTag) && self.open.is_empty();
         Ok(if complete { Found::Stanza } else { Found::Piece })

@@ -113,7 +113,7 @@ pub enum PhotoError {
 impl fmt::Display for PhotoError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            PhotoError::Elsewhere => f.write_str("PHOTO has the address of a picture (EXTVAL); send the picture itself (BINVAL)"),
+            PhotoError::Elsewhere => f.write_str("PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)"),
             PhotoError::NotBase64 => f.write_str("the BINVAL of PHOTO is not base64"),
             PhotoError::UnknownFormat => f.write_str("the picture in PHOTO is none of PNG, JPEG, GIF and WebP"),
             PhotoError::OtherFormat { written, is } => {

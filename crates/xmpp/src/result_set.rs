@@ -46,7 +46,7 @@ impl PageRequest {
             (None, Some(before), None) => Place::Before(before),
             (None, None, Some(index)) => Place::Index(index.parse().map_err(|_| bad("index"))?),
             (None, None, None) => Place::Index(0),
-            _ => return Err(bad("after, before and index")),
+            _ => return Err(bad("combination of after, before and index")),
         };
         Ok(PageRequest { place, max: wanted.unwrap_or(max).min(max) })
     }
@@ -93,7 +93,7 @@ pub fn set(ends: Option<(&str, &str)>, index: usize, count: usize) -> Element {
 }
 
 fn bad(what: &str) -> StanzaError {
-    StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(format!("{what} of the result set cannot be understood"))
+    StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(format!("invalid {what} in the result set"))
 }
 
 #[cfg(test)]
@@ -126,8 +126,8 @@ mod tests {
             (&[("max", "2"), ("before", "d")], "bc at 1"),
             (&[("max", "2"), ("index", "4")], "e at 4"),
             (&[("max", "0")], " at -"),
-            (&[("max", "x")], "max of the result set cannot be understood"),
-            (&[("after", "a"), ("before", "b")], "after, before and index of the result set cannot be understood"),
+            (&[("max", "x")], "invalid max in the result set"),
+            (&[("after", "a"), ("before", "b")], "invalid combination of after, before and index in the result set"),
         ] {
             assert_eq!(ask(request), expected, "{request:?}");
         }

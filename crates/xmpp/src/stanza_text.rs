@@ -32,8 +32,8 @@ impl Stanza {
     pub fn from_text(text: &[u8]) -> Result<Stanza, NoStanza> {
         match Stanza::from_element(element(text)?) {
             Ok(stanza) => Ok(stanza),
-            Err(StanzaFault::Unsupported) => Err(NoStanza("another element".to_owned())),
-            Err(StanzaFault::Faulty(_)) => Err(NoStanza("a stanza with a faulty head".to_owned())),
+            Err(StanzaFault::Unsupported) => Err(NoStanza("an element that is not a stanza".to_owned())),
+            Err(StanzaFault::Faulty(_)) => Err(NoStanza("a stanza with invalid attributes".to_owned())),
         }
     }
 }

@@ -224,7 +224,7 @@ impl Stream {
             // These bytes were sent before TLS was up, and after we said that TLS comes next.
             Stage::Waiting(Question::Tls) => return self.end(out),
             Stage::Waiting(_) if unread + bytes.len() > WAITING_BYTES_MAX => {
-                let text = format!("more than {WAITING_BYTES_MAX} bytes came before the last step was answered");
+                let text = format!("more than {WAITING_BYTES_MAX} bytes were sent before the previous step was answered");
                 return self.fail(error(StreamCondition::PolicyViolation, text), out);
             }
             Stage::Waiting(_) | Stage::Header | Stage::Elements => match &mut self.frames {
@@ -320,7 +320,7 @@ impl Stream {
                 Ok(())
             }
             (Event::StreamOpen(_) | Event::Element(_), _) => {
-                Err(error(StreamCondition::BadFormat, "a stream has one header, and it comes first"))
+                Err(error(StreamCondition::BadFormat, "the stream header must come first, and only once"))
             }
         }
     }
@@ -344,7 +344,7 @@ impl Stream {
     fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
         if self.is_inline() && element.namespace() != ns::SASL2 {
             // XEP-0388 §2.4.
-            return Err(error(StreamCondition::PolicyViolation, "nothing else may come while you log in"));
+            return Err(error(StreamCondition::PolicyViolation, "no other element is allowed during authentication"));
         }
         if element.is("starttls", ns::TLS) {
             return self.start_tls(out);
@@ -375,7 +375,7 @@ impl Stream {
             return Ok(());
         }
         if self.parser.unread() > 0 {
-            return Err(error(StreamCondition::PolicyViolation, "nothing may follow <starttls/> until TLS is up"));
+            return Err(error(StreamCondition::PolicyViolation, "no data may follow <starttls/> until TLS is established"));
         }
         out.push(send(&Element::new("proceed", ns::TLS)));
         out.push(Action::StartTls);

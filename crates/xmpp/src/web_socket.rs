@@ -146,7 +146,7 @@ impl Frames {
         let Some((length, rest)) = length else { return Ok(None) };
         let left = bytes_max.saturating_sub(self.message.as_ref().map_or(0, Vec::len));
         if first & !FINAL < CLOSE && length > left as u64 {
-            let text = format!("WebSocket: a message has more than {bytes_max} bytes");
+            let text = format!("WebSocket: the message exceeds the maximum of {bytes_max} bytes");
             return Err(StreamError::new(StreamCondition::PolicyViolation).text(text));
         }
         let Some((mask, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
@@ -159,13 +159,13 @@ impl Frames {
     /// RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2.
     fn check(&self, first: u8, second: u8) -> Result<(), &'static str> {
         match (first & !FINAL, self.message.is_some()) {
-            _ if second & MASKED == 0 => Err("a client masks its frames"),
+            _ if second & MASKED == 0 => Err("client frames must be masked"),
             (TEXT, false) | (CONTINUATION, true) => Ok(()),
-            (TEXT, true) => Err("a message begins within another one"),
-            (CONTINUATION, false) => Err("a frame continues no message"),
+            (TEXT, true) => Err("a new message started before the previous one was complete"),
+            (CONTINUATION, false) => Err("unexpected continuation frame"),
             (CLOSE | PING | PONG, _) if first & FINAL != 0 && second & !MASKED <= SHORT_BYTES_MAX => Ok(()),
-            (CLOSE | PING | PONG, _) => Err("a control frame is whole, and has at most 125 bytes"),
-            _ => Err("only text is understood here, without extensions"),
+            (CLOSE | PING | PONG, _) => Err("a control frame must not be fragmented or exceed 125 bytes"),
+            _ => Err("only text frames without extensions are supported"),
         }
     }
 }
@@ -209,15 +209,15 @@ pub(crate) mod tests {
     fn each_bad_frame_is_named() {
         let long = masked(TEXT, &[b'a'; 70_000]);
         for (bytes, named) in [
-            (frame(TEXT, 1, &[b"a"]), "masks its frames"),
-            ([masked(TEXT, b"a"), masked(0x81, b"b")].concat(), "within another"),
-            (masked(0x80, b"a"), "continues no message"),
-            (masked(PING, b""), "is whole"),
-            (masked(0x89, &[0; 126]), "at most 125"),
+            (frame(TEXT, 1, &[b"a"]), "must be masked"),
+            ([masked(TEXT, b"a"), masked(0x81, b"b")].concat(), "before the previous one"),
+            (masked(0x80, b"a"), "unexpected continuation"),
+            (masked(PING, b""), "must not be fragmented"),
+            (masked(0x89, &[0; 126]), "exceed 125"),
             (masked(0x82, b"a"), "only text"),
             (masked(0xc1, b"a"), "without extensions"),
-            ([&[0x81][..], &[0xff; 9]].concat(), "more than 70000"),
-            ([long, masked(0x80, b"a")].concat(), "more than 70000"),
+            ([&[0x81][..], &[0xff; 9]].concat(), "maximum of 70000"),
+            ([long, masked(0x80, b"a")].concat(), "maximum of 70000"),
         ] {
             assert!(read(&bytes, 1000).unwrap_err().to_string().contains(named), "{named}");
         }

@@ -98,7 +98,10 @@ impl Caller<'_> {
         match COMMANDS.iter().find(|command| command.node == node) {
             None => Err(Refusal::item_not_found("the service has no such command")),
             Some(command) if self.service.is_run_by(self.account) => Ok(command),
-            Some(_) => Err(Refusal::forbidden("this command is for admins who have rights in all rooms").kind(ErrorKind::Cancel)),
+            Some(_) => {
+                Err(Refusal::forbidden("only service admins with rights in all rooms may run this command")
+                    .kind(ErrorKind::Cancel))
+            }
         }
     }
 
@@ -111,7 +114,7 @@ impl Caller<'_> {
 
     fn room(&self, text: &str) -> Result<BareJid, Refusal> {
         let room = Some(address(text)?).filter(|room| room.local().is_some() && room.domain() == self.domain.domain());
-        room.ok_or_else(|| Refusal::bad_request(format!("\"{text}\" is no address of a room of {}", self.domain)))
+        room.ok_or_else(|| Refusal::bad_request(format!("\"{text}\" is not a room address on {}", self.domain)))
     }
 }
 
@@ -142,7 +145,7 @@ impl Command {
                 (read.map_err(|refusal| refusal.specifically("bad-payload", ns::COMMANDS))?, status("completed"))
             }
             (other, _) => {
-                let refusal = Refusal::bad_request("the command takes the actions execute, complete and cancel");
+                let refusal = Refusal::bad_request("the action must be execute, complete or cancel");
                 return Err(refusal.specifically(if other == "prev" { "bad-action" } else { "malformed-action" }, ns::COMMANDS));
             }
         };
@@ -154,14 +157,14 @@ fn destroy_fields() -> Vec<Field> {
     vec![
         blank(FieldKind::JidMulti, "rooms", "Rooms to destroy").required(),
         blank(FieldKind::TextSingle, "reason", "Reason"),
-        blank(FieldKind::JidSingle, "alternate", "Room where the talk goes on"),
+        blank(FieldKind::JidSingle, "alternate", "Alternate room"),
     ]
 }
 
 fn destroy(form: &DataForm, caller: &Caller) -> Result<RoomRequests, Refusal> {
     let rooms = form.get("rooms")?.map(|field| field.values.as_slice()).unwrap_or_default();
     if !(1..=ROOMS_MAX).contains(&rooms.len()) {
-        return Err(Refusal::bad_request(format!("the field \"rooms\" takes 1 to {ROOMS_MAX} addresses")));
+        return Err(Refusal::bad_request(format!("the field \"rooms\" must have 1 to {ROOMS_MAX} addresses")));
     }
     let alternate = optional(form, "alternate")?.as_deref().map(address).transpose()?;
     let end = Destruction { alternate, password: None, reason: optional(form, "reason")?, grave_until: None };
@@ -195,5 +198,5 @@ fn optional(form: &DataForm, var: &str) -> Result<Option<String>, Refusal> {
 }
 
 fn address(text: &str) -> Result<BareJid, Refusal> {
-    BareJid::parse(text).map_err(|error| Refusal::bad_request(format!("\"{text}\" is no bare JID: {error}")))
+    BareJid::parse(text).map_err(|error| Refusal::bad_request(format!("\"{text}\" is not a bare JID: {error}")))
 }

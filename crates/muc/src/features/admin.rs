@@ -74,7 +74,7 @@ pub(crate) fn decide(
         return Ok(answer(request, iq.result(Some(&list(existing, &asker, &items, query.child("set", ns::RSM))?))));
     }
     if items.is_empty() {
-        return Err(bad_item("a set has at least one item"));
+        return Err(bad_item("the request must have at least one item"));
     }
     let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: request.session.jid.clone() };
     let ends = items.iter().map(|item| timed::end_of(item, context)).collect::<Result<Vec<_>, _>>()?;
@@ -121,7 +121,7 @@ fn judge<'a>(
     items: &[(&'a Element, Option<End>)],
 ) -> Result<Moderation, RefusedSet<'a>> {
     if items.len() > ITEMS_MAX {
-        return Err(Refusal::too_much(format!("a set has at most {ITEMS_MAX} items")).into());
+        return Err(Refusal::too_much(format!("the request may have at most {ITEMS_MAX} items")).into());
     }
     let mut folded = room.clone();
     let mut moderation = Moderation { actor: Some(actor), items: Vec::new(), is_noted: true };
@@ -150,12 +150,12 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
     // A room from an older version may be above the limit. Its admins can do all that does not make the list longer.
     if size(after) > AFFILIATES_MAX.max(size(before)) {
-        return Err(Refusal::not_acceptable(format!("a room has at most {AFFILIATES_MAX} affiliates; remove some first")));
+        return Err(Refusal::not_acceptable(format!("a room may have at most {AFFILIATES_MAX} affiliations; remove some first")));
     }
     let bytes = |room: Option<&Existing>| room.map_or(0, |existing| existing.index.bytes);
     if size(after) > AFFILIATES_ANY_LENGTH && bytes(after) > AFFILIATES_BYTES_MAX.max(bytes(before)) {
         return Err(Refusal::not_acceptable(
-            "the addresses, nicks and reasons of this room's affiliates are too long together; remove some first",
+            "this room's affiliation lists have reached their maximum total size; remove some entries first",
         ));
     }
     // A room may have lost its owners in another way, such as the deletion of an account. Its admins can still moderate it.
@@ -174,7 +174,7 @@ pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Re
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if existing.affiliates.size() + members > (if is_long { AFFILIATES_ANY_LENGTH } else { AFFILIATES_MAX }) - AFFILIATES_RESERVE
     {
-        return Err(Refusal::not_acceptable("this room has so many affiliates that only its admins can add more"));
+        return Err(Refusal::not_acceptable("this room's affiliation lists are so large that only its admins can add entries"));
     }
     Ok(())
 }
@@ -187,11 +187,11 @@ fn bad_item(text: impl Into<std::borrow::Cow<'static, str>>) -> Refusal {
 fn decide_item(existing: &Existing, asker: &Asker, item: &Element, end: Option<End>) -> Result<Item, Refusal> {
     let mut decided = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
-            let role = Role::parse(role).ok_or_else(|| Refusal::bad_request(format!("\"{role}\" is no role")))?;
+            let role = Role::parse(role).ok_or_else(|| Refusal::bad_request(format!("unknown role \"{role}\"")))?;
             role_change::decide(existing, asker, item, role)?
         }
         (None, Some(affiliation)) => affiliation_change::decide(existing, asker, item, parse_affiliation(affiliation)?)?,
-        _ => return Err(bad_item("an item has either a role or an affiliation")),
+        _ => return Err(bad_item("an item must have either a role or an affiliation")),
     };
     if let Some(end) = end {
         timed::limit(existing, &mut decided, end)?;
@@ -200,9 +200,8 @@ fn decide_item(existing: &Existing, asker: &Asker, item: &Element, end: Option<E
 }
 
 fn parse_affiliation(text: &str) -> Result<Affiliation, Refusal> {
-    Affiliation::parse(text).ok_or_else(|| {
-        Refusal::bad_request(format!("\"{text}\" is no affiliation; there are owner, admin, member, outcast and none"))
-    })
+    Affiliation::parse(text)
+        .ok_or_else(|| Refusal::bad_request(format!("unknown affiliation \"{text}\"; use owner, admin, member, outcast or none")))
 }
 
 /// The reason that is given in an item.
@@ -215,7 +214,7 @@ pub(crate) fn reason(item: &Element) -> Result<Option<String>, Refusal> {
 /// Refuses a reason that is too long.
 pub(crate) fn check_reason(reason: &str) -> Result<(), Refusal> {
     if reason.chars().count() > REASON_CHARS_MAX {
-        return Err(Refusal::too_much(format!("a reason has at most {REASON_CHARS_MAX} characters")));
+        return Err(Refusal::too_much(format!("a reason may have at most {REASON_CHARS_MAX} characters")));
     }
     Ok(())
 }
@@ -227,14 +226,14 @@ pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
 
 /// A client that limits the size of a stanza can ask for a list of affiliates in pages, by a `set` (XEP-0059).
 fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
-    let [item] = items else { return Err(bad_item("a list is asked for by exactly one item")) };
+    let [item] = items else { return Err(bad_item("a list request must have exactly one item")) };
     let listed = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
             let role = Role::parse(role).filter(|role| *role != Role::None);
-            role_change::list(existing, asker, role.ok_or_else(|| Refusal::bad_request("there is no list of that role"))?)?
+            role_change::list(existing, asker, role.ok_or_else(|| Refusal::bad_request("that role cannot be listed"))?)?
         }
         (None, Some(affiliation)) => affiliation_change::list(existing, asker, parse_affiliation(affiliation)?)?,
-        _ => return Err(bad_item("an item has either a role or an affiliation")),
+        _ => return Err(bad_item("an item must have either a role or an affiliation")),
     };
     let query = Element::new("query", ns::MUC_ADMIN);
     if set.is_none() || item.attribute("role").is_some() {

@@ -36,10 +36,10 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
 
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
     if *jid == asker.jid {
-        return Err(Refusal::conflict("§9.1: nobody may ban itself"));
+        return Err(Refusal::conflict("§9.1: you cannot ban yourself"));
     }
     if asker.service.is_run_by(jid) {
-        return Err(Refusal::not_allowed("§9.1: this is an admin of the service, who may enter every room"));
+        return Err(Refusal::not_allowed("§9.1: this user is a service admin, who may join every room"));
     }
     Ok(())
 }
@@ -86,9 +86,8 @@ fn target(existing: &Existing, item: &Element) -> Result<BareJid, Refusal> {
         // §10.3: a full JID stands for its bare one.
         return Jid::parse(jid).map(|jid| jid.to_bare()).map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()));
     }
-    let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("an item names a jid or a nick"))?;
-    let occupant =
-        existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("nobody of that nickname is in the room"))?;
+    let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("an item must have a jid or a nick"))?;
+    let occupant = existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
     Ok(occupant.jid.clone())
 }
 
@@ -121,11 +120,11 @@ fn nick_after(
     }
     let Some(nick) = admin::nick(item)?.map(|nick| nick.as_read()) else { return Ok(None) };
     if nickname::is_reserved_for_others(existing, jid, &nick) {
-        return Err(Refusal::conflict("§9.5: this nickname is reserved for somebody else"));
+        return Err(Refusal::conflict("§9.5: this nickname is reserved by another user"));
     }
     let bearer = nickname::other_bearer(existing, jid, &nick);
     if bearer.is_some_and(|bearer| existing.authority(&bearer.jid, asker.service) > asker.authority) {
-        return Err(Refusal::not_allowed("§8.2: the bearer of this nickname has a higher affiliation"));
+        return Err(Refusal::not_allowed("§8.2: the user with this nickname has a higher affiliation"));
     }
     Ok(Some(nick))
 }
@@ -142,10 +141,10 @@ pub(crate) fn may_read(config: &RoomConfig, rank: Affiliation, role: Role, list:
 /// The list of all accounts and domains with an affiliation.
 pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation) -> Result<Vec<Element>, Refusal> {
     if affiliation == Affiliation::None {
-        return Err(Refusal::bad_request("there is no list of those without an affiliation"));
+        return Err(Refusal::bad_request("users without an affiliation cannot be listed"));
     }
     if !may_read(&existing.config, asker.authority, asker.role(), affiliation) {
-        return Err(Refusal::forbidden("§9: this list is not for you"));
+        return Err(Refusal::forbidden("§9: you are not allowed to read this list"));
     }
     let item = |(jid, affiliate): (&BareJid, &Arc<Affiliate>)| {
         let reason = affiliate.reason.as_deref().map(|reason| Element::new("reason", ns::MUC_ADMIN).with_text(reason));

@@ -28,7 +28,7 @@ pub(crate) fn decide(
     by_service::check_level(context)?;
     let id = asked.attribute("id").filter(|id| !id.is_empty());
     if id.is_some_and(|id| id.len() > ID_BYTES_MAX) {
-        return Err(Refusal::too_much(format!("the id of a message has at most {ID_BYTES_MAX} bytes")));
+        return Err(Refusal::too_much(format!("a message id may have at most {ID_BYTES_MAX} bytes")));
     }
     if id.is_some_and(|id| existing.announced.iter().any(|said| said == id)) {
         return Ok(answer(request, iq.result(None)));

@@ -44,7 +44,11 @@ pub(crate) fn decide(
         ("metadata", IqKind::Get) => Asked::Metadata,
         ("query", IqKind::Get) => return Ok(answer(request, iq.result(Some(&offered())))),
         ("query", IqKind::Set) => Asked::Messages(Box::new(selection(payload)?)),
-        _ => return Err(Refusal::bad_request("an archive is asked by a set with a query, or by a get for its metadata")),
+        _ => {
+            return Err(Refusal::bad_request(
+                "an archive request must be an IQ set with a query, or an IQ get for the form or metadata",
+            ));
+        }
     };
     let jid = request.session.jid.to_bare();
     let is_admin = existing.authority(&jid, &context.service) >= Affiliation::Admin;
@@ -75,7 +79,7 @@ fn check_may_read(room: &Room, existing: &Existing, request: &Request, context: 
             Err(Refusal::forbidden("only members may read the archive of this room"))
         }
         Affiliation::None if !is_in && existing.config.secret.is_some() => {
-            Err(Refusal::forbidden("this room has a password: enter it, and then read its archive"))
+            Err(Refusal::forbidden("this room is password-protected: join it before you read its archive"))
         }
         _ => Ok(()),
     }
@@ -83,7 +87,7 @@ fn check_may_read(room: &Room, existing: &Existing, request: &Request, context: 
 
 /// The fields of a query that take one value.
 const FILTERS: [(&str, FieldKind, &str); 5] = [
-    ("with", FieldKind::JidSingle, "Only messages of this sender"),
+    ("with", FieldKind::JidSingle, "Only messages from this sender"),
     ("start", FieldKind::TextSingle, "Not before this time"),
     ("end", FieldKind::TextSingle, "Not after this time"),
     ("before-id", FieldKind::TextSingle, "Only before the message with this id"),
@@ -107,7 +111,7 @@ fn selection(query: &Element) -> Result<Selection, Refusal> {
     let is_unknown =
         |field: &&Field| field.var != "FORM_TYPE" && field.var != "ids" && FILTERS.iter().all(|(var, ..)| *var != field.var);
     if let Some(unknown) = form.iter().flat_map(|form| &form.fields).find(is_unknown) {
-        return Err(Refusal::new(Condition::FeatureNotImplemented, format!("an archive has no filter {:?}", unknown.var)));
+        return Err(Refusal::new(Condition::FeatureNotImplemented, format!("unknown archive filter {:?}", unknown.var)));
     }
     let field = |var: &str| match &form {
         Some(form) => form.get(var),
@@ -119,7 +123,7 @@ fn selection(query: &Element) -> Result<Selection, Refusal> {
     };
     let time = |var: &str| -> Result<Option<Timestamp>, FormError> {
         let read = |text: String| {
-            Timestamp::parse(&text).ok_or_else(|| FormError::new(var, "takes a time such as 2026-01-31T14:05:09Z"))
+            Timestamp::parse(&text).ok_or_else(|| FormError::new(var, "must be a timestamp such as 2026-01-31T14:05:09Z"))
         };
         text(var)?.map(read).transpose()
     };
@@ -127,7 +131,7 @@ fn selection(query: &Element) -> Result<Selection, Refusal> {
         text("with")?.map(|with| Jid::parse(&with).map_err(|cause| FormError::new("with", cause.to_string()))).transpose()?;
     let ids: Vec<String> = field("ids")?.map(|field| field.values.clone()).unwrap_or_default();
     if ids.len() > PAGE_MAX {
-        return Err(FormError::forbidden("ids", format!("takes at most {PAGE_MAX} ids")).into());
+        return Err(FormError::forbidden("ids", format!("must have at most {PAGE_MAX} ids")).into());
     }
     let (max, page) = page(query.child("set", ns::RSM))?;
     Ok(Selection {
@@ -148,16 +152,16 @@ fn selection(query: &Element) -> Result<Selection, Refusal> {
 fn page(set: Option<&Element>) -> Result<(usize, Place), Refusal> {
     let text = |name| set.and_then(|set| set.child(name, ns::RSM)).map(Element::text);
     let max = text("max").map(|max| max.trim().parse::<usize>());
-    let max = max.transpose().map_err(|_| Refusal::bad_request("max of the result set is no number"))?;
+    let max = max.transpose().map_err(|_| Refusal::bad_request("max in the result set is not a number"))?;
     if text("index").is_some() {
         return Err(Refusal::new(
             Condition::FeatureNotImplemented,
-            "an archive is not read by numbers: use before and after with ids",
+            "paging by index is not supported: use before or after with a message id",
         ));
     }
     let place = match (text("after"), text("before")) {
         (Some(_), Some(_)) => {
-            return Err(Refusal::bad_request("before and after of the result set stand together; use before-id and after-id"));
+            return Err(Refusal::bad_request("before and after cannot be combined in a result set; use before-id and after-id"));
         }
         (Some(after), None) if after.is_empty() => Place::First,
         (Some(after), None) => Place::After(after),

@@ -49,10 +49,10 @@ pub enum Given {
 
 pub(crate) fn decide(existing: &Existing, iq: &Iq, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
     if iq.kind != IqKind::Get {
-        return Err(Refusal::bad_request("the list of moderations can only be read"));
+        return Err(Refusal::bad_request("the moderation log is read-only"));
     }
     if existing.authority(&request.session.jid.to_bare(), &context.service) < Affiliation::Admin {
-        return Err(Refusal::forbidden("only admins and owners may read who moderated what"));
+        return Err(Refusal::forbidden("only admins and owners may read the moderation log"));
     }
     let list = Element::new("moderations", ns::MODERATION).with_children(existing.moderated.iter().map(|one| one.to_element()));
     Ok(answer(request, iq.result(Some(&list))))

@@ -68,7 +68,7 @@ fn read(vcard: &Element) -> Result<Option<VCard>, Refusal> {
             kept.push(child.clone());
         } else if let Some(photo) = Photo::read(child)? {
             if hashes.len() == PICTURES_MAX {
-                return Err(Refusal::too_much(format!("a room has at most {PICTURES_MAX} pictures; send fewer")));
+                return Err(Refusal::too_much(format!("a room may have at most {PICTURES_MAX} pictures; send fewer")));
             }
             pictures += photo.size();
             hashes.push(photo.hash());
@@ -76,11 +76,11 @@ fn read(vcard: &Element) -> Result<Option<VCard>, Refusal> {
         }
     }
     if pictures > PICTURES_BYTES_MAX {
-        let text = format!("the picture has {pictures} bytes, and a room keeps at most {PICTURES_BYTES_MAX}; send a smaller one");
+        let text = format!("the picture has {pictures} bytes; the maximum is {PICTURES_BYTES_MAX}. Send a smaller one");
         return Err(Refusal::too_much(text));
     }
     if bytes > TEXT_BYTES_MAX {
-        let text = format!("the vCard has {bytes} bytes beside the picture, and a room keeps at most {TEXT_BYTES_MAX}");
+        let text = format!("the vCard has {bytes} bytes without the picture; the maximum is {TEXT_BYTES_MAX}");
         return Err(Refusal::too_much(text));
     }
     let is_empty = kept.children().next().is_none();

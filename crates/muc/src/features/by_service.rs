@@ -26,7 +26,7 @@ pub(crate) fn decide(room: &Room, iq: &Iq, asked: &Element, request: &Request, c
         "say" => announcement::decide(existing, iq, asked, request, context),
         "invite" => invitation::decide(room, existing, iq, asked, request, context),
         "destroy" => idle::destroy(room, asked, context),
-        _ => Err(Refusal::service_unavailable("a room does not do that")),
+        _ => Err(Refusal::service_unavailable("the room does not support this request")),
     }
 }
 

@@ -17,7 +17,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     since: 1,
     show: |config| {
         let value = if config.max_users == 0 { "none".to_owned() } else { config.max_users.to_string() };
-        let field = Field::new(FieldKind::ListSingle, VAR, &value).label("How many may be in the room");
+        let field = Field::new(FieldKind::ListSingle, VAR, &value).label("Maximum number of occupants");
         let mut numbers: Vec<u32> = CHOICES.to_vec();
         if config.max_users != 0 && !numbers.contains(&config.max_users) {
             numbers.push(config.max_users);
@@ -46,7 +46,7 @@ pub(crate) fn check(existing: &Existing, jid: &BareJid, nick: &Nick, service: &S
         max => max.min(service.occupants_max),
     };
     if existing.occupants.size() >= max as usize {
-        return Err(join::full("§7.2.9: the room is full; try again when somebody has left"));
+        return Err(join::full("§7.2.9: the room is full; try again later"));
     }
     Ok(())
 }

@@ -71,7 +71,7 @@ fn find(node: &str, asker: &Asker) -> Result<&'static Command, Refusal> {
     let known = COMMANDS.iter().find(|command| command.node == node && command.since <= asker.service.feature_level);
     let command = known.ok_or_else(|| Refusal::item_not_found("the room has no such command"))?;
     if command.for_whom > asker.authority {
-        return Err(Refusal::forbidden("this command is for people of a higher affiliation").kind(ErrorKind::Cancel));
+        return Err(Refusal::forbidden("this command requires a higher affiliation").kind(ErrorKind::Cancel));
     }
     Ok(command)
 }
@@ -85,10 +85,10 @@ pub(crate) fn decide(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if iq.kind != IqKind::Set {
-        return Err(Refusal::bad_request("a command is run by a set"));
+        return Err(Refusal::bad_request("a command must be sent in an IQ set"));
     }
     let asker = admin::asker(room, existing, request, &context.service);
-    let node = asked.attribute("node").ok_or_else(|| Refusal::bad_request("the command is not named (node)"))?;
+    let node = asked.attribute("node").ok_or_else(|| Refusal::bad_request("the command has no node attribute"))?;
     let command = find(node, &asker)?;
     let execution = Execution { node: node.to_owned(), session_id: session_id(existing, asked, request)? };
     if is_cancelled(asked)? {
@@ -118,11 +118,9 @@ fn is_cancelled(asked: &Element) -> Result<bool, Refusal> {
     match asked.attribute("action") {
         None | Some("execute" | "complete" | "next") => Ok(false),
         Some("cancel") => Ok(true),
-        Some("prev") => {
-            Err(Refusal::bad_request("the command has no step before this one").specifically("bad-action", ns::COMMANDS))
-        }
+        Some("prev") => Err(Refusal::bad_request("the command has no previous step").specifically("bad-action", ns::COMMANDS)),
         Some(other) => {
-            let text = format!("\"{other}\" is no action; there are execute, complete, next, prev and cancel");
+            let text = format!("unknown action \"{other}\"; use execute, complete, next, prev or cancel");
             Err(Refusal::bad_request(text).specifically("malformed-action", ns::COMMANDS))
         }
     }
@@ -140,7 +138,7 @@ fn bad_payload(refusal: Refusal) -> Refusal {
 fn session_id(existing: &Existing, asked: &Element, request: &Request) -> Result<String, Refusal> {
     match asked.attribute("sessionid").filter(|id| !id.is_empty()) {
         Some(id) if id.chars().count() > SESSION_ID_CHARS_MAX => {
-            let text = format!("a sessionid has at most {SESSION_ID_CHARS_MAX} characters");
+            let text = format!("a sessionid may have at most {SESSION_ID_CHARS_MAX} characters");
             Err(Refusal::bad_request(text).specifically("bad-sessionid", ns::COMMANDS))
         }
         Some(id) => Ok(id.to_owned()),

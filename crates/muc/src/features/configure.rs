@@ -38,7 +38,7 @@ pub(crate) const NAME: ConfigField = ConfigField {
     set: |config, field, _| {
         config.name = text_of(field, NAME_CHARS_MAX)?;
         if config.name.chars().any(char::is_control) {
-            return Err(FormError::forbidden(NAME_VAR, "takes a single line"));
+            return Err(FormError::forbidden(NAME_VAR, "must be a single line"));
         }
         Ok(())
     },
@@ -67,7 +67,7 @@ pub(crate) const LANG: ConfigField = ConfigField {
 pub(crate) const PERSISTENT: ConfigField = ConfigField {
     var: PERSISTENT_VAR,
     since: 1,
-    show: |config| show_boolean(PERSISTENT_VAR, "The room stays when everybody has left", config.persistent),
+    show: |config| show_boolean(PERSISTENT_VAR, "Persistent room (stays when the last occupant leaves)", config.persistent),
     set: |config, field, _| {
         config.persistent = field.boolean()?;
         Ok(())
@@ -77,7 +77,7 @@ pub(crate) const PERSISTENT: ConfigField = ConfigField {
 pub(crate) const PUBLIC: ConfigField = ConfigField {
     var: PUBLIC_VAR,
     since: 1,
-    show: |config| show_boolean(PUBLIC_VAR, "The room is listed", config.public),
+    show: |config| show_boolean(PUBLIC_VAR, "List the room publicly", config.public),
     set: |config, field, _| {
         config.public = field.boolean()?;
         Ok(())
@@ -87,7 +87,7 @@ pub(crate) const PUBLIC: ConfigField = ConfigField {
 pub(crate) const MODERATED: ConfigField = ConfigField {
     var: MODERATED_VAR,
     since: 1,
-    show: |config| show_boolean(MODERATED_VAR, "Newcomers need to be given voice", config.moderated),
+    show: |config| show_boolean(MODERATED_VAR, "New occupants need voice to speak", config.moderated),
     set: |config, field, _| {
         config.moderated = field.boolean()?;
         Ok(())
@@ -97,7 +97,7 @@ pub(crate) const MODERATED: ConfigField = ConfigField {
 pub(crate) const ARCHIVING: ConfigField = ConfigField {
     var: ARCHIVING_VAR,
     since: 1,
-    show: |config| show_boolean(ARCHIVING_VAR, "What is said is archived", config.archiving),
+    show: |config| show_boolean(ARCHIVING_VAR, "Archive messages", config.archiving),
     set: |config, field, _| {
         config.archiving = field.boolean()?;
         Ok(())
@@ -109,10 +109,10 @@ pub(crate) const ARCHIVING: ConfigField = ConfigField {
 pub(crate) const LOGGING: ConfigField = ConfigField {
     var: LOGGING_VAR,
     since: 1,
-    show: |_| show_boolean(LOGGING_VAR, "What is said is logged publicly", false),
+    show: |_| show_boolean(LOGGING_VAR, "Log messages publicly", false),
     set: |_, field, _| match field.boolean()? {
         false => Ok(()),
-        true => Err(FormError::forbidden(LOGGING_VAR, "takes 0: this service keeps no public logs")),
+        true => Err(FormError::forbidden(LOGGING_VAR, "must be 0: this service keeps no public logs")),
     },
 };
 
@@ -168,10 +168,10 @@ fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>,
 fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Service) -> Result<(), FormError> {
     let is_admin = || service.admins.contains(owner);
     if service.persistence_restricted && new.persistent && !old.persistent && !is_admin() {
-        return Err(FormError::forbidden(PERSISTENT_VAR, "takes 0: only admins of the service may make a room persistent"));
+        return Err(FormError::forbidden(PERSISTENT_VAR, "must be 0: only service admins may make a room persistent"));
     }
     if service.publicity_restricted && new.public && !old.public && !is_admin() {
-        return Err(FormError::forbidden(PUBLIC_VAR, "takes 0: only admins of the service may put a room into the public list"));
+        return Err(FormError::forbidden(PUBLIC_VAR, "must be 0: only service admins may list a room publicly"));
     }
     Ok(())
 }

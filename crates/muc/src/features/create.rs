@@ -19,14 +19,14 @@ use crate::room::{Existing, Outcome, Room};
 pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, context: &Context) -> Result<Join, Refusal> {
     let service = &context.service;
     if service.creation_restricted && !service.admins.contains(&seat.session.jid.to_bare()) {
-        return Err(Refusal::not_allowed("§10.1.1: only admins of the service may create rooms").by(By::Service));
+        return Err(Refusal::not_allowed("§10.1.1: only service admins may create rooms").by(By::Service));
     }
     check_not_full(context)?;
     // If the creator enters with a password, the room has this password from the start.
     let secret = password::given(stanza).filter(|secret| !secret.is_empty());
     if secret.as_ref().is_some_and(|secret| secret.chars().count() > password::SECRET_CHARS_MAX) {
         return Err(
-            Refusal::too_much(format!("a password has at most {} characters", password::SECRET_CHARS_MAX)).by(By::Service)
+            Refusal::too_much(format!("a password may have at most {} characters", password::SECRET_CHARS_MAX)).by(By::Service)
         );
     }
     let lang = stanza.head.lang.as_deref().unwrap_or_default().to_owned();
@@ -49,7 +49,7 @@ fn first_config(room: &Room, context: &Context) -> RoomConfig {
 
 fn check_not_full(context: &Context) -> Result<(), Refusal> {
     if context.rooms_full {
-        let text = "the service has all the rooms that it may have; try again later";
+        let text = "the service has reached its maximum number of rooms; try again later";
         return Err(Refusal::new(Condition::ResourceConstraint, text).kind(ErrorKind::Wait).by(By::Service));
     }
     Ok(())
@@ -65,7 +65,7 @@ fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
 pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     if !room.is_absent() {
-        return Err(Refusal::conflict("there is such a room already"));
+        return Err(Refusal::conflict("the room already exists"));
     }
     check_not_full(context)?;
     let service = &context.service;
@@ -73,9 +73,7 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &Request, cont
     let form = fully_named(DataForm::submitted(form, ns::MUC_ROOMCONFIG)?, service)?;
     let config = RoomConfig { persistent: true, ..first_config(room, context) }.with(&form, service)?;
     if !config.persistent {
-        return Err(Refusal::not_acceptable(
-            "a room that begins without occupants has to be persistent, or it would end at once",
-        ));
+        return Err(Refusal::not_acceptable("a room that is created without occupants must be persistent"));
     }
     let occupant_key = occupant_key(room, context);
     let mut draft = room.clone();

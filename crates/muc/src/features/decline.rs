@@ -26,7 +26,7 @@ pub(crate) fn decide(
         }
         _ => {}
     }
-    let to = decline.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: a decline names the inviter in `to`"))?;
+    let to = decline.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: a decline must name the inviter in `to`"))?;
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     let reason = decline.child("reason", ns::MUC_USER).map(Element::text);
     admin::check_reason(reason.as_deref().unwrap_or_default())?;

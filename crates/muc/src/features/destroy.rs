@@ -31,7 +31,7 @@ pub(crate) fn decide(existing: &Existing, element: &Element, context: &Context) 
 fn bounded(text: Option<String>) -> Result<Option<String>, Refusal> {
     match text {
         Some(text) if text.chars().count() > TEXT_CHARS_MAX => {
-            Err(Refusal::too_much(format!("a reason or a password has at most {TEXT_CHARS_MAX} characters")))
+            Err(Refusal::too_much(format!("a reason or a password may have at most {TEXT_CHARS_MAX} characters")))
         }
         text => Ok(text),
     }

@@ -19,7 +19,7 @@ const OCCUPANTS_VAR: &str = "muc#roomconfig_showoccupants";
 pub(crate) const OCCUPANTS: ConfigField = ConfigField {
     var: OCCUPANTS_VAR,
     since: 4,
-    show: |config| show_boolean(OCCUPANTS_VAR, "People outside may see who is in the room", config.shows_occupants),
+    show: |config| show_boolean(OCCUPANTS_VAR, "Non-occupants may see who is in the room", config.shows_occupants),
     set: |config, field, _| {
         config.shows_occupants = field.boolean()?;
         Ok(())
@@ -41,7 +41,7 @@ pub(crate) fn info(
         Some(node) => {
             let of_command = commands::info(node, &admin::asker(room, existing, request, &context.service));
             // §18.1.1: to a client that asks which traffic the room lets pass, exactly this error means all traffic.
-            of_command.ok_or_else(|| Refusal::service_unavailable("a room has no such node"))??
+            of_command.ok_or_else(|| Refusal::service_unavailable("the room has no such node"))??
         }
     };
     Ok(answer(request, iq.result(Some(&payload))))
@@ -51,7 +51,7 @@ pub(crate) fn info(
 pub(crate) fn check_occupant(iq: &Iq, is_occupant: bool) -> Result<(), Refusal> {
     let is_discovery = iq.payload().is_some_and(|query| matches!(query.namespace(), ns::DISCO_INFO | ns::DISCO_ITEMS));
     if is_discovery && iq.is_request() && !is_occupant {
-        return Err(Refusal::bad_request("§6.6: only occupants may ask what another occupant can do"));
+        return Err(Refusal::bad_request("§6.6: only occupants may query another occupant's features"));
     }
     Ok(())
 }
@@ -70,7 +70,7 @@ pub(crate) fn items(
     let items = match query.attribute("node") {
         None => occupants(room, existing, query)?,
         Some(ns::COMMANDS) => commands::items(room, &admin::asker(room, existing, request, &context.service)),
-        Some(_) => return Err(Refusal::service_unavailable("a room has no such node")),
+        Some(_) => return Err(Refusal::service_unavailable("the room has no such node")),
     };
     Ok(answer(request, iq.result(Some(&items))))
 }
@@ -87,7 +87,7 @@ fn occupants(room: &Room, existing: &Existing, query: &Element) -> Result<Elemen
 }
 
 fn check_get(iq: &Iq) -> Result<(), Refusal> {
-    if iq.kind == IqKind::Get { Ok(()) } else { Err(Refusal::bad_request("discovery is asked for by a get")) }
+    if iq.kind == IqKind::Get { Ok(()) } else { Err(Refusal::bad_request("a service discovery request must be an IQ get")) }
 }
 
 /// The nick that the client has registered, not the one that it uses now.

@@ -90,17 +90,17 @@ fn create(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
         let text = |var, label| Field { values: Vec::new(), ..Field::new(FieldKind::TextSingle, var, "") }.label(label);
         let fields = vec![
             text(TITLE, "Title").required(),
-            text(URI, "URI, which names the hat for programs").required(),
+            text(URI, "URI that identifies the hat").required(),
             text(HUE, "Colour: an angle from 0 to 360 degrees"),
         ];
-        return Ok(asked("Create or change a hat", "If there is a hat of this URI, it gets the new title and colour.", fields));
+        return Ok(asked("Create or change a hat", "If a hat with this URI exists, its title and colour are updated.", fields));
     };
     let (uri, title, hue) = (uri(form)?, title(form)?, hue(form)?);
     let hats = &call.existing.hats;
     match hats.get(&uri) {
         Some(hat) if hat.title == title && hat.hue == hue => return Ok(Step::Nothing),
         None if hats.size() >= HATS_MAX => {
-            return Err(Refusal::too_much(format!("a room has at most {HATS_MAX} hats; destroy one first")));
+            return Err(Refusal::too_much(format!("a room may have at most {HATS_MAX} hats; destroy one first")));
         }
         _ => {}
     }
@@ -109,7 +109,7 @@ fn create(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
 
 fn destroy(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
     let Some(form) = form else {
-        return Ok(asked("Destroy a hat", "Nobody wears it afterwards.", vec![choice(call)?]));
+        return Ok(asked("Destroy a hat", "The hat is removed from all users.", vec![choice(call)?]));
     };
     let (uri, _) = known(call, form)?;
     Ok(logged(call, HatStep::Destroy { uri: uri.clone() }))
@@ -129,10 +129,10 @@ fn assign(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
         return Ok(Step::Nothing);
     }
     if hat.wearers.len() >= WEARERS_MAX {
-        return Err(Refusal::too_much(format!("at most {WEARERS_MAX} people wear the same hat")));
+        return Err(Refusal::too_much(format!("at most {WEARERS_MAX} users may wear the same hat")));
     }
     if call.existing.hats.values().filter(|hat| hat.wearers.contains(&jid)).count() >= WORN_MAX {
-        return Err(Refusal::too_much(format!("{jid} wears {WORN_MAX} hats, and nobody may wear more; take one first")));
+        return Err(Refusal::too_much(format!("{jid} already wears the maximum of {WORN_MAX} hats; remove one first")));
     }
     Ok(logged(call, HatStep::Assign { jid, uri: uri.clone() }))
 }
@@ -199,7 +199,7 @@ fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
     let jid = BareJid::parse(needed(form, JID)?.value()?.trim());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, format!("{JID}: {cause}")))?;
     if jid.local().is_none() {
-        return Err(Refusal::new(Condition::JidMalformed, format!("{JID}: a domain wears no hats; name a person")));
+        return Err(Refusal::new(Condition::JidMalformed, format!("{JID}: a hat cannot be assigned to a domain; name a user")));
     }
     Ok(jid)
 }
@@ -207,7 +207,7 @@ fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
 fn title(form: &DataForm) -> Result<String, FormError> {
     let title = text_of(needed(form, TITLE)?, TITLE_CHARS_MAX)?;
     if title.chars().any(char::is_control) {
-        return Err(FormError::forbidden(TITLE, "takes a single line"));
+        return Err(FormError::forbidden(TITLE, "must be a single line"));
     }
     Ok(title)
 }
@@ -216,7 +216,7 @@ fn uri(form: &DataForm) -> Result<String, FormError> {
     let uri = text_of(needed(form, URI)?, URI_CHARS_MAX)?;
     let has_scheme = uri.split_once(':').is_some_and(|(scheme, rest)| !scheme.is_empty() && !rest.is_empty());
     if !has_scheme || uri.chars().any(|char| char.is_whitespace() || char.is_control()) {
-        return Err(FormError::new(URI, "takes a URI, such as https://example.org/hats#speaker"));
+        return Err(FormError::new(URI, "must be a URI, such as https://example.org/hats#speaker"));
     }
     Ok(uri)
 }
@@ -230,5 +230,5 @@ fn hue(form: &DataForm) -> Result<Option<String>, FormError> {
     }
     let is_plain = hue.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let is_angle = hue.parse::<f64>().is_ok_and(|angle| (0.0..=360.0).contains(&angle));
-    if is_plain && is_angle { Ok(Some(hue)) } else { Err(FormError::new(HUE, "takes an angle from 0 to 360, such as 327.25")) }
+    if is_plain && is_angle { Ok(Some(hue)) } else { Err(FormError::new(HUE, "must be an angle from 0 to 360, such as 327.25")) }
 }

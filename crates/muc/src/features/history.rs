@@ -23,7 +23,7 @@ pub(crate) const LENGTH: ConfigField = ConfigField {
     since: 1,
     show: |config| {
         let value = config.history_length.to_string();
-        Field::new(FieldKind::TextSingle, LENGTH_VAR, &value).label("Messages that are kept for newcomers, at most")
+        Field::new(FieldKind::TextSingle, LENGTH_VAR, &value).label("Maximum number of history messages")
     },
     set: |config, field, service| {
         config.history_length = number_of(field, service.history_max)?;
@@ -36,7 +36,7 @@ pub(crate) const DEFAULT: ConfigField = ConfigField {
     since: 1,
     show: |config| {
         let value = config.default_history.to_string();
-        Field::new(FieldKind::TextSingle, DEFAULT_VAR, &value).label("Messages that a newcomer is shown if it does not say")
+        Field::new(FieldKind::TextSingle, DEFAULT_VAR, &value).label("Default number of history messages sent on join")
     },
     set: |config, field, service| {
         config.default_history = number_of(field, service.history_max)?;

@@ -49,9 +49,9 @@ pub(crate) fn destroy(room: &Room, asked: &Element, context: &Context) -> Result
     by_service::check_level(context)?;
     let days = asked.attribute("idle-days").and_then(|days| days.parse().ok());
     let days: u32 = days.ok_or_else(|| Refusal::bad_request("the number of days is missing"))?;
-    let end = asked.child("destroy", ns::MUC_OWNER).ok_or_else(|| Refusal::bad_request("the end of the room is missing"))?;
+    let end = asked.child("destroy", ns::MUC_OWNER).ok_or_else(|| Refusal::bad_request("the destroy element is missing"))?;
     match room.existing.as_deref().filter(|_| room.idle_for(days, context.now).is_some()) {
         Some(existing) => destroy::decide(existing, end, context),
-        None => Err(Refusal::conflict("the room is in use, or was used lately")),
+        None => Err(Refusal::conflict("the room is in use, or was used recently")),
     }
 }

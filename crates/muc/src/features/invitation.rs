@@ -41,7 +41,7 @@ pub(crate) fn decide(
 /// The item that makes the invited person a member, if it could not enter otherwise (§7.8.2).
 pub(crate) fn membership(existing: &Existing, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
     match existing.authority(jid, service) {
-        Affiliation::Outcast => Err(Refusal::not_allowed("this person is banned from the room; lift the ban first")),
+        Affiliation::Outcast => Err(Refusal::not_allowed("this user is banned from the room; lift the ban first")),
         Affiliation::None if existing.config.members_only => {
             Ok(Some(Element::new("item", ns::MUC_ADMIN).with("jid", jid.as_str()).with("affiliation", "member")))
         }

@@ -39,10 +39,10 @@ pub(crate) fn decide(
     let asker = admin::asker(room, existing, request, &context.service);
     let kind = (iq.kind, asked.name());
     if context.service.feature_level < SINCE || !matches!(kind, (IqKind::Set, "request" | "revoke") | (IqKind::Get, "tokens")) {
-        return Err(Refusal::service_unavailable("a room does not do that"));
+        return Err(Refusal::service_unavailable("the room does not support this request"));
     }
     if !may_invite(existing, asker.authority) {
-        return Err(Refusal::forbidden("you may not make members of this room, so you may not issue tokens either"));
+        return Err(Refusal::forbidden("you may not add members to this room, so you may not issue tokens"));
     }
     match kind.1 {
         "request" => issue(existing, &asker, asked, request, context),
@@ -59,10 +59,10 @@ fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
 
 fn issue(existing: &Existing, asker: &Asker, asked: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
     if existing.config.secret.is_some() {
-        return Err(Refusal::not_allowed("a token cannot stand for the password of this room; send an invitation instead"));
+        return Err(Refusal::not_allowed("a token cannot replace this room's password; send an invitation instead"));
     }
     if valid(existing, context.now).count() >= TOKENS_MAX {
-        let text = format!("this room has {TOKENS_MAX} tokens already; revoke one first");
+        let text = format!("this room already has the maximum of {TOKENS_MAX} tokens; revoke one first");
         return Err(Refusal::new(Condition::ResourceConstraint, text));
     }
     let delay = number(asked, "delay")?.unwrap_or(DELAY_DEFAULT).min(DELAY_MAX);
@@ -77,13 +77,13 @@ fn issue(existing: &Existing, asker: &Asker, asked: &Element, request: &Request,
 /// A limit in a request.
 fn number(asked: &Element, name: &str) -> Result<Option<u32>, Refusal> {
     let number = |text: &str| text.parse::<u32>().ok().filter(|number| *number > 0);
-    let wrong = || Refusal::bad_request(format!("{name} takes a whole number from 1 on"));
+    let wrong = || Refusal::bad_request(format!("{name} must be a positive integer"));
     asked.attribute(name).map(|text| number(text).ok_or_else(wrong)).transpose()
 }
 
 fn revoke(existing: &Existing, asker: &Asker, token: &str, context: &Context) -> Result<Outcome, Refusal> {
     let found = valid(existing, context.now).find(|known| known.token == token && may_revoke(asker, known));
-    let found = found.ok_or_else(|| Refusal::item_not_found("there is no such token that you may revoke"))?;
+    let found = found.ok_or_else(|| Refusal::item_not_found("the token does not exist, or you may not revoke it"))?;
     Ok(Outcome::Log(Change::Token(TokenChange::Revoked(found.token.clone()))))
 }
 

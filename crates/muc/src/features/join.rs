@@ -111,7 +111,7 @@ fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat:
 }
 
 fn no_nick() -> Refusal {
-    Refusal::new(Condition::JidMalformed, "§7.2.1: entering takes a nick: room@service/nick").by(By::Room)
+    Refusal::new(Condition::JidMalformed, "§7.2.1: a nickname is required to join: room@service/nick").by(By::Room)
 }
 
 fn check_not_banned(existing: &Existing, jid: &BareJid, authority: Affiliation) -> Result<(), Refusal> {

@@ -33,7 +33,7 @@ pub(crate) fn decide(
     let (existing, inviter) = room.must_be_occupant(&request.session)?;
     check_inviter(existing, inviter, context)?;
     if invites.len() > LETTERS_MAX {
-        return Err(Refusal::too_much(format!("a message has at most {LETTERS_MAX} invitations")));
+        return Err(Refusal::too_much(format!("a message may have at most {LETTERS_MAX} invitations")));
     }
     let invitations = invites.iter().map(|invite| read(invite, request)).collect::<Result<Vec<_>, _>>()?;
     // §9.2: only admins and owners may know who is banned. For other inviters, a banned person seems not to be online.
@@ -67,11 +67,11 @@ fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> 
 }
 
 fn read<'a>(invite: &'a Element, request: &Request) -> Result<Invitation<'a>, Refusal> {
-    let to = invite.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: an invitation names the account in `to`"))?;
+    let to = invite.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: an invitation must name the invitee in `to`"))?;
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     // All accounts are at the domain of the inviter's, since there is no way to other servers.
     if to.local().is_none() || to.domain() != request.session.jid.domain() {
-        return Err(Refusal::new(Condition::ItemNotFound, format!("\"{to}\" is no account of this server")));
+        return Err(Refusal::new(Condition::ItemNotFound, format!("\"{to}\" is not an account on this server")));
     }
     let reason = invite.child("reason", ns::MUC_USER).map(Element::text).unwrap_or_default();
     admin::check_reason(&reason)?;

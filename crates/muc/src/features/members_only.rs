@@ -24,7 +24,7 @@ const LIST_VAR: &str = "muc#roomconfig_getmemberlist";
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
     since: 1,
-    show: |config| show_boolean(VAR, "Only members may enter", config.members_only),
+    show: |config| show_boolean(VAR, "Only members may join", config.members_only),
     set: |config, field, _| {
         config.members_only = field.boolean()?;
         Ok(())
@@ -56,7 +56,7 @@ pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
     since: 1,
     show: |config| {
         let values = config.member_list.iter().map(|role| role.as_str().to_owned());
-        let field = Field::multi(FieldKind::ListMulti, LIST_VAR, values).label("Who may read the list of members");
+        let field = Field::multi(FieldKind::ListMulti, LIST_VAR, values).label("Who may read the member list");
         field.option("Moderators", "moderator").option("Participants", "participant").option("Visitors", "visitor")
     },
     set: |config, field, _| {

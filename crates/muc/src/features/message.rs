@@ -46,7 +46,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
 pub(crate) fn check_size(content: &Fragment, context: &Context) -> Result<(), Refusal> {
     let max = context.service.groupchat_bytes_max;
     if content.as_str().len() > max {
-        let text = format!("what goes to all in a room has at most {max} bytes");
+        let text = format!("a stanza that is broadcast to the room may have at most {max} bytes");
         return Err(Refusal::new(Condition::PolicyViolation, text).kind(ErrorKind::Modify));
     }
     Ok(())

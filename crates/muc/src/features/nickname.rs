@@ -19,7 +19,7 @@ pub(crate) fn refusal(error: NickError) -> Refusal {
     match error {
         NickError::Malformed(error) => Refusal::new(Condition::JidMalformed, error.to_string()),
         NickError::Invisible => {
-            Refusal::not_allowed("a nick must have something that can be seen").kind(ErrorKind::Modify).by(By::Room)
+            Refusal::not_allowed("a nickname must contain a visible character").kind(ErrorKind::Modify).by(By::Room)
         }
     }
 }
@@ -53,14 +53,14 @@ pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nic
 
 pub(crate) fn check_not_reserved(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if is_reserved_for_others(existing, jid, nick) {
-        return Err(Refusal::conflict("§7.2.8: this nickname is reserved for somebody else").at_the_door());
+        return Err(Refusal::conflict("§7.2.8: this nickname is reserved by another user").at_the_door());
     }
     Ok(())
 }
 
 pub(crate) fn check_free(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if other_bearer(existing, jid, nick).is_some() {
-        return Err(Refusal::conflict("§7.2.8: this nickname is in use by somebody else").at_the_door());
+        return Err(Refusal::conflict("§7.2.8: this nickname is in use by another occupant").at_the_door());
     }
     Ok(())
 }
@@ -85,7 +85,7 @@ pub(crate) fn decide(
     check_not_reserved(existing, &jid, &to)?;
     check_free(existing, &jid, &to)?;
     if existing.config.enforce_nick && own_reserved(existing, &jid).is_some_and(|own| *own != to) {
-        return Err(Refusal::not_acceptable("this room wants you to use the nickname that you registered").by(By::Room));
+        return Err(Refusal::not_acceptable("this room requires you to use your registered nickname").by(By::Room));
     }
     if before.seats.len() > 1 {
         capacity::check(existing, &jid, &to, &context.service)?;

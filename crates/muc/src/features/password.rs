@@ -15,7 +15,7 @@ const SECRET_VAR: &str = "muc#roomconfig_roomsecret";
 pub(crate) const PROTECTED: ConfigField = ConfigField {
     var: PROTECTED_VAR,
     since: 1,
-    show: |config| show_boolean(PROTECTED_VAR, "A password is needed to enter", config.secret.is_some()),
+    show: |config| show_boolean(PROTECTED_VAR, "A password is required to join", config.secret.is_some()),
     // This field has a meaning only together with the password: see `settle`.
     set: |_, field, _| field.boolean().map(|_| ()),
 };
@@ -23,9 +23,7 @@ pub(crate) const PROTECTED: ConfigField = ConfigField {
 pub(crate) const SECRET: ConfigField = ConfigField {
     var: SECRET_VAR,
     since: 1,
-    show: |config| {
-        Field::new(FieldKind::TextPrivate, SECRET_VAR, config.secret.as_deref().unwrap_or_default()).label("The password")
-    },
+    show: |config| Field::new(FieldKind::TextPrivate, SECRET_VAR, config.secret.as_deref().unwrap_or_default()).label("Password"),
     set: |config, field, _| {
         config.secret = Some(text_of(field, SECRET_CHARS_MAX)?).filter(|secret| !secret.is_empty());
         Ok(())
@@ -38,7 +36,7 @@ pub(crate) fn settle(old: &RoomConfig, new: &mut RoomConfig, form: &DataForm) ->
     match form.get(PROTECTED_VAR)?.map(Field::boolean).transpose()? {
         Some(false) if new.secret == old.secret => new.secret = None,
         Some(true) if new.secret.is_none() => {
-            return Err(FormError::forbidden(SECRET_VAR, "is needed if the room is to be protected"));
+            return Err(FormError::forbidden(SECRET_VAR, "is required for a password-protected room"));
         }
         _ => {}
     }

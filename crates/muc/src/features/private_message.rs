@@ -19,7 +19,7 @@ use crate::room::{Existing, Outcome, Room};
 const VAR: &str = "muc#roomconfig_allowpm";
 const CHOICES: [(&str, &str, AllowPm); 5] = [
     ("Anyone", "anyone", AllowPm::Anyone),
-    ("Those with voice", "participants", AllowPm::Participants),
+    ("Occupants with voice", "participants", AllowPm::Participants),
     ("Moderators", "moderators", AllowPm::Moderators),
     ("Members", "affiliated", AllowPm::Affiliated),
     ("Nobody", "none", AllowPm::Nobody),
@@ -51,14 +51,14 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &Request) -> Result<Outcome, Refusal> {
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     let Some(receiver) = existing.occupants.get(to) else {
-        return Err(Refusal::item_not_found("§7.5: nobody of that nickname is in the room"));
+        return Err(Refusal::item_not_found("§7.5: no occupant has that nickname"));
     };
     if !may_send(existing, &sender.jid, sender.role) {
         return Err(Refusal::policy("private messages are not allowed here"));
     }
     // Private messages are not in the history, so a receiver that comes back would never see this one.
     if receiver.seats.iter().all(|seat| seat.detached.is_some()) {
-        let text = "the receiver has lost its connection and may be back in a moment; send this again then";
+        let text = "the recipient is temporarily disconnected; try again in a moment";
         return Err(Refusal::new(Condition::RecipientUnavailable, text).kind(ErrorKind::Wait));
     }
     Ok(Outcome::Log(Change::Private(Private {

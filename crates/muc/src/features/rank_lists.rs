@@ -61,7 +61,7 @@ fn submitted(form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, Fo
     let Some(field) = form.get(var)? else { return Ok(None) };
     let read = |value: &str| match Jid::parse(value) {
         Ok(jid) => Ok(jid.to_bare()),
-        Err(error) => Err(FormError::new(var, format!("takes JIDs, and \"{value}\" is none: {error}"))),
+        Err(error) => Err(FormError::new(var, format!("must contain JIDs, but \"{value}\" is invalid: {error}"))),
     };
     // Clients send an empty line for an empty list.
     let values = field.values.iter().map(|value| value.trim()).filter(|value| !value.is_empty());

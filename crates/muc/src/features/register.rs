@@ -17,7 +17,7 @@ const ENFORCE_VAR: &str = "muc#roomconfig_reservednick";
 pub(crate) const ENFORCE: ConfigField = ConfigField {
     var: ENFORCE_VAR,
     since: 1,
-    show: |config| show_boolean(ENFORCE_VAR, "Those who have registered a nickname must use it", config.enforce_nick),
+    show: |config| show_boolean(ENFORCE_VAR, "Users must use their registered nickname", config.enforce_nick),
     set: |config, field, _| {
         config.enforce_nick = field.boolean()?;
         Ok(())
@@ -96,7 +96,7 @@ fn submitted_nick(query: &Element) -> Result<Option<Nick>, Refusal> {
 /// Refuses a nick that is reserved for another account, or that an occupant of another account bears.
 fn check_available(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if nickname::is_reserved_for_others(existing, jid, nick) || nickname::other_bearer(existing, jid, nick).is_some() {
-        return Err(Refusal::new(Condition::Conflict, "§7.10: this nickname belongs to somebody else"));
+        return Err(Refusal::new(Condition::Conflict, "§7.10: this nickname belongs to another user"));
     }
     Ok(())
 }

@@ -31,15 +31,15 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &Request, conte
     if sender.nick == *nick && is_ping {
         return Ok(answer(request, iq.result(None)));
     }
-    let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("nobody of that nickname is in the room"))?;
+    let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
     if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
         // The account must answer these requests, not the client. Accounts keep no PubSub nodes. For a vCard that the session
         // may read, the home has gone by `Room::account_asked`.
-        return Err(Refusal::new(Condition::ServiceUnavailable, "this account keeps no such thing"));
+        return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
     }
     // A detached session could answer only after its connection is back, if ever.
     let Some(seat) = target.seats.iter().rfind(|seat| seat.detached.is_none()) else {
-        return Err(Refusal::new(Condition::RecipientUnavailable, "whom you ask is disconnected; try again later"));
+        return Err(Refusal::new(Condition::RecipientUnavailable, "the recipient is disconnected; try again later"));
     };
     let id = mark(existing, &request.session.jid, &seat.session.jid) + iq.head.id.as_deref().unwrap_or_default();
     let asked = RelayedIq {

@@ -18,7 +18,7 @@ pub(crate) const DAYS: ConfigField = ConfigField {
     var: DAYS_VAR,
     since: SINCE_LEVEL,
     show: |config| {
-        let label = "Days for which the archive shows a message; 0 for as long as the service keeps it";
+        let label = "Days to keep messages in the archive; 0 for the service limit";
         Field::new(FieldKind::TextSingle, DAYS_VAR, &config.archive_days.to_string()).label(label)
     },
     set: |config, field, service| {
@@ -31,7 +31,7 @@ pub(crate) const MESSAGES: ConfigField = ConfigField {
     var: MESSAGES_VAR,
     since: SINCE_LEVEL,
     show: |config| {
-        let label = "Messages that the archive shows, at most; 0 for all";
+        let label = "Maximum number of messages in the archive; 0 for no limit";
         Field::new(FieldKind::TextSingle, MESSAGES_VAR, &config.archive_messages.to_string()).label(label)
     },
     set: |config, field, _| {
@@ -44,7 +44,7 @@ pub(crate) const KEEP: ConfigField = ConfigField {
     var: KEEP_VAR,
     since: SINCE_LEVEL,
     show: |config| {
-        let label = "If this persistent room is destroyed, admins of the service can get its archive back for a month";
+        let label = "If this persistent room is destroyed, service admins can recover its archive for a month";
         show_boolean(KEEP_VAR, label, config.keeps_archive)
     },
     set: |config, field, _| {

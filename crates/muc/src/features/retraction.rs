@@ -32,7 +32,7 @@ pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
         namespace => matches!(namespace, ns::MODERATE | ns::MODERATE_OLD),
     };
     if stanza.payloads.iter().any(|payload| is_the_rooms(payload) || payload.children().any(is_the_rooms)) {
-        return Err(Refusal::forbidden("only the room announces a moderation; a moderator asks for one by an IQ"));
+        return Err(Refusal::forbidden("only the room may announce a moderation; moderators request one with an IQ"));
     }
     Ok(())
 }
@@ -86,7 +86,7 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
     let asked = if payload.name() == "apply-to" { payload.child("moderate", ns::MODERATE_OLD) } else { Some(payload) };
     let asked = asked.filter(|asked| asked.children().any(|child| child.name() == "retract"));
     let (Some(asked), IqKind::Set) = (asked, iq.kind) else {
-        return Err(Refusal::bad_request("a moderator can retract a message: a set with the message's id and a retract element"));
+        return Err(Refusal::bad_request("a moderation request must be an IQ set with the message id and a retract element"));
     };
     if context.service.feature_level < archive::SINCE_LEVEL {
         return Err(Refusal::service_unavailable("nodes of an older version cannot retract messages; upgrade the cluster first"));
@@ -98,7 +98,7 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
     // The archive of a room from before level 4 begins with ids that the room cannot check.
     let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
     if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
-        return Err(Refusal::item_not_found("this room has no message with this id; it is the one by which the room names it"));
+        return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
     }
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
     let retraction = Retraction { id: id.into(), by: occupant.nick.clone(), reason };

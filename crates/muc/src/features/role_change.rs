@@ -17,12 +17,11 @@ use crate::room::Existing;
 use crate::status::Status;
 
 pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: Role) -> Result<Item, Refusal> {
-    let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("§8: roles are given to nicknames"))?;
+    let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("§8: a role change must name a nickname"))?;
     if asker.role() != Role::Moderator {
         return Err(Refusal::forbidden("§8: only moderators may change roles"));
     }
-    let target =
-        existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("§8: nobody of that nickname is in the room"))?;
+    let target = existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("§8: no occupant has that nickname"))?;
     // §9.8: a submitted list may repeat roles that have not changed.
     if role != target.role || timed::has_end(item) {
         check_rank(existing, asker, target, role)?;
@@ -37,14 +36,14 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
 fn check_rank(existing: &Existing, asker: &Asker, target: &Occupant, role: Role) -> Result<(), Refusal> {
     let rank = existing.authority(&target.jid, asker.service);
     if rank > asker.authority {
-        return Err(Refusal::not_allowed("§8.2: nobody may be moderated by somebody of a lower affiliation"));
+        return Err(Refusal::not_allowed("§8.2: you cannot moderate an occupant with a higher affiliation"));
     }
     if rank >= Affiliation::Admin && role != Role::None && role != Role::Moderator {
-        return Err(Refusal::not_allowed("§9.7: admins and owners are moderators"));
+        return Err(Refusal::not_allowed("§9.7: admins and owners are always moderators"));
     }
     let gives_or_takes = (target.role == Role::Moderator) != (role == Role::Moderator);
     if gives_or_takes && asker.authority < Affiliation::Admin {
-        return Err(Refusal::forbidden("§9: only admins and owners make and unmake moderators"));
+        return Err(Refusal::forbidden("§9: only admins and owners may grant or revoke the moderator role"));
     }
     Ok(())
 }
@@ -52,7 +51,7 @@ fn check_rank(existing: &Existing, asker: &Asker, target: &Occupant, role: Role)
 /// The list of all occupants with a role. Moderators may read it, and so may admins and owners who are not in the room.
 pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec<Element>, Refusal> {
     if asker.role() != Role::Moderator && asker.authority < Affiliation::Admin {
-        return Err(Refusal::forbidden("§8.5: only moderators may read lists of roles"));
+        return Err(Refusal::forbidden("§8.5: only moderators may read role lists"));
     }
     let item = |occupant: &Arc<Occupant>| {
         let jid = occupant.seats.last().map(|seat| seat.session.jid.as_str());

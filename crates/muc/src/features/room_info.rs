@@ -23,13 +23,13 @@ pub(crate) const CONTACTS: ConfigField = ConfigField {
     since: 4,
     show: |config| {
         let contacts = config.contacts.iter().map(BareJid::to_string);
-        Field::multi(FieldKind::JidMulti, CONTACTS_VAR, contacts).label("Owners whose addresses everybody may see")
+        Field::multi(FieldKind::JidMulti, CONTACTS_VAR, contacts).label("Owners to list as public contacts")
     },
     set: |config, field, _| {
         let jid = |text: &String| BareJid::parse(text).map_err(|cause| FormError::new(CONTACTS_VAR, cause.to_string()));
         let contacts: Vec<BareJid> = field.values.iter().filter(|text| !text.is_empty()).map(jid).collect::<Result<_, _>>()?;
         if contacts.len() > CONTACTS_MAX {
-            return Err(FormError::forbidden(CONTACTS_VAR, format!("takes at most {CONTACTS_MAX} addresses")));
+            return Err(FormError::forbidden(CONTACTS_VAR, format!("must have at most {CONTACTS_MAX} addresses")));
         }
         config.contacts = contacts;
         Ok(())
@@ -39,16 +39,14 @@ pub(crate) const CONTACTS: ConfigField = ConfigField {
 pub(crate) const LOGS: ConfigField = ConfigField {
     var: LOGS_VAR,
     since: 4,
-    show: |config| {
-        Field::new(FieldKind::TextSingle, LOGS_VAR, &config.logs).label("Where somebody publishes what is said (a web address)")
-    },
+    show: |config| Field::new(FieldKind::TextSingle, LOGS_VAR, &config.logs).label("URL of public logs"),
     set: |config, field, _| {
         let logs = text_of(field, URL_CHARS_MAX)?;
         let is_address = ["http://", "https://"].iter().any(|scheme| logs.starts_with(scheme));
         let is_whole = logs.chars().all(|char| char.is_ascii_graphic());
         let fits = logs.is_empty() || (is_address && is_whole);
         if !fits {
-            return Err(FormError::forbidden(LOGS_VAR, "takes an address that begins with https:// or http://"));
+            return Err(FormError::forbidden(LOGS_VAR, "must be a URL that starts with https:// or http://"));
         }
         config.logs = logs;
         Ok(())
@@ -67,7 +65,7 @@ pub(crate) fn form(room: &Room, existing: &Existing, context: &Context) -> DataF
         yes_or_no("muc#roomconfig_changesubject", config.change_subject).label("Participants may change the subject"),
         yes_or_no("muc#roomconfig_allowinvites", config.allow_invites).label("Members may invite others"),
         text("muc#roomconfig_allowpm", allow_pm(config.allow_pm)).label("Who may send private messages"),
-        text("muc#maxhistoryfetch", &history.to_string()).label("Messages that a newcomer can see, at most"),
+        text("muc#maxhistoryfetch", &history.to_string()).label("Maximum number of history messages"),
     ];
     let subject = existing.subject.as_ref().filter(|_| config.public);
     let slow = Some(config.slow_mode_seconds).filter(|seconds| *seconds > 0);

@@ -26,7 +26,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     since: 4,
     show: |config| {
         let field = Field::new(FieldKind::TextSingle, VAR, &config.slow_mode_seconds.to_string());
-        field.label("Slow mode: seconds that everybody waits between two messages; 0 for none").range(0, SECONDS_MAX)
+        field.label("Slow mode: seconds that each user must wait between messages; 0 to disable").range(0, SECONDS_MAX)
     },
     set: |config, field, _| {
         config.slow_mode_seconds = number_of(field, SECONDS_MAX)?;

@@ -49,10 +49,10 @@ pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<End>, R
         (None, Some(at)) => Timestamp::parse(at).map(|at| at.0.saturating_sub(context.now.0)),
         _ => None,
     };
-    let milliseconds =
-        milliseconds.ok_or_else(|| Refusal::bad_request("`ends` has either `after`, in whole seconds, or `at`, a time"))?;
+    let milliseconds = milliseconds
+        .ok_or_else(|| Refusal::bad_request("`ends` must have either `after` (whole seconds) or `at` (a timestamp)"))?;
     if milliseconds == 0 || milliseconds > SECONDS_MAX * 1000 {
-        return Err(Refusal::too_much("a ban or a loss of voice ends in the future, and within a year"));
+        return Err(Refusal::too_much("a ban or mute must expire in the future, and within a year"));
     }
     Ok(Some(End { clock: context.clock.plus(milliseconds), shown: context.now.plus(milliseconds) }))
 }
@@ -64,11 +64,13 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: End) -> Result<()
         Item::Role { nick, role: Role::Visitor, mute, .. } => {
             let is_muted = existing.occupants.get(nick).is_some_and(|occupant| existing.muted.contains_key(&occupant.jid));
             if !is_muted && existing.muted.size() >= MUTED_MAX {
-                return Err(Refusal::not_acceptable("too many people of this room have no voice for a time; wait, or ban some"));
+                return Err(Refusal::not_acceptable(
+                    "this room has too many timed mutes; wait until some expire, or ban some users",
+                ));
             }
             *mute = Some(Mute { until: end, had_voice: had_voice(existing, nick), others: other_voices(existing, nick) });
         }
-        _ => return Err(Refusal::bad_request("only a ban and a loss of voice can end by themselves")),
+        _ => return Err(Refusal::bad_request("only a ban or a mute can have an expiry time")),
     }
     Ok(())
 }

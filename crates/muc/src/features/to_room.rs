@@ -19,7 +19,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
         return voice_request::decide(room, form, stanza, request, context);
     }
     room.must_be_occupant(&request.session)?;
-    let text = "this is no invitation, no decline and no request for voice; all else goes to a room as groupchat";
+    let text = "a message to the room must be of type groupchat, unless it is an invitation, a decline or a voice request";
     Err(Refusal::new(Condition::FeatureNotImplemented, text))
 }
 

@@ -44,7 +44,7 @@ pub(crate) fn decide(
 fn check_role(form: &DataForm) -> Result<(), FormError> {
     match form.get(ROLE_VAR)?.map(Field::value).transpose()? {
         Some("participant") => Ok(()),
-        Some(_) => Err(FormError::forbidden(ROLE_VAR, "takes participant: nobody can ask for another role")),
+        Some(_) => Err(FormError::forbidden(ROLE_VAR, "must be participant: no other role can be requested")),
         None => Err(FormError::new(ROLE_VAR, "is missing")),
     }
 }
@@ -58,7 +58,7 @@ fn ask(
     request: &Request,
 ) -> Result<Outcome, Refusal> {
     if visitor.role >= Role::Participant {
-        return Err(Refusal::not_acceptable("§7.13: you have voice already"));
+        return Err(Refusal::not_acceptable("§7.13: you already have voice"));
     }
     let is_there =
         |occupant: &&Arc<Occupant>| occupant.role == Role::Moderator && occupant.seats.iter().any(|seat| seat.detached.is_none());
@@ -120,7 +120,7 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<&'a Arc<Occu
     let jid = form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty());
     let nick = match jid {
         Some(jid) => {
-            let jid = FullJid::parse(jid).map_err(|cause| FormError::new(JID_VAR, format!("takes a full JID: {cause}")))?;
+            let jid = FullJid::parse(jid).map_err(|cause| FormError::new(JID_VAR, format!("must be a full JID: {cause}")))?;
             existing.sessions.get(&jid).cloned()
         }
         None => {
@@ -129,5 +129,5 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<&'a Arc<Occu
         }
     };
     let occupant = nick.and_then(|nick| existing.occupants.get(&nick));
-    occupant.ok_or_else(|| Refusal::item_not_found("§8.6: the person who asked is no longer in the room"))
+    occupant.ok_or_else(|| Refusal::item_not_found("§8.6: the user who requested voice is no longer in the room"))
 }

@@ -18,7 +18,7 @@ pub(super) fn read(tag: &str, namespaces: &mut Namespaces) -> Result<StreamHeade
         return Err(Fault::new(StreamCondition::BadFormat, 0, "the outermost element must be a stream"));
     }
     if namespaces.default_namespace() == ns::STREAM {
-        return Err(Fault::new(StreamCondition::BadNamespacePrefix, 0, "the stream element needs a prefix of its own"));
+        return Err(Fault::new(StreamCondition::BadNamespacePrefix, 0, "the stream element must have its own namespace prefix"));
     }
     Ok(StreamHeader::of(&element, namespaces.default_namespace()))
 }

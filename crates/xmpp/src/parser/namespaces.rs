@@ -46,7 +46,7 @@ impl Namespaces {
         check(prefix, namespace).map_err(|what| Fault::malformed(0, what))?;
         let own = self.bindings.iter().rev().take_while(|binding| binding.level == self.level);
         if own.into_iter().any(|binding| binding.prefix == prefix) {
-            return Err(Fault::malformed(0, "an element declares a namespace twice"));
+            return Err(Fault::malformed(0, "duplicate namespace declaration"));
         }
         if self.bindings.len() >= self.max {
             return Err(Fault::limit(format!("more than {} namespaces are declared at once", self.max)));
@@ -64,7 +64,7 @@ impl Namespaces {
     pub fn of_prefix(&self, prefix: &str) -> Result<&str, Fault> {
         match prefix {
             "xml" => Ok(ns::XML),
-            _ => self.find(prefix).ok_or_else(|| Fault::malformed(0, "a prefix is not declared")),
+            _ => self.find(prefix).ok_or_else(|| Fault::malformed(0, "undeclared namespace prefix")),
         }
     }
 
@@ -82,10 +82,10 @@ impl Namespaces {
 fn check(prefix: &str, namespace: &str) -> Result<(), &'static str> {
     match (prefix, namespace) {
         ("xml", ns::XML) => Ok(()),
-        ("xml", _) | (_, ns::XML) => Err("the prefix xml and its namespace belong together"),
+        ("xml", _) | (_, ns::XML) => Err("the prefix xml and the XML namespace may only be bound to each other"),
         ("xmlns", _) | (_, ns::XMLNS) => Err("the prefix xmlns and its namespace must not be declared"),
         ("", _) => Ok(()),
-        (_, "") => Err("a prefix must not be bound to nothing"),
+        (_, "") => Err("a prefix must not be bound to an empty namespace"),
         _ => Ok(()),
     }
 }

@@ -28,7 +28,7 @@ impl OpenElements {
     pub fn close(&mut self, item: &[u8], name: &str) -> Result<(), Fault> {
         match self.names.pop() {
             Some(open) if item[open.clone()] == *name.as_bytes() => Ok(()),
-            _ => Err(Fault::malformed(0, "this end tag does not close the innermost element")),
+            _ => Err(Fault::malformed(0, "mismatched end tag")),
         }
     }
 

@@ -10,7 +10,7 @@ use super::fault::Fault;
 use crate::stream_error::StreamCondition;
 
 const CDATA: &[u8] = b"[CDATA[";
-const INSTRUCTION: &str = "processing instructions are not allowed, and an XML declaration only as the very first thing";
+const INSTRUCTION: &str = "processing instructions are not allowed, except for an XML declaration at the very start";
 
 /// Where the scanner stands in the item: the header with all that precedes it, or a child of the stream.
 #[derive(Default)]
@@ -125,12 +125,12 @@ impl Scanner {
             (State::Markup, b'?') if place == Place::Prolog && self.token_start == 0 => State::Question(0),
             (State::Markup, b'?') => return Err(Fault::restricted(self.at, INSTRUCTION)),
             (State::Markup, _) => return self.begin_start_tag(byte, place),
-            (State::EndTag, b'<') => return Err(Fault::malformed(self.at, "a tag stands within a tag")),
+            (State::EndTag, b'<') => return Err(Fault::malformed(self.at, "unexpected < inside an end tag")),
             (State::EndTag, b'>') => return Ok(self.end(TokenKind::EndTag)),
             (State::EndTag, _) => State::EndTag,
             (State::Bang(0), b'-') => return Err(Fault::restricted(self.at, "comments are not allowed")),
-            (State::Bang(0), b'D') => return Err(Fault::restricted(self.at, "a document type is not allowed")),
-            (State::Bang(count), _) if CDATA[*count] != byte => return Err(Fault::malformed(self.at, "no markup begins so")),
+            (State::Bang(0), b'D') => return Err(Fault::restricted(self.at, "document type declarations are not allowed")),
+            (State::Bang(count), _) if CDATA[*count] != byte => return Err(Fault::malformed(self.at, "invalid markup after <!")),
             (State::Bang(count), _) if count + 1 == CDATA.len() => State::CData(0),
             (State::Bang(count), _) => State::Bang(count + 1),
             (State::CData(2..), b'>') => return Ok(self.end(TokenKind::CData)),
@@ -155,7 +155,7 @@ impl Scanner {
                 self.state = State::StartTag(None);
                 Ok(None)
             }
-            _ => Err(Fault::malformed(self.at, "no name begins so")),
+            _ => Err(Fault::malformed(self.at, "invalid first character of a name")),
         }
     }
 
@@ -163,7 +163,7 @@ impl Scanner {
     fn start_tag(&mut self, item: &[u8], mut quote: Option<u8>, attributes_max: usize) -> Result<Option<TokenKind>, Fault> {
         while let Some(byte) = item.get(self.at).copied() {
             match (quote, byte) {
-                (_, b'<') => return Err(Fault::malformed(self.at, "a tag has a < within it")),
+                (_, b'<') => return Err(Fault::malformed(self.at, "unexpected < inside a tag")),
                 (Some(open), _) if open == byte => quote = None,
                 (None, b'"' | b'\'') => {
                     quote = Some(byte);
@@ -196,12 +196,12 @@ fn stray(at: usize, byte: u8, place: Place) -> Fault {
         0x80..0xC2 | 0xF5.. => encoding(at),
         0 if place == Place::Prolog => encoding(at),
         0..0x20 => Fault::malformed(at, "this character is not allowed in XML"),
-        _ if place == Place::Prolog => Fault::malformed(at, "a stream begins with its header"),
-        _ => Fault::new(StreamCondition::BadFormat, at, "text must stand within a stanza"),
+        _ if place == Place::Prolog => Fault::malformed(at, "the stream must start with a stream header"),
+        _ => Fault::new(StreamCondition::BadFormat, at, "text is not allowed outside a stanza"),
     }
 }
 
 /// RFC 6120 §11.6 allows UTF-8 only, and §4.9.3.22 names this condition for bytes that are not.
 pub(super) fn encoding(at: usize) -> Fault {
-    Fault::new(StreamCondition::UnsupportedEncoding, at, "this is not UTF-8")
+    Fault::new(StreamCondition::UnsupportedEncoding, at, "invalid UTF-8")
 }

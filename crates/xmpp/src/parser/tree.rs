@@ -71,7 +71,7 @@ impl Tree<'_> {
         self.namespace_bytes += element.namespace().len() + attributes;
         if self.namespace_bytes > self.namespace_bytes_max {
             let max = self.namespace_bytes_max;
-            return Err(Fault::limit(format!("the namespaces of a stanza, written out, take more than {max} bytes")));
+            return Err(Fault::limit(format!("the stanza's expanded namespaces exceed the maximum of {max} bytes")));
         }
         Ok(element)
     }
@@ -148,7 +148,7 @@ fn add_attribute(
     let namespace = prefix.map(|prefix| namespaces.of_prefix(prefix)).transpose()?;
     let mut others = element.attributes().iter();
     if others.any(|other| other.name == name && other.namespace.as_deref() == namespace) {
-        return Err(Fault::malformed(0, "an attribute stands twice in one tag"));
+        return Err(Fault::malformed(0, "duplicate attribute"));
     }
     element.push_attribute(Attribute { name: name.into(), namespace: namespace.map(ns::intern), value: value.into() });
     Ok(())
@@ -156,5 +156,5 @@ fn add_attribute(
 
 /// The scanner and the checks have let something pass that quick-xml refuses.
 fn unreadable(at: usize) -> Fault {
-    Fault::malformed(at, "this XML cannot be read")
+    Fault::malformed(at, "invalid XML")
 }

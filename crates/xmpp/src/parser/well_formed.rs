@@ -22,7 +22,7 @@ const PLAIN: [bool; 256] = {
 
 /// Checks a start tag or an empty one, from `<` to `>`; bytes of the element's name.
 pub(super) fn start_tag(tag: &str) -> Result<usize, Fault> {
-    let name = qualified_name_len(&tag[1..]).ok_or_else(|| Fault::malformed(1, "this is not a name"))?;
+    let name = qualified_name_len(&tag[1..]).ok_or_else(|| Fault::malformed(1, "invalid name"))?;
     let end = tag.len() - if tag.ends_with("/>") { 2 } else { 1 };
     attributes(tag, 1 + name, end, |_, _| {})?;
     Ok(name)
@@ -31,10 +31,10 @@ pub(super) fn start_tag(tag: &str) -> Result<usize, Fault> {
 /// Checks an end tag, from `</` to `>`; the element's name.
 pub(super) fn end_tag(tag: &str) -> Result<&str, Fault> {
     let inner = &tag[2..tag.len() - 1];
-    let name = qualified_name_len(inner).ok_or_else(|| Fault::malformed(2, "this is not a name"))?;
+    let name = qualified_name_len(inner).ok_or_else(|| Fault::malformed(2, "invalid name"))?;
     match blanks_len(&inner.as_bytes()[name..]) + name {
         all if all == inner.len() => Ok(&inner[..name]),
-        other => Err(Fault::malformed(2 + other, "an end tag has nothing but a name")),
+        other => Err(Fault::malformed(2 + other, "an end tag may contain only a name")),
     }
 }
 
@@ -55,13 +55,13 @@ pub(super) fn cdata(section: &str) -> Result<(), Fault> {
 pub(super) fn declaration(declaration: &str) -> Result<(), Fault> {
     let mut found = Vec::new();
     attributes(declaration, "<?xml".len(), declaration.len() - "?>".len(), |name, value| found.push((name, value)))?;
-    let malformed = || Fault::malformed(0, "this is not an XML declaration");
+    let malformed = || Fault::malformed(0, "invalid XML declaration");
     let mut rest = found.into_iter().peekable();
     rest.next_if(|(name, value)| *name == "version" && is_version(value)).ok_or_else(malformed)?;
     if let Some((_, encoding)) = rest.next_if(|(name, _)| *name == "encoding")
         && !encoding.eq_ignore_ascii_case("utf-8")
     {
-        return Err(Fault::new(StreamCondition::UnsupportedEncoding, 0, "only UTF-8 is understood"));
+        return Err(Fault::new(StreamCondition::UnsupportedEncoding, 0, "only UTF-8 is supported"));
     }
     rest.next_if(|(name, value)| *name == "standalone" && matches!(*value, "yes" | "no"));
     rest.next().map_or(Ok(()), |_| Err(malformed()))
@@ -82,10 +82,9 @@ fn attributes<'a>(tag: &'a str, mut at: usize, end: usize, mut seen: impl FnMut(
             return Ok(());
         }
         if blanks == 0 {
-            return Err(Fault::malformed(at, "white space must stand here, or the tag must end"));
+            return Err(Fault::malformed(at, "expected white space or the end of the tag"));
         }
-        let name_end =
-            at + qualified_name_len(&tag[at..end]).ok_or_else(|| Fault::malformed(at, "this is not an attribute's name"))?;
+        let name_end = at + qualified_name_len(&tag[at..end]).ok_or_else(|| Fault::malformed(at, "invalid attribute name"))?;
         let value_start = opening_quote(bytes, name_end)? + 1;
         let quote = bytes[value_start - 1];
         let length = bytes[value_start..].iter().position(|byte| *byte == quote);
@@ -106,7 +105,7 @@ fn opening_quote(bytes: &[u8], mut at: usize) -> Result<usize, Fault> {
     at += blanks_len(&bytes[at..]);
     match bytes.get(at) {
         Some(b'"' | b'\'') => Ok(at),
-        _ => Err(Fault::malformed(at, "an attribute's value must stand in quotes")),
+        _ => Err(Fault::malformed(at, "an attribute value must be quoted")),
     }
 }
 
@@ -120,7 +119,7 @@ fn characters(text: &str, content: bool) -> Result<(), Fault> {
             None => return Ok(()),
             Some(b'&') => reference(&text[at..]).map_err(|fault| fault.within(at))?,
             Some(b']') if content && bytes[at..].starts_with(b"]]>") => {
-                return Err(Fault::malformed(at, "]]> must not stand in text"));
+                return Err(Fault::malformed(at, "]]> is not allowed in text"));
             }
             Some(b']') => 1,
             // U+FFFE and U+FFFF.
@@ -137,12 +136,12 @@ fn reference(text: &str) -> Result<usize, Fault> {
         match code_point(number) {
             Some(c) if is_char(c) => {}
             Some(_) => return Err(Fault::malformed(0, NOT_ALLOWED)),
-            None => return Err(Fault::malformed(0, "this is not a reference to a character")),
+            None => return Err(Fault::malformed(0, "invalid character reference")),
         }
     } else if name_len(inner) != Some(inner.len()) {
-        return Err(Fault::malformed(0, "an & must begin a reference"));
+        return Err(Fault::malformed(0, "an & must start an entity or character reference"));
     } else if !matches!(inner, "lt" | "gt" | "amp" | "apos" | "quot") {
-        return Err(Fault::restricted(0, "only lt, gt, amp, apos and quot may be referred to"));
+        return Err(Fault::restricted(0, "only the entities lt, gt, amp, apos and quot are allowed"));
     }
     Ok(inner.len() + 2)
 }

@@ -147,7 +147,7 @@ impl fmt::Display for CredentialsError {
             CredentialsError::EmptyPassword => f.write_str("the password is empty"),
             CredentialsError::EmptySalt => f.write_str("the salt is empty"),
             CredentialsError::TooFewIterations(given) => {
-                write!(f, "{given} iterations are too few, the least is {ITERATIONS_MIN}")
+                write!(f, "{given} iterations are too few; the minimum is {ITERATIONS_MIN}")
             }
         }
     }

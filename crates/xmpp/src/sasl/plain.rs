@@ -19,7 +19,7 @@ pub(crate) enum Plain {
 impl Plain {
     pub(crate) fn respond(&mut self, data: &[u8], domain: &str) -> Result<Step, Failure> {
         if !matches!(self, Plain::Start) {
-            return Err(Failure::malformed("nothing more was asked for"));
+            return Err(Failure::malformed("unexpected SASL response"));
         }
         let message = std::str::from_utf8(data).map_err(|_| Failure::malformed("the message is not UTF-8"))?;
         let (authzid, name, password) = parts(message)?;
@@ -50,7 +50,7 @@ fn parts(message: &str) -> Result<(&str, &str, &str), Failure> {
     let parts: Vec<&str> = message.split('\0').collect();
     match parts[..] {
         [authzid, name, password] if !name.is_empty() && !password.is_empty() => Ok((authzid, name, password)),
-        _ => Err(Failure::malformed("the message is not: authzid, NUL, name, NUL, password")),
+        _ => Err(Failure::malformed("the message must have the form authzid NUL name NUL password")),
     }
 }
 

@@ -56,7 +56,7 @@ impl Scram {
                 let additional = format!("v={}", STANDARD.encode(signature)).into_bytes();
                 Ok(Step::Success { account: account.into_jid(), additional: Some(additional) })
             }
-            State::LookUp { .. } | State::Over => Err(Failure::malformed("nothing more was asked for")),
+            State::LookUp { .. } | State::Over => Err(Failure::malformed("unexpected SASL response")),
         }
     }
 
@@ -98,14 +98,15 @@ impl Scram {
         match flag {
             BindingFlag::Used(TLS_EXPORTER) if self.plus && offered => Ok(()),
             BindingFlag::Used(_) if self.plus => {
-                Err(Failure::malformed("the only type of channel binding offered is tls-exporter"))
+                Err(Failure::malformed("the only supported channel binding type is tls-exporter"))
             }
             BindingFlag::Used(_) => Err(Failure::malformed("channel binding needs a mechanism whose name ends in -PLUS")),
             _ if self.plus => Err(Failure::malformed("a mechanism whose name ends in -PLUS needs channel binding")),
             // The client saw no -PLUS where some was offered: somebody between us took it out of the list.
-            BindingFlag::NotOffered if offered => {
-                Err(Failure::new(FailureCondition::NotAuthorized, "channel binding was offered, and did not reach you"))
-            }
+            BindingFlag::NotOffered if offered => Err(Failure::new(
+                FailureCondition::NotAuthorized,
+                "the server offered channel binding, but the client did not see the offer",
+            )),
             BindingFlag::NotOffered | BindingFlag::Unsupported => Ok(()),
         }
     }
@@ -121,10 +122,10 @@ impl Scram {
     ) -> Result<Vec<u8>, Failure> {
         let last = ClientFinal::parse(data)?;
         if !bool::from(last.nonce.as_bytes().ct_eq(opening.nonce.as_bytes())) {
-            return Err(Failure::malformed("the nonce is not the one that was sent"));
+            return Err(Failure::malformed("the nonce does not match"));
         }
         if !bool::from(last.binding.ct_eq(&opening.binding_input)) {
-            return Err(Failure::new(FailureCondition::NotAuthorized, "the channel binding is not that of this connection"));
+            return Err(Failure::new(FailureCondition::NotAuthorized, "the channel binding does not match this connection"));
         }
         let message = format!("{},{server_first},{}", opening.bare, last.without_proof);
         let signature = self.hash.hmac(&keys.stored_key, message.as_bytes());

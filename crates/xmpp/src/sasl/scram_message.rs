@@ -75,17 +75,17 @@ impl<'a> ClientFinal<'a> {
 fn text(data: &[u8]) -> Result<&str, Failure> {
     let message = std::str::from_utf8(data).map_err(|_| Failure::malformed("the message is not UTF-8"))?;
     if message.contains('\0') {
-        return Err(Failure::malformed("the message has a NUL"));
+        return Err(Failure::malformed("the message contains a NUL byte"));
     }
     Ok(message)
 }
 
 fn split(text: &str) -> Result<(&str, &str), Failure> {
-    text.split_once(',').ok_or(Failure::malformed("the GS2 header is not complete"))
+    text.split_once(',').ok_or(Failure::malformed("the GS2 header is incomplete"))
 }
 
 fn value<'a>(attribute: &'a str, name: &str) -> Result<&'a str, Failure> {
-    attribute.strip_prefix(name).ok_or(Failure::malformed("an attribute is missing or not in its place"))
+    attribute.strip_prefix(name).ok_or(Failure::malformed("an attribute is missing or out of order"))
 }
 
 fn binding_flag(flag: &str) -> Result<BindingFlag<'_>, Failure> {
@@ -108,11 +108,11 @@ fn saslname(escaped: &str) -> Result<String, Failure> {
     let mut parts = escaped.split('=');
     let mut name = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let (escape, rest) = part.split_at_checked(2).ok_or(Failure::malformed("a name has a bare \"=\""))?;
+        let (escape, rest) = part.split_at_checked(2).ok_or(Failure::malformed("a name contains an unescaped \"=\""))?;
         name.push(match escape {
             "2C" => ',',
             "3D" => '=',
-            _ => return Err(Failure::malformed("a name has a bare \"=\"")),
+            _ => return Err(Failure::malformed("a name contains an unescaped \"=\"")),
         });
         name.push_str(rest);
     }

@@ -50,7 +50,7 @@ fn the_vectors_of_the_rfcs_hold() {
         assert_eq!(text(exchange.credentials(Some(&stored(salt)), &DECOY)), challenge);
         let last = format!("c=biws,r={client_nonce}{nonce},p={proof}");
         assert_eq!(text(exchange.respond(last.as_bytes())), format!("user@example.com v={signature}"));
-        assert_eq!(text(exchange.respond(last.as_bytes())), "malformed-request: nothing more was asked for");
+        assert_eq!(text(exchange.respond(last.as_bytes())), "malformed-request: unexpected SASL response");
     }
 }
 
@@ -153,17 +153,17 @@ fn everything_else_fails() {
     let expected = expect_test::expect![[r#"
         wrong password: not-authorized
         unknown user: not-authorized
-        y where -PLUS was offered: not-authorized: channel binding was offered, and did not reach you
+        y where -PLUS was offered: not-authorized: the server offered channel binding, but the client did not see the offer
         y with -PLUS: malformed-request: a mechanism whose name ends in -PLUS needs channel binding
         n with -PLUS: malformed-request: a mechanism whose name ends in -PLUS needs channel binding
         p= without -PLUS: malformed-request: channel binding needs a mechanism whose name ends in -PLUS
-        another type: malformed-request: the only type of channel binding offered is tls-exporter
-        other data: not-authorized: the channel binding is not that of this connection
-        no data: not-authorized: the channel binding is not that of this connection
-        data where none belongs: not-authorized: the channel binding is not that of this connection
-        header changed: not-authorized: the channel binding is not that of this connection
+        another type: malformed-request: the only supported channel binding type is tls-exporter
+        other data: not-authorized: the channel binding does not match this connection
+        no data: not-authorized: the channel binding does not match this connection
+        data where none belongs: not-authorized: the channel binding does not match this connection
+        header changed: not-authorized: the channel binding does not match this connection
         for somebody else: invalid-authzid: the authorization identity is not the bare JID of the user
-        other nonce: malformed-request: the nonce is not the one that was sent
+        other nonce: malformed-request: the nonce does not match
         proof cut: not-authorized
         proof empty: not-authorized
         proof lengthened: not-authorized

@@ -80,7 +80,7 @@ fn read_jid(element: &Element, attribute: &str) -> Result<Option<Jid>, StanzaErr
 
 fn bounded(name: &str, value: Option<&str>, max: usize) -> Result<Option<CompactString>, StanzaError> {
     match value {
-        Some(value) if value.len() > max => Err(bad_request(format!("{name} has at most {max} bytes"))),
+        Some(value) if value.len() > max => Err(bad_request(format!("{name} may have at most {max} bytes"))),
         value => Ok(value.map(Into::into)),
     }
 }
@@ -105,7 +105,7 @@ fn presence_kind(kind: Option<&str>) -> Result<PresenceKind, StanzaError> {
         Some("unsubscribe") => PresenceKind::Unsubscribe,
         Some("unsubscribed") => PresenceKind::Unsubscribed,
         Some("error") => PresenceKind::Error,
-        Some(other) => return Err(bad_request(format!("\"{other}\" is no type of presence"))),
+        Some(other) => return Err(bad_request(format!("unknown presence type \"{other}\""))),
     })
 }
 
@@ -118,11 +118,11 @@ fn iq_kind(kind: Option<&str>, head: &Head, element: &Element) -> Result<IqKind,
         Some("set") => IqKind::Set,
         Some("result") => IqKind::Result,
         Some("error") => IqKind::Error,
-        _ => return Err(bad_request("an IQ is of type get, set, result or error")),
+        _ => return Err(bad_request("an IQ must be of type get, set, result or error")),
     };
     match kind {
         IqKind::Get | IqKind::Set if element.children().count() != 1 => {
-            Err(bad_request("an IQ request has exactly one child element"))
+            Err(bad_request("an IQ request must have exactly one child element"))
         }
         _ => Ok(kind),
     }

@@ -43,13 +43,13 @@ impl Stream {
         }
         match element.name() {
             _ if is_inline != self.is_inline() => Err(unknown(element)),
-            name if name == begins && running => self.failed(out_of_turn("an attempt is under way already"), out),
+            name if name == begins && running => self.failed(out_of_turn("authentication is already in progress"), out),
             name if name == begins => self.auth(element, out),
             "response" if running => match decode(element) {
                 Ok(data) => self.with_exchange(|exchange| exchange.respond(&data), out),
                 Err(failure) => self.failed(failure, out),
             },
-            "response" => self.failed(out_of_turn("no attempt is under way"), out),
+            "response" => self.failed(out_of_turn("no authentication is in progress"), out),
             "abort" => self.failed(Failure { condition: FailureCondition::Aborted, text: None }, out),
             _ => Err(unknown(element)),
         }
@@ -119,7 +119,10 @@ impl Stream {
         let is_inline = negotiation.inline.is_some();
         // XEP-0388 §2.3. In RFC 6120 the next header is checked instead.
         if is_inline && negotiation.from.as_ref().is_some_and(|from| *from != account) {
-            return self.failed(Failure::new(FailureCondition::InvalidAuthzid, "the stream is from another account"), out);
+            return self.failed(
+                Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),
+                out,
+            );
         }
         (negotiation.exchange, negotiation.account) = (None, Some(account.clone()));
         self.parser.set_limits(self.settings.authenticated);
@@ -150,18 +153,16 @@ impl Stream {
         if negotiation.failed_logins < SASL_TRIES_MAX {
             return Ok(());
         }
-        Err(error(StreamCondition::PolicyViolation, format!("{SASL_TRIES_MAX} attempts to log in have failed")))
+        Err(error(StreamCondition::PolicyViolation, format!("{SASL_TRIES_MAX} login attempts have failed")))
     }
 }
 
-const NOT_OFFERED: Failure = Failure {
-    condition: FailureCondition::InvalidMechanism,
-    text: Some("the mechanism is none of those in the stream features"),
-};
+const NOT_OFFERED: Failure =
+    Failure { condition: FailureCondition::InvalidMechanism, text: Some("the mechanism is not offered in the stream features") };
 
 /// RFC 6120 §4.9.3.24.
 pub(super) fn unknown(element: &Element) -> StreamError {
-    let text = format!("<{} xmlns='{}'/> is not understood here", element.name(), element.namespace());
+    let text = format!("<{} xmlns='{}'/> is not supported here", element.name(), element.namespace());
     error(StreamCondition::UnsupportedStanzaType, text)
 }
 
@@ -172,7 +173,7 @@ fn out_of_turn(text: &'static str) -> Failure {
 /// RFC 6120 §6.4.2: base64, canonical and without white space; a lone `=` is nothing.
 fn decode(element: &Element) -> Result<Vec<u8>, Failure> {
     if element.children().next().is_some() {
-        return Err(out_of_turn("SASL data is text, not elements"));
+        return Err(out_of_turn("SASL data must be text, not elements"));
     }
     let text = element.text();
     if text == "=" {

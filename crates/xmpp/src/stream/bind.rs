@@ -48,7 +48,7 @@ impl Stream {
                 Err(error(StreamCondition::NotAuthorized, "bind a resource first, with an IQ of type set that has an id"))
             }
             Err(StanzaFault::Unsupported) => {
-                Err(error(StreamCondition::UnsupportedStanzaType, "a stanza is a message, a presence or an IQ"))
+                Err(error(StreamCondition::UnsupportedStanzaType, "a stanza must be a message, a presence or an IQ"))
             }
         }
     }

@@ -25,7 +25,7 @@ pub(super) struct Greeting {
 /// Judges a client's header; `account` is who has logged in.
 pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJid>) -> Result<Greeting, StreamError> {
     if header.default_namespace != ns::CLIENT {
-        return Err(error(StreamCondition::InvalidNamespace, "the content namespace of a client's stream is jabber:client"));
+        return Err(error(StreamCondition::InvalidNamespace, "the content namespace of a client stream must be jabber:client"));
     }
     check_version(header.version.as_deref())?;
     check_to(header.to.as_deref(), domain)?;
@@ -33,7 +33,7 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
     if let (Some(from), Some(account)) = (&from, account)
         && from != account
     {
-        return Err(error(StreamCondition::InvalidFrom, format!("from: the login was that of {account}")));
+        return Err(error(StreamCondition::InvalidFrom, format!("from: does not match the authenticated account {account}")));
     }
     let lang = header.lang.as_deref().filter(|lang| !lang.is_empty()).map(CompactString::from);
     Ok(Greeting { from, lang })
@@ -83,20 +83,19 @@ fn check_version(version: Option<&str>) -> Result<(), StreamError> {
     });
     match major {
         Some(1..) => Ok(()),
-        _ => Err(error(StreamCondition::UnsupportedVersion, "the version of the stream must be 1.0 or later")),
+        _ => Err(error(StreamCondition::UnsupportedVersion, "the stream version must be 1.0 or later")),
     }
 }
 
 /// RFC 6120 §4.7.2: a client MUST say whom it wants. One that does not cannot have checked our certificate against it, so
 /// we do not guess; the condition is that of addresses which are not there or are none (§4.9.3.7).
 fn check_to(to: Option<&str>, domain: &str) -> Result<(), StreamError> {
-    let to =
-        to.ok_or_else(|| error(StreamCondition::ImproperAddressing, format!("to: it is missing, and {domain} is served here")))?;
+    let to = to.ok_or_else(|| error(StreamCondition::ImproperAddressing, format!("to: missing; this server serves {domain}")))?;
     let jid = Jid::parse(to).map_err(|e| error(StreamCondition::ImproperAddressing, format!("to: {e}")))?;
     if jid.as_str() == domain {
         return Ok(());
     }
-    Err(error(StreamCondition::HostUnknown, format!("to: {jid} is not served here, {domain} is")))
+    Err(error(StreamCondition::HostUnknown, format!("to: unknown host {jid}; this server serves {domain}")))
 }
 
 fn from(from: Option<&str>) -> Result<Option<BareJid>, StreamError> {

@@ -91,7 +91,7 @@ impl Stream {
         if session.is_none() {
             self.negotiation.iter_mut().for_each(|negotiation| negotiation.account = None);
             self.parser.set_limits(self.settings.before_authentication);
-            let text = Some("no resource can be bound at the moment; end another session, or try again");
+            let text = Some("no resource can be bound at the moment; close another session, or try again");
             return self.failed(Failure { condition: FailureCondition::TemporaryAuthFailure, text }, out);
         }
         self.session = session;

@@ -109,13 +109,14 @@ impl Stream {
 /// §4: the client says that it has more stanzas than it was sent.
 pub fn count_too_high(has: u32, sent: u64) -> StreamError {
     let specific = Element::new("handled-count-too-high", ns::SM).with("h", &has.to_string()).with("send-count", &h(sent));
-    let text = format!("you acknowledge {has} stanzas, and were sent {}", h(sent));
+    let text = format!("you acknowledged {has} stanzas, but only {} were sent", h(sent));
     StreamError { specific: Some(Box::new(specific)), ..error(StreamCondition::UndefinedCondition, text) }
 }
 
 fn count(element: &Element) -> Result<u32, StreamError> {
     let count = element.attribute("h").and_then(|h| h.parse().ok());
-    count.ok_or_else(|| error(StreamCondition::BadFormat, format!("h of <{}/> is no number of 32 bits", element.name())))
+    count
+        .ok_or_else(|| error(StreamCondition::BadFormat, format!("h of <{}/> is not an unsigned 32-bit integer", element.name())))
 }
 
 fn failed(condition: Condition) -> Element {

@@ -32,7 +32,7 @@ impl Stream {
             }
             Err(StanzaFault::Faulty(reply)) => out.extend(self.refuse(reply, session)),
             Err(StanzaFault::Unsupported) => {
-                let text = "a stanza is a message, a presence or an IQ";
+                let text = "a stanza must be a message, a presence or an IQ";
                 return Err(error(StreamCondition::UnsupportedStanzaType, text));
             }
         }
@@ -58,7 +58,7 @@ impl Stream {
 
 /// RFC 6120 §7 binds one resource to a stream.
 fn second_bind(iq: Iq) -> Option<Encoded> {
-    let refusal = StanzaError::new(Condition::NotAllowed).text("this stream has its resource already; open another one");
+    let refusal = StanzaError::new(Condition::NotAllowed).text("this stream already has a resource; open another stream");
     Stanza::Iq(iq).error_reply(&refusal)
 }
 

@@ -55,7 +55,7 @@ impl Stream {
         self.parser.push(declared.unwrap_or(message).trim_ascii());
         match self.parser.next()? {
             Some(Event::Element(element)) if self.parser.unread() == 0 => Ok(element),
-            _ => Err(error(StreamCondition::BadFormat, "WebSocket: a message holds one whole element")),
+            _ => Err(error(StreamCondition::BadFormat, "WebSocket: a message must contain exactly one complete element")),
         }
     }
 }
@@ -63,7 +63,7 @@ impl Stream {
 fn event(element: Element) -> Result<Event, StreamError> {
     match (element.name(), element.namespace()) {
         ("open", ns::FRAMING) => Ok(Event::StreamOpen(StreamHeader::of(&element, ns::CLIENT))),
-        ("open", _) => Err(error(StreamCondition::InvalidNamespace, format!("<open/> is in the namespace {}", ns::FRAMING))),
+        ("open", _) => Err(error(StreamCondition::InvalidNamespace, format!("<open/> must be in the namespace {}", ns::FRAMING))),
         ("close", ns::FRAMING) => Ok(Event::StreamClose),
         _ => Ok(Event::Element(element)),
     }

@@ -195,7 +195,7 @@ fn of_room(room: &BareJid) -> StanzaWriter {
 }
 
 fn forbidden(room: &BareJid) -> Encoded {
-    let refusal = Refusal::forbidden("XEP-0463 §5.2.3: the lists of affiliations are not for you").by(By::Room);
+    let refusal = Refusal::forbidden("XEP-0463 §5.2.3: you are not allowed to read the affiliation lists").by(By::Room);
     of_room(room).attribute("type", "error").element(&refusal.to_error(room).to_element()).finish()
 }
 

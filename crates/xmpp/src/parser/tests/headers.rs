@@ -92,63 +92,63 @@ fn wrong_headers_are_refused() {
         ],
         expect![[r#"
             GET / HTTP/1.1
-              not-well-formed: byte 1 of the header: a stream begins with its header
+              not-well-formed: byte 1 of the header: the stream must start with a stream header
             \x16\x03\x01
               not-well-formed: byte 1 of the header: this character is not allowed in XML
             \xff\xfe<\x00
-              unsupported-encoding: byte 1 of the header: this is not UTF-8
+              unsupported-encoding: byte 1 of the header: invalid UTF-8
             \xfe\xff\x00<
-              unsupported-encoding: byte 1 of the header: this is not UTF-8
+              unsupported-encoding: byte 1 of the header: invalid UTF-8
             \x00<
-              unsupported-encoding: byte 1 of the header: this is not UTF-8
+              unsupported-encoding: byte 1 of the header: invalid UTF-8
             <\x00
-              unsupported-encoding: byte 2 of the header: this is not UTF-8
+              unsupported-encoding: byte 2 of the header: invalid UTF-8
             \xef\xbb\xbf<stream:stream>
-              not-well-formed: byte 1 of the header: a stream begins with its header
+              not-well-formed: byte 1 of the header: the stream must start with a stream header
              <?xml version=\'1.0\'?>
-              restricted-xml: byte 3 of the header: processing instructions are not allowed, and an XML declaration only as the very first thing
+              restricted-xml: byte 3 of the header: processing instructions are not allowed, except for an XML declaration at the very start
             <?xml version=\'1.0\'?><?xml version=\'1.0\'?>
-              restricted-xml: byte 23 of the header: processing instructions are not allowed, and an XML declaration only as the very first thing
+              restricted-xml: byte 23 of the header: processing instructions are not allowed, except for an XML declaration at the very start
             <?xml-stylesheet?>
-              restricted-xml: byte 6 of the header: processing instructions are not allowed, and an XML declaration only as the very first thing
+              restricted-xml: byte 6 of the header: processing instructions are not allowed, except for an XML declaration at the very start
             <?xml version=\'1.0\' encoding=\'ISO-8859-1\'?>
-              unsupported-encoding: byte 1 of the header: only UTF-8 is understood
+              unsupported-encoding: byte 1 of the header: only UTF-8 is supported
             <?xml version=\'2.0\'?>
-              not-well-formed: byte 1 of the header: this is not an XML declaration
+              not-well-formed: byte 1 of the header: invalid XML declaration
             <?xml encoding=\'UTF-8\'?>
-              not-well-formed: byte 1 of the header: this is not an XML declaration
+              not-well-formed: byte 1 of the header: invalid XML declaration
             <?xml version=\'1.0\' standalone=\'maybe\'?>
-              not-well-formed: byte 1 of the header: this is not an XML declaration
+              not-well-formed: byte 1 of the header: invalid XML declaration
             <?xml version=\'1.0\' standalone=\'yes\' encoding=\'UTF-8\'?>
-              not-well-formed: byte 1 of the header: this is not an XML declaration
+              not-well-formed: byte 1 of the header: invalid XML declaration
             <?xml version=\'1.0\'encoding=\'UTF-8\'?>
-              not-well-formed: byte 20 of the header: white space must stand here, or the tag must end
+              not-well-formed: byte 20 of the header: expected white space or the end of the tag
             <?xml ?>
-              not-well-formed: byte 1 of the header: this is not an XML declaration
+              not-well-formed: byte 1 of the header: invalid XML declaration
             <!DOCTYPE stream>
-              restricted-xml: byte 3 of the header: a document type is not allowed
+              restricted-xml: byte 3 of the header: document type declarations are not allowed
             <!-- c -->
               restricted-xml: byte 3 of the header: comments are not allowed
             <![CDATA[]]>
-              not-well-formed: byte 1 of the header: a stream begins with its header
+              not-well-formed: byte 1 of the header: the stream must start with a stream header
             </stream:stream>
-              not-well-formed: byte 1 of the header: this end tag closes nothing that is open
+              not-well-formed: byte 1 of the header: end tag without a matching start tag
             <stream:stream>
-              not-well-formed: byte 1 of the header: a prefix is not declared
+              not-well-formed: byte 1 of the header: undeclared namespace prefix
             <stream:stream xmlns:stream=\'urn:x\'>
               invalid-namespace: byte 1 of the header: the stream element must be in the namespace http://etherx.jabber.org/streams
             <stream xmlns=\'jabber:client\'>
               invalid-namespace: byte 1 of the header: the stream element must be in the namespace http://etherx.jabber.org/streams
             <stream xmlns=\'http://etherx.jabber.org/streams\'>
-              bad-namespace-prefix: byte 1 of the header: the stream element needs a prefix of its own
+              bad-namespace-prefix: byte 1 of the header: the stream element must have its own namespace prefix
             <s:a xmlns:s=\'http://etherx.jabber.org/streams\' xmlns=\'jabber:client\'>
               bad-format: byte 1 of the header: the outermost element must be a stream
             <s:stream xmlns:s=\'http://etherx.jabber.org/streams\' xmlns=\'jabber:client\'/>
-              bad-format: byte 1 of the header: a stream does not end in its header
+              bad-format: byte 1 of the header: the stream header must not be self-closing
             <s:stream xmlns:s=\'http://etherx.jabber.org/streams\' to=\'a\' to=\'b\'>
-              not-well-formed: byte 1 of the header: an attribute stands twice in one tag
+              not-well-formed: byte 1 of the header: duplicate attribute
             <s:stream xmlns:s=\'http://etherx.jabber.org/streams\' to=\'\xff\'>
-              unsupported-encoding: byte 58 of the header: this is not UTF-8
+              unsupported-encoding: byte 58 of the header: invalid UTF-8
         "#]],
     );
 }

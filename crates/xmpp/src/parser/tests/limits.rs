@@ -28,10 +28,10 @@ fn line_of(error: &StreamError) -> String {
 fn the_byte_that_passes_a_limit_is_the_last() {
     let strict = Limits { stream_bytes_max: Some(HEADER.len() + 100), ..LIMITS };
     for (limits, first, piece, expected, bytes) in [
-        (LIMITS, "<a>", "t", "policy-violation: a stanza has more than 4096 bytes", 4097),
-        (LIMITS, "<a b='", "t", "policy-violation: a stanza has more than 4096 bytes", 4097),
-        (LIMITS, "<", "t", "policy-violation: a stanza has more than 4096 bytes", 4097),
-        (LIMITS, "<a><![CDATA[", "]", "policy-violation: a stanza has more than 4096 bytes", 4097),
+        (LIMITS, "<a>", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
+        (LIMITS, "<a b='", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
+        (LIMITS, "<", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
+        (LIMITS, "<a><![CDATA[", "]", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
         (LIMITS, "", "<a>", "policy-violation: elements are nested more than 8 deep", 27),
         (LIMITS, "<a", " b=''", "policy-violation: an element has more than 16 attributes", 86),
         (strict, "", "<a/>", "policy-violation: more than", 101),
@@ -63,7 +63,10 @@ fn the_byte_that_passes_a_limit_is_the_last() {
 fn ten_megabytes_without_an_end_are_refused_at_once() {
     let limits = Limits { stanza_bytes_max: 65_536, ..LIMITS };
     let piece = format!("<a>{}", "t".repeat(9_997));
-    assert_eq!(refused(limits, &piece, 1000), ("policy-violation: a stanza has more than 65536 bytes".to_owned(), 70_000));
+    assert_eq!(
+        refused(limits, &piece, 1000),
+        ("policy-violation: the stanza exceeds the maximum of 65536 bytes".to_owned(), 70_000)
+    );
 }
 
 #[test]
@@ -87,7 +90,7 @@ fn a_short_prefix_does_not_hide_a_long_namespace() {
     let nested = |depth| format!("<a{declared}>").repeat(depth) + &"</a>".repeat(depth);
     let wider = Limits { depth_max: 1000, ..LIMITS };
     for (stanza, expected) in [
-        (many, "policy-violation: the namespaces of a stanza, written out, take more than 16384 bytes"),
+        (many, "policy-violation: the stanza's expanded namespaces exceed the maximum of 16384 bytes"),
         (few, "<a>"),
         (nested(8), "<a><a>"),
         (nested(9), "policy-violation: more than 128 namespaces are declared at once"),

@@ -77,35 +77,35 @@ fn namespaces_are_resolved() {
               <a xml:lang='de'/>
             <a xmlns:x='urn:x'/><x:b/>
               <a/>
-              not-well-formed: byte 1 of the stanza: a prefix is not declared
+              not-well-formed: byte 1 of the stanza: undeclared namespace prefix
             <x:a/>
-              not-well-formed: byte 1 of the stanza: a prefix is not declared
+              not-well-formed: byte 1 of the stanza: undeclared namespace prefix
             <a x:b='1'/>
-              not-well-formed: byte 1 of the stanza: a prefix is not declared
+              not-well-formed: byte 1 of the stanza: undeclared namespace prefix
             <a xmlns:x='urn:x' xmlns:y='urn:x' x:b='1' y:b='2'/>
-              not-well-formed: byte 1 of the stanza: an attribute stands twice in one tag
+              not-well-formed: byte 1 of the stanza: duplicate attribute
             <a b='1' b='2'/>
-              not-well-formed: byte 1 of the stanza: an attribute stands twice in one tag
+              not-well-formed: byte 1 of the stanza: duplicate attribute
             <a xmlns='urn:x' xmlns='urn:y'/>
-              not-well-formed: byte 1 of the stanza: an element declares a namespace twice
+              not-well-formed: byte 1 of the stanza: duplicate namespace declaration
             <a xmlns:x=''/>
-              not-well-formed: byte 1 of the stanza: a prefix must not be bound to nothing
+              not-well-formed: byte 1 of the stanza: a prefix must not be bound to an empty namespace
             <a xmlns:xml='urn:x'/>
-              not-well-formed: byte 1 of the stanza: the prefix xml and its namespace belong together
+              not-well-formed: byte 1 of the stanza: the prefix xml and the XML namespace may only be bound to each other
             <a xmlns:x='http://www.w3.org/XML/1998/namespace'/>
-              not-well-formed: byte 1 of the stanza: the prefix xml and its namespace belong together
+              not-well-formed: byte 1 of the stanza: the prefix xml and the XML namespace may only be bound to each other
             <a xmlns:xmlns='http://www.w3.org/2000/xmlns/'/>
               not-well-formed: byte 1 of the stanza: the prefix xmlns and its namespace must not be declared
             <a xmlns='http://www.w3.org/2000/xmlns/'/>
               not-well-formed: byte 1 of the stanza: the prefix xmlns and its namespace must not be declared
             <xmlns:a/>
-              not-well-formed: byte 1 of the stanza: a prefix is not declared
+              not-well-formed: byte 1 of the stanza: undeclared namespace prefix
             <x:y:z xmlns:x='urn:x'/>
-              not-well-formed: byte 5 of the stanza: white space must stand here, or the tag must end
+              not-well-formed: byte 5 of the stanza: expected white space or the end of the tag
             <:a/>
-              not-well-formed: byte 2 of the stanza: no name begins so
+              not-well-formed: byte 2 of the stanza: invalid first character of a name
             <a:/>
-              not-well-formed: byte 2 of the stanza: this is not a name
+              not-well-formed: byte 2 of the stanza: invalid name
         "#]],
     );
 }
@@ -173,37 +173,37 @@ fn what_is_not_well_formed_is_refused() {
         ],
         expect![[r#"
             <a></b>
-              not-well-formed: byte 4 of the stanza: this end tag does not close the innermost element
+              not-well-formed: byte 4 of the stanza: mismatched end tag
             <a><b></a>
-              not-well-formed: byte 7 of the stanza: this end tag does not close the innermost element
+              not-well-formed: byte 7 of the stanza: mismatched end tag
             </a>
-              not-well-formed: byte 1 of the stanza: this end tag closes nothing that is open
+              not-well-formed: byte 1 of the stanza: end tag without a matching start tag
             <a></a b='c'>
-              not-well-formed: byte 8 of the stanza: an end tag has nothing but a name
+              not-well-formed: byte 8 of the stanza: an end tag may contain only a name
             <a></ a>
-              not-well-formed: byte 6 of the stanza: this is not a name
+              not-well-formed: byte 6 of the stanza: invalid name
             <a></a/>
-              not-well-formed: byte 7 of the stanza: an end tag has nothing but a name
+              not-well-formed: byte 7 of the stanza: an end tag may contain only a name
             <a b=c/>
-              not-well-formed: byte 6 of the stanza: an attribute's value must stand in quotes
+              not-well-formed: byte 6 of the stanza: an attribute value must be quoted
             <a b='c/>
               more is needed
             <a b/>
               not-well-formed: byte 5 of the stanza: an attribute needs a value
             <a b='1'c='2'/>
-              not-well-formed: byte 9 of the stanza: white space must stand here, or the tag must end
+              not-well-formed: byte 9 of the stanza: expected white space or the end of the tag
             <a b='<'/>
-              not-well-formed: byte 7 of the stanza: a tag has a < within it
+              not-well-formed: byte 7 of the stanza: unexpected < inside a tag
             <a <b/>
-              not-well-formed: byte 4 of the stanza: a tag has a < within it
+              not-well-formed: byte 4 of the stanza: unexpected < inside a tag
             <a/ >
-              not-well-formed: byte 3 of the stanza: white space must stand here, or the tag must end
+              not-well-formed: byte 3 of the stanza: expected white space or the end of the tag
             < a/>
-              not-well-formed: byte 2 of the stanza: no name begins so
+              not-well-formed: byte 2 of the stanza: invalid first character of a name
             <1/>
-              not-well-formed: byte 2 of the stanza: no name begins so
+              not-well-formed: byte 2 of the stanza: invalid first character of a name
             <a 1='b'/>
-              not-well-formed: byte 4 of the stanza: this is not an attribute's name
+              not-well-formed: byte 4 of the stanza: invalid attribute name
             <a b='\u{1}'/>
               not-well-formed: byte 7 of the stanza: this character is not allowed in XML
             <a>\u{b}</a>
@@ -213,27 +213,27 @@ fn what_is_not_well_formed_is_refused() {
             <a><![CDATA[\u{ffff}]]></a>
               not-well-formed: byte 13 of the stanza: this character is not allowed in XML
             <a>]]></a>
-              not-well-formed: byte 4 of the stanza: ]]> must not stand in text
+              not-well-formed: byte 4 of the stanza: ]]> is not allowed in text
             <a>&</a>
-              not-well-formed: byte 4 of the stanza: an & must begin a reference
+              not-well-formed: byte 4 of the stanza: an & must start an entity or character reference
             <a>&lt</a>
-              not-well-formed: byte 4 of the stanza: an & must begin a reference
+              not-well-formed: byte 4 of the stanza: an & must start an entity or character reference
             <a>&#0;</a>
               not-well-formed: byte 4 of the stanza: this character is not allowed in XML
             <a>&#xD800;</a>
-              not-well-formed: byte 4 of the stanza: this is not a reference to a character
+              not-well-formed: byte 4 of the stanza: invalid character reference
             <a>&#+65;</a>
-              not-well-formed: byte 4 of the stanza: this is not a reference to a character
+              not-well-formed: byte 4 of the stanza: invalid character reference
             <a>&#X41;</a>
-              not-well-formed: byte 4 of the stanza: this is not a reference to a character
+              not-well-formed: byte 4 of the stanza: invalid character reference
             <a>&#99999999999;</a>
-              not-well-formed: byte 4 of the stanza: this is not a reference to a character
+              not-well-formed: byte 4 of the stanza: invalid character reference
             <a><!x></a>
-              not-well-formed: byte 6 of the stanza: no markup begins so
+              not-well-formed: byte 6 of the stanza: invalid markup after <!
             <a><![CDATX[]]></a>
-              not-well-formed: byte 11 of the stanza: no markup begins so
+              not-well-formed: byte 11 of the stanza: invalid markup after <!
             <a></>
-              not-well-formed: byte 6 of the stanza: this is not a name
+              not-well-formed: byte 6 of the stanza: invalid name
         "#]],
     );
 }
@@ -265,34 +265,34 @@ fn what_xmpp_does_not_allow_is_refused() {
             <a><!-- c --></a>
               restricted-xml: byte 6 of the stanza: comments are not allowed
             <?p?>
-              restricted-xml: byte 2 of the stanza: processing instructions are not allowed, and an XML declaration only as the very first thing
+              restricted-xml: byte 2 of the stanza: processing instructions are not allowed, except for an XML declaration at the very start
             <a><?p?></a>
-              restricted-xml: byte 5 of the stanza: processing instructions are not allowed, and an XML declaration only as the very first thing
+              restricted-xml: byte 5 of the stanza: processing instructions are not allowed, except for an XML declaration at the very start
             <?xml version='1.0'?>
-              restricted-xml: byte 2 of the stanza: processing instructions are not allowed, and an XML declaration only as the very first thing
+              restricted-xml: byte 2 of the stanza: processing instructions are not allowed, except for an XML declaration at the very start
             <!DOCTYPE a>
-              restricted-xml: byte 3 of the stanza: a document type is not allowed
+              restricted-xml: byte 3 of the stanza: document type declarations are not allowed
             <a>&nbsp;</a>
-              restricted-xml: byte 4 of the stanza: only lt, gt, amp, apos and quot may be referred to
+              restricted-xml: byte 4 of the stanza: only the entities lt, gt, amp, apos and quot are allowed
             <a b='&x;'/>
-              restricted-xml: byte 7 of the stanza: only lt, gt, amp, apos and quot may be referred to
+              restricted-xml: byte 7 of the stanza: only the entities lt, gt, amp, apos and quot are allowed
             text
-              bad-format: byte 1 of the stanza: text must stand within a stanza
+              bad-format: byte 1 of the stanza: text is not allowed outside a stanza
             <a/>text
               <a/>
-              bad-format: byte 1 of the stanza: text must stand within a stanza
+              bad-format: byte 1 of the stanza: text is not allowed outside a stanza
             &#32;
-              bad-format: byte 1 of the stanza: text must stand within a stanza
+              bad-format: byte 1 of the stanza: text is not allowed outside a stanza
             \u{1}
               not-well-formed: byte 1 of the stanza: this character is not allowed in XML
             \u{feff}
-              bad-format: byte 1 of the stanza: text must stand within a stanza
+              bad-format: byte 1 of the stanza: text is not allowed outside a stanza
             <![CDATA[ ]]>
-              bad-format: byte 1 of the stanza: text must stand within a stanza
+              bad-format: byte 1 of the stanza: text is not allowed outside a stanza
             <stream:stream>
-              bad-format: byte 1 of the stanza: a stream has one header
+              bad-format: byte 1 of the stanza: duplicate stream header
             <stream:stream/>
-              bad-format: byte 1 of the stanza: a stream has one header
+              bad-format: byte 1 of the stanza: duplicate stream header
         "#]],
     );
 }

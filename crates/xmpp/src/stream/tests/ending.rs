@@ -105,7 +105,7 @@ fn broken_xml_ends_the_stream() {
         "C: hello",
         expect![[r#"
             C: hello
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: a stream begins with its header</text></stream:error></stream:stream>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream must start with a stream header</text></stream:error></stream:stream>
               Close
         "#]],
     );
@@ -115,7 +115,7 @@ fn broken_xml_ends_the_stream() {
         &["C: <a></b>", "C: <!-- x --><a/>"],
         expect![[r#"
             C: <a></b>
-              S: <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 4 of the stanza: this end tag does not close the innermost element</text></stream:error></stream:stream>
+              S: <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 4 of the stanza: mismatched end tag</text></stream:error></stream:stream>
               Close
             C: <!-- x --><a/>
               S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 3 of the stanza: comments are not allowed</text></stream:error></stream:stream>
@@ -137,7 +137,7 @@ fn what_waits_is_bounded() {
     }
     assert!((WAITING_BYTES_MAX..WAITING_BYTES_MAX + 1000).contains(&sent), "{sent}");
     expect![[r#"
-          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>more than 65536 bytes came before the last step was answered</text></stream:error></stream:stream>
+          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>more than 65536 bytes were sent before the previous step was answered</text></stream:error></stream:stream>
           Close
     "#]].assert_eq(&out.iter().map(|action| shown(action).trim_start().to_owned()).collect::<String>());
 }

@@ -33,7 +33,7 @@ fn headers_are_judged() {
     }
     expect![[r#"
         version='1.0'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><improper-addressing xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: it is missing, and localhost is served here</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><improper-addressing xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: missing; this server serves localhost</text></stream:error></stream:stream>
           Close
         to='' version='1.0'
           S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><improper-addressing xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: "" is not a JID: domain doesn’t pass idna validation</text></stream:error></stream:stream>
@@ -42,22 +42,22 @@ fn headers_are_judged() {
           S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><improper-addressing xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: "a@@b" is not a JID: second @ found before parsing the resource</text></stream:error></stream:stream>
           Close
         to='example.org' version='1.0'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><host-unknown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: example.org is not served here, localhost is</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><host-unknown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: unknown host example.org; this server serves localhost</text></stream:error></stream:stream>
           Close
         to='user@localhost' version='1.0'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><host-unknown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: user@localhost is not served here, localhost is</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><host-unknown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: unknown host user@localhost; this server serves localhost</text></stream:error></stream:stream>
           Close
         to='localhost'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the version of the stream must be 1.0 or later</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the stream version must be 1.0 or later</text></stream:error></stream:stream>
           Close
         to='localhost' version='0.9'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the version of the stream must be 1.0 or later</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the stream version must be 1.0 or later</text></stream:error></stream:stream>
           Close
         to='localhost' version='1'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the version of the stream must be 1.0 or later</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the stream version must be 1.0 or later</text></stream:error></stream:stream>
           Close
         to='localhost' version='x.y'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the version of the stream must be 1.0 or later</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><unsupported-version xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the stream version must be 1.0 or later</text></stream:error></stream:stream>
           Close
         to='localhost' version='1.0' from='@'
           S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><improper-addressing xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>from: "@" is not a JID: nodepart empty despite the presence of a @</text></stream:error></stream:stream>
@@ -84,13 +84,13 @@ fn a_stream_of_something_else_is_refused() {
         &scripts,
         expect![[r#"
             C: <stream:stream xmlns='jabber:server' xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client's stream is jabber:client</text></stream:error></stream:stream>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client stream must be jabber:client</text></stream:error></stream:stream>
               Close
             C: <stream:stream xmlns='jabber:client' xmlns:stream='urn:example' to='localhost' version='1.0'>
               S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream element must be in the namespace http://etherx.jabber.org/streams</text></stream:error></stream:stream>
               Close
             C: <stream:stream xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client's stream is jabber:client</text></stream:error></stream:stream>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client stream must be jabber:client</text></stream:error></stream:stream>
               Close
         "#]],
     );
@@ -104,7 +104,7 @@ fn a_header_comes_once_and_stays_the_same() {
         &["C: {header}<presence/>"],
         expect![[r#"
             C: {header}<presence/>
-              S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 2 of the stanza: processing instructions are not allowed, and an XML declaration only as the very first thing</text></stream:error></stream:stream>
+              S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 2 of the stanza: processing instructions are not allowed, except for an XML declaration at the very start</text></stream:error></stream:stream>
               Close
         "#]],
     );
@@ -113,7 +113,7 @@ fn a_header_comes_once_and_stays_the_same() {
             "to='example.org'",
             expect![[r#"
         C: <?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='example.org' version='1.0'>
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><host-unknown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: example.org is not served here, localhost is</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><host-unknown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>to: unknown host example.org; this server serves localhost</text></stream:error></stream:stream>
           Close
     "#]],
         ),
@@ -121,7 +121,7 @@ fn a_header_comes_once_and_stays_the_same() {
             "to='localhost' from='other@localhost'",
             expect![[r#"
         C: <?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='localhost' from='other@localhost' version='1.0'>
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-from xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>from: the login was that of user@localhost</text></stream:error></stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-from xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>from: does not match the authenticated account user@localhost</text></stream:error></stream:stream>
           Close
     "#]],
         ),

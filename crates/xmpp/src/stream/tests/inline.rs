@@ -66,7 +66,7 @@ fn one_success_has_all_outcomes_and_a_resource_is_bound_only_if_no_session_is_re
           S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><bound xmlns='urn:xmpp:bind:0'/></success>
           S: <stream:features><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/></stream:features>
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
     "#]],
     );
@@ -102,7 +102,7 @@ fn a_login_that_fails_takes_no_step_along() {
           Authenticated { account: user@localhost }
           Bind { resource: "App/e8a225d88a8cbd93ea" }
         B: taken
-          S: <failure xmlns='urn:xmpp:sasl:2'><temporary-auth-failure xmlns='…sasl'/><text>no resource can be bound at the moment; end another session, or try again</text></failure>
+          S: <failure xmlns='urn:xmpp:sasl:2'><temporary-auth-failure xmlns='…sasl'/><text>no resource can be bound at the moment; close another session, or try again</text></failure>
         C: {bind}
           S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>log in first</text></stream:error></stream:stream>
           Close
@@ -111,13 +111,13 @@ fn a_login_that_fails_takes_no_step_along() {
           S: <failure xmlns='urn:xmpp:sasl:2'><aborted xmlns='…sasl'/></failure>
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'/>{plain}
           S: <challenge xmlns='urn:xmpp:sasl:2'/>
-          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>nothing else may come while you log in</text></stream:error></stream:stream>
+          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>no other element is allowed during authentication</text></stream:error></stream:stream>
           Close
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><resume xmlns='urn:xmpp:sm:3' previd='t' h='many'/></authenticate>
           LookUp { account: user@localhost }
         L: known
           Authenticated { account: user@localhost }
-          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>h of &lt;resume/&gt; is no number of 32 bits</text></stream:error></stream:stream>
+          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>h of &lt;resume/&gt; is not an unsigned 32-bit integer</text></stream:error></stream:stream>
           Close
     "#]],
     );
@@ -134,7 +134,7 @@ fn it_needs_tls_and_the_account_of_the_header() {
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
           LookUp { account: user@localhost }
         L: known
-          S: <failure xmlns='urn:xmpp:sasl:2'><invalid-authzid xmlns='…sasl'/><text>the stream is from another account</text></failure>
+          S: <failure xmlns='urn:xmpp:sasl:2'><invalid-authzid xmlns='…sasl'/><text>the account does not match the from attribute of the stream</text></failure>
     "#]],
     );
     check_each(
@@ -143,7 +143,7 @@ fn it_needs_tls_and_the_account_of_the_header() {
         &[&authenticate("")],
         expect![[r#"
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
     "#]],
     );

@@ -60,7 +60,7 @@ fn but_not_for_ever() {
           S: <failure xmlns='…sasl'><aborted/></failure>
           S: <failure xmlns='…sasl'><aborted/></failure>
           S: <failure xmlns='…sasl'><aborted/></failure>
-          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>5 attempts to log in have failed</text></stream:error></stream:stream>
+          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>5 login attempts have failed</text></stream:error></stream:stream>
           Close
     "#]],
     );
@@ -85,9 +85,9 @@ fn each_fault_has_its_condition() {
     ];
     expect![[r#"
         C: <auth xmlns='…sasl' mechanism='DIGEST-MD5'/>
-          S: <failure xmlns='…sasl'><invalid-mechanism/><text xml:lang='en'>the mechanism is none of those in the stream features</text></failure>
+          S: <failure xmlns='…sasl'><invalid-mechanism/><text xml:lang='en'>the mechanism is not offered in the stream features</text></failure>
         C: <auth xmlns='…sasl'/>
-          S: <failure xmlns='…sasl'><invalid-mechanism/><text xml:lang='en'>the mechanism is none of those in the stream features</text></failure>
+          S: <failure xmlns='…sasl'><invalid-mechanism/><text xml:lang='en'>the mechanism is not offered in the stream features</text></failure>
         C: <auth xmlns='…sasl' mechanism='SCRAM-SHA-1-PLUS'/>
           S: <failure xmlns='…sasl'><encryption-required/><text xml:lang='en'>use STARTTLS first</text></failure>
         C: <auth xmlns='…sasl' mechanism='PLAIN'>AHVzZXI</auth>
@@ -95,23 +95,23 @@ fn each_fault_has_its_condition() {
         C: <auth xmlns='…sasl' mechanism='PLAIN'> AHVzZXIAc2VjcmV0</auth>
           S: <failure xmlns='…sasl'><incorrect-encoding/><text xml:lang='en'>the data is not base64</text></failure>
         C: <auth xmlns='…sasl' mechanism='PLAIN'>=</auth>
-          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>the message is not: authzid, NUL, name, NUL, password</text></failure>
+          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>the message must have the form authzid NUL name NUL password</text></failure>
         C: <auth xmlns='…sasl' mechanism='PLAIN'><a/></auth>
-          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>SASL data is text, not elements</text></failure>
+          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>SASL data must be text, not elements</text></failure>
         C: <auth xmlns='…sasl' mechanism='PLAIN'>YWRtaW4AdXNlcgBzZWNyZXQ=</auth>
           S: <failure xmlns='…sasl'><invalid-authzid/><text xml:lang='en'>the authorization identity is not the bare JID of the user</text></failure>
         C: <auth xmlns='…sasl' mechanism='PLAIN'/><auth xmlns='…sasl' mechanism='PLAIN'/>
           S: <challenge xmlns='…sasl'/>
-          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>an attempt is under way already</text></failure>
+          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>authentication is already in progress</text></failure>
         C: <auth xmlns='…sasl' mechanism='SCRAM-SHA-1'>biwsbT14LG49dXNlcixyPXg=</auth>
           S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>mandatory extensions are not supported</text></failure>
         C: <response xmlns='…sasl'/>
-          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>no attempt is under way</text></failure>
+          S: <failure xmlns='…sasl'><malformed-request/><text xml:lang='en'>no authentication is in progress</text></failure>
         C: <auth xmlns='urn:xmpp:sasl:1'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='urn:xmpp:sasl:1'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='urn:xmpp:sasl:1'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
         C: <success xmlns='…sasl'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;success xmlns='…sasl'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;success xmlns='…sasl'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
     "#]].assert_eq(&cases.map(|case| play_after(Way::Dev, OPEN, &format!("C: {case}"))).concat());
 }
@@ -190,7 +190,7 @@ fn a_resource_is_wished_or_made() {
             B: other
               S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/other</jid></bind></iq>
             C: <iq type='set' id='b'><bind xmlns='…bind'><resource>😀</resource></bind></iq>
-              S: <iq id='b' type='error'><error type='modify'><bad-request xmlns='…stanzas'/><text xmlns='…stanzas'>resource: "😀" is not a JID: '😀' (U+1F600) may not stand in a nickname or resource, nor may other emoji or characters that are newer than Unicode 3.2</text></error></iq>
+              S: <iq id='b' type='error'><error type='modify'><bad-request xmlns='…stanzas'/><text xmlns='…stanzas'>resource: "😀" is not a JID: '😀' (U+1F600) is not allowed in a nickname or resource, nor are other emoji or characters newer than Unicode 3.2</text></error></iq>
             C: {bind}
               Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
             C: {bind}

@@ -137,7 +137,7 @@ fn before_required_tls_there_is_nothing_else() {
           S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>log in first</text></stream:error></stream:stream>
           Close
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
     "#]],
     );
@@ -149,7 +149,7 @@ fn what_follows_starttls_is_never_used() {
     expect![[r#"
         C: {header}{starttls}{header}
           S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
-          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>nothing may follow &lt;starttls/&gt; until TLS is up</text></stream:error></stream:stream>
+          S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>no data may follow &lt;starttls/&gt; until TLS is established</text></stream:error></stream:stream>
           Close
         T: binding
         C: {header}
@@ -233,7 +233,7 @@ fn after_the_login_comes_a_header_and_then_bind() {
               S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream element must be in the namespace http://etherx.jabber.org/streams</text></stream:error></stream:stream>
               Close
             C: </stream:stream>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: this end tag closes nothing that is open</text></stream:error></stream:stream>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: end tag without a matching start tag</text></stream:error></stream:stream>
               Close
         "#]],
     );
@@ -253,7 +253,7 @@ fn after_the_login_comes_a_header_and_then_bind() {
         &scripts,
         expect![[r#"
         C: {plain}
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='…sasl'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='…sasl'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
         C: <message to='localhost'/>
           S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bind a resource first, with an IQ of type set that has an id</text></stream:error></stream:stream>
@@ -271,10 +271,10 @@ fn after_the_login_comes_a_header_and_then_bind() {
           S: <stream:error><not-authorized xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bind a resource first, with an IQ of type set that has an id</text></stream:error></stream:stream>
           Close
         C: <query/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stanza is a message, a presence or an IQ</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stanza must be a message, a presence or an IQ</text></stream:error></stream:stream>
           Close
         C: <enable xmlns='urn:xmpp:sm:2'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;enable xmlns='urn:xmpp:sm:2'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;enable xmlns='urn:xmpp:sm:2'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
     "#]],
     );

@@ -50,26 +50,26 @@ fn what_is_wrong_is_answered() {
     ];
     expect![[r#"
         C: {bind}
-          S: <iq to='user@localhost/phone' id='b' type='error'><error type='cancel'><not-allowed xmlns='…stanzas'/><text xmlns='…stanzas'>this stream has its resource already; open another one</text></error></iq>
+          S: <iq to='user@localhost/phone' id='b' type='error'><error type='cancel'><not-allowed xmlns='…stanzas'/><text xmlns='…stanzas'>this stream already has a resource; open another stream</text></error></iq>
         C: <iq type='set' id='b' to='localhost'><bind xmlns='…bind'/></iq>
-          S: <iq to='user@localhost/phone' from='localhost' id='b' type='error'><error type='cancel'><not-allowed xmlns='…stanzas'/><text xmlns='…stanzas'>this stream has its resource already; open another one</text></error></iq>
+          S: <iq to='user@localhost/phone' from='localhost' id='b' type='error'><error type='cancel'><not-allowed xmlns='…stanzas'/><text xmlns='…stanzas'>this stream already has a resource; open another stream</text></error></iq>
         C: <iq type='set' id='b' to='other@localhost'><bind xmlns='…bind'/></iq>
           stanza: Iq(Iq { head: Head { to: Some(other@localhost), to_written: None, from: Some(user@localhost/phone), id: Some("b"), lang: None }, kind: Set, payloads: [<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>] })
         C: <iq type='take' id='1'/>
-          S: <iq to='user@localhost/phone' id='1' type='error'><error type='modify'><bad-request xmlns='…stanzas'/><text xmlns='…stanzas'>an IQ is of type get, set, result or error</text></error></iq>
+          S: <iq to='user@localhost/phone' id='1' type='error'><error type='modify'><bad-request xmlns='…stanzas'/><text xmlns='…stanzas'>an IQ must be of type get, set, result or error</text></error></iq>
         C: <message to='@'/><presence/>
           S: <message to='user@localhost/phone' from='@' type='error'><error type='modify'><jid-malformed xmlns='…stanzas'/><text xmlns='…stanzas'>to: "@" is not a JID: nodepart empty despite the presence of a @</text></error></message>
           stanza: Presence(Presence { head: Head { to: None, to_written: None, from: Some(user@localhost/phone), id: None, lang: None }, kind: Available, payloads: [] })
         C: <message to='@' type='error'/><presence/>
           stanza: Presence(Presence { head: Head { to: None, to_written: None, from: Some(user@localhost/phone), id: None, lang: None }, kind: Available, payloads: [] })
         C: <query/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stanza is a message, a presence or an IQ</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stanza must be a message, a presence or an IQ</text></stream:error></stream:stream>
           Close
         C: <r xmlns='urn:xmpp:sm:2'/>
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;r xmlns='urn:xmpp:sm:2'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;r xmlns='urn:xmpp:sm:2'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
         C: {plain}
-          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='…sasl'/&gt; is not understood here</text></stream:error></stream:stream>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;auth xmlns='…sasl'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
     "#]].assert_eq(&cases.map(said).concat());
 }

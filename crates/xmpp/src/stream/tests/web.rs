@@ -51,27 +51,27 @@ fn a_message_that_is_not_one_element_ends_the_stream() {
         &scripts,
         expect![[r#"
         W: <auth xmlns='…sasl'>
-          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a message holds one whole element</text></stream:error>
+          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a message must contain exactly one complete element</text></stream:error>
           S: <close xmlns="…framing" />
           Frame([136, 2, 3, 232])
           Close
         W: {plain}{plain}
-          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a message holds one whole element</text></stream:error>
+          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a message must contain exactly one complete element</text></stream:error>
           S: <close xmlns="…framing" />
           Frame([136, 2, 3, 232])
           Close
         W: </stream:stream>
-          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a message holds one whole element</text></stream:error>
+          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a message must contain exactly one complete element</text></stream:error>
           S: <close xmlns="…framing" />
           Frame([136, 2, 3, 232])
           Close
         W: {open}
-          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>a stream has one header, and it comes first</text></stream:error>
+          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the stream header must come first, and only once</text></stream:error>
           S: <close xmlns="…framing" />
           Frame([136, 2, 3, 232])
           Close
         W: <open/>
-          S: <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;open/&gt; is in the namespace …framing</text></stream:error>
+          S: <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;open/&gt; must be in the namespace …framing</text></stream:error>
           S: <close xmlns="…framing" />
           Frame([136, 2, 3, 232])
           Close
@@ -81,7 +81,7 @@ fn a_message_that_is_not_one_element_ends_the_stream() {
           Frame([136, 2, 3, 232])
           Close
         C: {plain}
-          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: a client masks its frames</text></stream:error>
+          S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>WebSocket: client frames must be masked</text></stream:error>
           S: <close xmlns="…framing" />
           Frame([136, 2, 3, 232])
           Close
