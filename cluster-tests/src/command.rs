@@ -1,4 +1,4 @@
-//! The programs `chaos`, which makes runs, and `judge`, which judges the directories of runs.
+//! The programs `chaos`, which runs fault injection tests, and `judge`, which checks their recorded histories.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -13,7 +13,7 @@ use crate::released;
 use crate::simulation;
 use crate::traffic::Profile;
 
-/// Breaks nodes, disks and connections of a cluster while clients talk, and judges whether the cluster keeps its promises.
+/// Injects node, disk and network faults into a cluster under client traffic, and checks that its invariants hold.
 #[derive(Parser, Debug)]
 #[command(name = "chaos")]
 struct Chaos {
@@ -23,49 +23,49 @@ struct Chaos {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Makes one run with a cluster, clients and faults, and judges it.
+    /// Runs one test with a cluster, clients and faults, and checks the invariants.
     Run(RunArguments),
-    /// Makes run after run, each with the next seed, for a given time.
+    /// Runs tests with consecutive seeds for a given time.
     Soak(SoakArguments),
-    /// Upgrades a cluster of a released version node by node while people talk, goes back, and upgrades it again.
+    /// Does a rolling upgrade from a released version under client traffic, rolls back, and upgrades again.
     Upgrade(UpgradeArguments),
-    /// Lets a released version write the logs and the data that tests of later versions read.
+    /// Records a released version's logs and data as fixtures for compatibility tests.
     Record {
-        /// The commit of the version.
+        /// The commit of the released version.
         #[arg(default_value = released::NEWEST)]
         commit: String,
     },
-    /// Plays every trial of the simulation with seed after seed, for a given time.
+    /// Runs every simulation trial with consecutive seeds for a given time.
     Simulate(SimulateArguments),
-    /// Lists the traffic profiles and the classes of faults.
+    /// Lists the traffic profiles and the fault classes.
     List,
 }
 
 #[derive(Args, Debug)]
 struct Common {
-    /// The directory for the directories of runs, which are named by their seeds.
+    /// The output directory. Each run gets a subdirectory named after its seed.
     #[arg(long, default_value = "target/chaos")]
     dir: PathBuf,
-    /// The program under test. The default is the one that was built together with this program.
+    /// The program under test. Defaults to the one built with this program.
     #[arg(long)]
     program: Option<PathBuf>,
-    /// The program of a released version. With it, nodes also change their version in runs.
+    /// The program of a released version. If set, runs also upgrade and downgrade nodes.
     #[arg(long, env = "CONCLAVE_OLD")]
     old: Option<PathBuf>,
 }
 
 #[derive(Args, Debug)]
 struct RunArguments {
-    /// The source of everything random. It also chooses the traffic and the faults if they are not named.
+    /// The random seed. It also selects the traffic profile and the faults unless they are given.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The traffic profile, which says what clients do.
+    /// The traffic profile; see `chaos list`.
     #[arg(long, value_parser = Profile::parse)]
     traffic: Option<Profile>,
-    /// The classes of faults, with commas between them.
+    /// The fault classes, separated by commas; see `chaos list`.
     #[arg(long, value_delimiter = ',', value_parser = class)]
     faults: Vec<Class>,
-    /// How long faults come and go, in seconds.
+    /// How long to inject faults, in seconds.
     #[arg(long, default_value_t = SAFETY.as_secs())]
     seconds: u64,
     /// The name of a bug to plant. Only a debug build of `conclave-under-test` can have one.
@@ -77,13 +77,13 @@ struct RunArguments {
 
 #[derive(Args, Debug)]
 struct SoakArguments {
-    /// How long, such as `90s`, `20m` or `2h`. The run that is under way at the end is still finished.
+    /// How long to run, such as `90s`, `20m` or `2h`. A run in progress is allowed to finish.
     #[arg(long = "for", value_parser = duration)]
     long: Duration,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many runs are made at the same time, each with its own cluster.
+    /// The number of parallel runs, each with its own cluster.
     #[arg(long, default_value_t = 1)]
     abreast: usize,
     #[command(flatten)]
@@ -92,16 +92,16 @@ struct SoakArguments {
 
 #[derive(Args, Debug)]
 struct UpgradeArguments {
-    /// The source of everything random.
+    /// The random seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many times all nodes change their program. After an odd number, all have the program under test.
+    /// How many times all nodes switch versions. After an odd number, all run the program under test.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// The commit of the released version. It is built if `--old` names no program, and the scenarios are played that it has, too.
+    /// The commit of the released version. It is built unless `--old` is given. Only scenarios unchanged since then are run.
     #[arg(long, default_value = released::NEWEST)]
     from: String,
-    /// Leaves out the scenarios, which play on a mixed cluster afterwards.
+    /// Skips the scenarios, which otherwise run on a mixed-version cluster afterwards.
     #[arg(long)]
     no_scenarios: bool,
     #[command(flatten)]
@@ -110,7 +110,7 @@ struct UpgradeArguments {
 
 #[derive(Args, Debug)]
 struct SimulateArguments {
-    /// How long, such as `90s`, `20m` or `2h`.
+    /// How long to run, such as `90s`, `20m` or `2h`.
     #[arg(long = "for", value_parser = duration)]
     long: Duration,
     /// The first seed of each trial.
@@ -193,10 +193,10 @@ impl Common {
 
 fn class(name: &str) -> Result<Class, String> {
     let names = || Class::ALL.map(Class::name).join(", ");
-    Class::named(name).ok_or_else(|| format!("\"{name}\" is no fault; there are: {}", names()))
+    Class::named(name).ok_or_else(|| format!("unknown fault class \"{name}\"; valid classes are: {}", names()))
 }
 
-/// Judges runs again by their directories, and says whether a promise was broken.
+/// Checks recorded runs again, and reports any violated invariant.
 #[derive(Parser, Debug)]
 #[command(name = "judge")]
 struct Judge {
@@ -222,7 +222,7 @@ fn duration(text: &str) -> Result<Duration, String> {
         let number: u64 = text.strip_suffix(unit)?.parse().ok()?;
         number.checked_mul(seconds)
     });
-    seconds.map(Duration::from_secs).ok_or_else(|| format!("\"{text}\" is no duration; 90s, 20m and 2h are"))
+    seconds.map(Duration::from_secs).ok_or_else(|| format!("invalid duration \"{text}\"; use a form such as 90s, 20m or 2h"))
 }
 
 #[cfg(test)]

@@ -42,25 +42,25 @@ use site::Options;
 /// The name under which pods call the program. The player is the program, too, so it never plays an old build.
 const PROGRAM: &str = "conclave";
 
-/// Plays what happens to clusters in Kubernetes, on this machine and without Kubernetes. Needs util-linux and iproute2.
+/// Simulates Kubernetes operations and failures on a local cluster, without Kubernetes. Needs util-linux and iproute2.
 #[derive(Parser, Debug)]
 #[command(name = "play")]
 struct Arguments {
-    /// The plays [default: all]
+    /// The plays (test scenarios) to run [default: all]
     plays: Vec<String>,
     /// Lists the plays
     #[arg(long)]
     list: bool,
-    /// The tree of an image, as a directory, or another program [default: the program that was built with this one]
+    /// An image's root file system as a directory, or another program [default: the program built with this one]
     #[arg(long, value_name = "PATH")]
     image: Option<PathBuf>,
     /// A directory with a kustomization.yaml, or a file that `kubectl kustomize` has rendered
     #[arg(long, value_name = "PATH", default_value_os_t = manifests_default())]
     manifests: PathBuf,
-    /// Where the logs, the volumes and what clients saw are kept, with a directory for each play
+    /// The output directory for logs, volumes and client histories, with a subdirectory for each play
     #[arg(long, value_name = "DIR", default_value = "target/play")]
     dir: PathBuf,
-    /// How many seconds the name server goes on with old addresses
+    /// How many seconds DNS keeps returning stale addresses
     #[arg(long, value_name = "SECONDS", default_value_t = 1)]
     names_lag: u64,
     #[arg(long, hide = true)]
@@ -103,7 +103,8 @@ fn chosen(names: &[String]) -> Result<Vec<&'static Play>, String> {
     if names.is_empty() {
         return Ok(PLAYS.iter().collect());
     }
-    let find = |name: &String| PLAYS.iter().find(|play| play.name == name).ok_or_else(|| format!("no play {name}; see --list"));
+    let find =
+        |name: &String| PLAYS.iter().find(|play| play.name == name).ok_or_else(|| format!("unknown play {name}; see --list"));
     names.iter().map(find).collect()
 }
 

@@ -68,7 +68,7 @@ impl Profile {
         Profile::ALL
             .into_iter()
             .find(|profile| profile.name() == name)
-            .ok_or_else(|| format!("\"{name}\" is no traffic; there are: {}", names()))
+            .ok_or_else(|| format!("unknown traffic profile \"{name}\"; valid profiles are: {}", names()))
     }
 
     /// The promises that this traffic puts to the test under all faults.
@@ -161,6 +161,6 @@ mod tests {
             assert!(!profile.promises().is_empty(), "{profile:?} is there for nothing");
         }
         let error = Profile::parse("noise").expect_err("there is none");
-        assert!(error.starts_with("\"noise\" is no traffic; there are: chat, churn"), "{error}");
+        assert!(error.starts_with("unknown traffic profile \"noise\"; valid profiles are: chat, churn"), "{error}");
     }
 }

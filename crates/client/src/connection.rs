@@ -51,13 +51,13 @@ pub enum ConnectionError {
         source: io::Error,
     },
     /// The connection broke.
-    #[error("the connection broke: {0}")]
+    #[error("the connection was lost: {0}")]
     Broken(#[from] io::Error),
     /// The server closed its stream or the connection.
     #[error("the server closed the stream")]
     Closed,
     /// The server sent something that is no XMPP stream.
-    #[error("the server sent bad XML: {0}")]
+    #[error("the server sent invalid XML: {0}")]
     Xml(String),
     /// The server let the client wait for too long.
     #[error("the server did not {0} in time")]
@@ -77,10 +77,10 @@ pub enum ConnectionError {
         answer: String,
     },
     /// The server has no session for the client any more.
-    #[error("the server does not resume the session")]
+    #[error("the server refused to resume the session")]
     NotResumed,
     /// The server's count of the client's stanzas goes back, or is too high (XEP-0198).
-    #[error("the server says that it has handled {said} stanzas; it had acknowledged {acknowledged}, and was sent {sent}")]
+    #[error("the server reports {said} handled stanzas, but had acknowledged {acknowledged} and was sent {sent}")]
     Miscount {
         /// The count.
         said: String,
@@ -203,10 +203,10 @@ impl Connection {
 
     async fn bind(&mut self, deadline: Instant) -> Result<(), ConnectionError> {
         self.send(&login::bind(&self.jid), deadline).await?;
-        let answer = self.awaited("answer the binding of the resource", deadline).await?;
+        let answer = self.awaited("answer the resource binding request", deadline).await?;
         let bound = answer.child("bind", ns::BIND).and_then(|bind| bind.child("jid", ns::BIND)).map(Element::text);
         let Some(bound) = bound.filter(|_| answer.attribute("type") == Some("result")) else {
-            return Err(ConnectionError::Refused { what: "the binding of the resource", answer: answer.to_string() });
+            return Err(ConnectionError::Refused { what: "resource binding", answer: answer.to_string() });
         };
         match Jid::parse(bound.trim()) {
             Ok(jid) if jid.as_str() == self.jid.as_str() => Ok(()),
@@ -218,7 +218,7 @@ impl Connection {
     async fn open_stream(&mut self, deadline: Instant) -> Result<Element, ConnectionError> {
         self.parser = Parser::new(LIMITS);
         self.write(&login::header(&self.jid), deadline).await?;
-        let features = self.awaited("say what it offers", deadline).await?;
+        let features = self.awaited("send its stream features", deadline).await?;
         match features.is("features", ns::STREAM) {
             true => Ok(features),
             false => Err(ConnectionError::Refused { what: "the stream", answer: features.to_string() }),

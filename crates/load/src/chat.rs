@@ -25,7 +25,7 @@ const TURNS: u8 = 8;
 const OF_SENDER: u32 = 100_000;
 
 pub async fn measure(clusters: &Clusters, resumable: bool, rounds: usize) -> Result<()> {
-    println!("chat: {OCCUPANTS} occupants, {SENDERS} senders, window {WINDOW}: processor time of all nodes per delivery");
+    println!("chat: {OCCUPANTS} occupants, {SENDERS} senders, window {WINDOW}: CPU time of all nodes per delivery");
     let mut spent: [Vec<f64>; 2] = Default::default();
     for round in 1..=rounds {
         for (nodes, spent) in [1, 3].into_iter().zip(&mut spent) {
@@ -42,7 +42,7 @@ pub async fn measure(clusters: &Clusters, resumable: bool, rounds: usize) -> Res
 /// Prints the figures of three nodes as multiples of those of one.
 pub fn compare(one: &Figures, three: &Figures) {
     let (lowest, median) = (three.lowest() / one.lowest(), three.median() / one.median());
-    println!("  three by one: lowest {lowest:.2}, median {median:.2}");
+    println!("  three nodes / one node: lowest {lowest:.2}, median {median:.2}");
 }
 
 /// Compares the first program with the second.
@@ -60,7 +60,7 @@ pub async fn against(programs: [&Clusters; 2], resumable: bool, rounds: usize) -
                 spent[side] += talk(cluster, room).await?;
             }
             let [ours, other] = spent.map(|spent| spent / f64::from(TURNS));
-            println!("  round {round}, nodes: {nodes}: {ours:.2} us by {other:.2} us = {:.3}", ours / other);
+            println!("  round {round}, nodes: {nodes}: {ours:.2} us / {other:.2} us = {:.3}", ours / other);
             for (room, cluster) in sides {
                 drop(room);
                 cluster.end().await?;
@@ -121,7 +121,7 @@ async fn converse(mut occupant: Occupant, room: String, number: usize) -> Result
             lines.clear();
         }
         if !occupant.client.ear.read().await? {
-            return Err("a node ended a stream".into());
+            return Err("a node closed a stream".into());
         }
         let (before, mut is_asked) = (heard, false);
         may_say = 0;

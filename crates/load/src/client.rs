@@ -150,10 +150,14 @@ impl Ear {
                 return Ok(());
             }
             let read = timeout(ANSWER_MAX, self.read()).await;
-            if !read
-                .map_err(|_| format!("the server does not say {what}, but: {}", String::from_utf8_lossy(&self.received)))??
-            {
-                return Err(format!("the server closed, after: {}", String::from_utf8_lossy(&self.received)).into());
+            if !read.map_err(|_| {
+                format!("expected {what} from the server, but received: {}", String::from_utf8_lossy(&self.received))
+            })?? {
+                return Err(format!(
+                    "the server closed the connection after sending: {}",
+                    String::from_utf8_lossy(&self.received)
+                )
+                .into());
             }
         }
     }

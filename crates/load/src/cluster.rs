@@ -64,7 +64,7 @@ impl Clusters {
         };
         if !program.is_file() {
             return Err(format!(
-                "{} is not there; build it with the same profile, or name another with --program",
+                "{} does not exist; build it with the same profile, or name another program with --program",
                 program.display()
             )
             .into());
@@ -103,21 +103,21 @@ impl Clusters {
 fn beside_us() -> Result<PathBuf> {
     let us = std::env::current_exe()?;
     let directory = us.ancestors().skip(1).find(|directory| !directory.ends_with("examples"));
-    Ok(directory.ok_or("this program is in no directory; use --program")?.join("conclave"))
+    Ok(directory.ok_or("cannot find the directory of this program; use --program")?.join("conclave"))
 }
 
 async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<Node>> {
     let start = Instant::now();
     while start.elapsed() < START_MAX {
         if let Some(status) = dev.try_wait()? {
-            return Err(format!("`conclave dev` has ended ({status}); --log FILE tells why").into());
+            return Err(format!("`conclave dev` exited ({status}); use --log FILE to see why").into());
         }
         match std::fs::read_to_string(path) {
             Ok(text) => return Ok(serde_json::from_str(&text)?),
             Err(_) => sleep(Duration::from_millis(20)).await,
         }
     }
-    Err(format!("`conclave dev` does not serve after {} s", START_MAX.as_secs()).into())
+    Err(format!("`conclave dev` is not ready after {} s", START_MAX.as_secs()).into())
 }
 
 impl Cluster {
@@ -126,7 +126,7 @@ impl Cluster {
         let (mut leaders, mut since) = (self.leaders().await?, start);
         while since.elapsed() < CALM {
             if start.elapsed() > CALM_MAX {
-                return Err(format!("leadership still moves after {} s", CALM_MAX.as_secs()).into());
+                return Err(format!("shard leaders are still changing after {} s", CALM_MAX.as_secs()).into());
             }
             sleep(LOOK_AGAIN).await;
             let now = self.leaders().await?;

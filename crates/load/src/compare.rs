@@ -47,13 +47,13 @@ pub enum Load {
     Logins,
     /// 20 and 200 messages a second in 200 rooms of 5, and as many puts to etcd
     Lone,
-    /// 200 rooms of 5, each with one message under way
+    /// 200 rooms of 5, each with one message in flight
     Small,
-    /// A room of 100 with 10 senders, each with 4 messages under way
+    /// A room of 100 with 10 senders, each with 4 messages in flight
     Busy,
-    /// A client comes and goes in a room of 50, with 20 messages of history
+    /// A client joins and leaves a room of 50, with 20 messages of history
     Visits,
-    /// 1,000 clients enter one room at once; then 10 of them have 2 messages under way each
+    /// 1,000 clients join one room at once; then 10 of them have 2 messages in flight each
     Thousand,
 }
 
@@ -82,9 +82,11 @@ pub async fn measure(clusters: &Clusters, only: &[Load], is_alone: bool, rounds:
     let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
     let mut servers = Servers { xmpp, etcd, rounds };
     println!(
-        "Processor time is that of all nodes of a server. Figures are medians of {rounds} rounds, or of one where it says so."
+        "CPU time is summed over all nodes of a server. Figures are medians of {rounds} rounds, unless marked as one round."
     );
-    println!("Each client of a peer has its own account; those of Conclave share four. Only Conclave and etcd write to disk.");
+    println!(
+        "Each client of another server has its own account; Conclave's clients share four. Only Conclave and etcd write to disk."
+    );
     println!("{:58}{}", "", COLUMNS.map(|column| format!("{column:>12}"))[..servers.xmpp.len() + servers.etcd.len()].concat());
     for load in Load::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
         servers.run(*load).await?;
@@ -138,10 +140,10 @@ impl Servers {
                 for server in &mut self.xmpp {
                     server.crowd.say(20, Duration::ZERO).await?;
                 }
-                self.turns("coming and going among 50: us a visit", async |crowd| crowd.come_and_go(TURN).await).await?;
+                self.turns("joining and leaving a room of 50: us a visit", async |crowd| crowd.come_and_go(TURN).await).await?;
             }
             Load::Thousand => {
-                tell("1,000 enter a room: us a presence, one round", &[self.enter("thousand", 1, 1000).await?]);
+                tell("1,000 join a room: us a presence, one round", &[self.enter("thousand", 1, 1000).await?]);
                 self.turns("busy room of 1,000: us a delivery", async |crowd| crowd.talk(10, 2, TURN).await).await?;
             }
         }

@@ -169,7 +169,7 @@ async fn hear(ear: &mut Ear, mut each: impl FnMut(u32)) -> Result<()> {
         Mark::Refused(_) => is_refused = true,
         Mark::Left(_) | Mark::Request => {}
     });
-    if is_open && !is_refused { Ok(()) } else { Err("the server has refused a message, or ended a stream".into()) }
+    if is_open && !is_refused { Ok(()) } else { Err("the server rejected a message or closed a stream".into()) }
 }
 
 async fn all_heard(heard: &Cell<usize>, wanted: impl Fn() -> usize) -> Result<usize> {
@@ -185,7 +185,7 @@ async fn all_heard(heard: &Cell<usize>, wanted: impl Fn() -> usize) -> Result<us
 /// The listeners end only with an error.
 async fn first_of(listeners: impl Future<Output = Result<Vec<()>>>, work: impl Future<Output = Result<usize>>) -> Result<usize> {
     tokio::select! {
-        ended = listeners => ended.and(Err("nobody listens".into())),
+        ended = listeners => ended.and(Err("the clients have stopped receiving".into())),
         units = work => units,
     }
 }

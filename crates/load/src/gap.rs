@@ -25,7 +25,7 @@ const EVERY: Duration = Duration::from_millis(5);
 const BEFORE: Duration = Duration::from_secs(2);
 const BEHIND: Duration = Duration::from_secs(3);
 
-/// How the home ends.
+/// How the home node goes down.
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub enum Ending {
     /// `kill -9`.
@@ -69,10 +69,10 @@ pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Resu
     }
     let millis = |which: fn(&Round) -> Duration| Figures::new(all.iter().map(|round| which(round).as_secs_f64() * 1e3), "ms");
     println!("  longest gap at a survivor: {}", millis(|round| round.gap));
-    println!("  before the ending:         {}", millis(|round| round.before));
+    println!("  before the fault:          {}", millis(|round| round.before));
     let sum = |which: fn(&Round) -> usize| all.iter().map(which).sum::<usize>();
     println!(
-        "  of {} messages: refused {}, lost {}, doubled {}, out of order {}; shown leaving: {}",
+        "  of {} messages: refused {}, lost {}, duplicated {}, out of order {}; shown leaving: {}",
         sum(|round| round.messages),
         sum(|round| round.refused),
         sum(|round| round.lost),
@@ -105,7 +105,7 @@ async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round
     sleep(BEFORE).await;
     // The home may have moved since the room was filled.
     if cluster.home(&name).await? != home {
-        return Err("the home of the room has moved by itself".into());
+        return Err("the room's home moved unexpectedly".into());
     }
     let ended = Instant::now();
     ending.bring_about(&cluster, home).await?;
@@ -178,10 +178,10 @@ fn tell_faults(heard: &Heard, once: &BTreeSet<u32>, refused: &BTreeSet<u32>, mes
         println!("    lost: {lost:?}");
     }
     if let Some(at) = heard.ended {
-        println!("    a survivor's stream ended {} ms after the end of the home", behind(at));
+        println!("    a survivor's stream closed {} ms after the fault", behind(at));
     }
     if let Some((stanza, at)) = heard.left.first() {
-        println!("    {} shown leaving, the first {} ms after the end of the home: {stanza}", heard.left.len(), behind(*at));
+        println!("    {} shown leaving, the first {} ms after the fault: {stanza}", heard.left.len(), behind(*at));
     }
     !(lost.is_empty() && heard.ended.is_none() && heard.left.is_empty())
 }
@@ -212,9 +212,9 @@ impl fmt::Display for Ending {
 impl fmt::Display for Round {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (gap, began, before) = (self.gap.as_secs_f64() * 1e3, self.began * 1e3, self.before.as_secs_f64() * 1e3);
-        write!(f, "gap {gap:.0} ms, which began {began:.0} ms after the end of the home; {before:.0} ms before; ")?;
+        write!(f, "gap {gap:.0} ms, which began {began:.0} ms after the fault; {before:.0} ms before; ")?;
         let Round { survivors, messages, refused, lost, doubled, disordered, left, .. } = self;
-        write!(f, "{survivors} survivors, {messages} messages: refused {refused}, lost {lost}, doubled {doubled}, ")?;
+        write!(f, "{survivors} survivors, {messages} messages: refused {refused}, lost {lost}, duplicated {doubled}, ")?;
         write!(f, "out of order {disordered}; shown leaving {left}")
     }
 }

@@ -21,7 +21,7 @@ const TIMES: usize = 2000;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Thing {
-    /// The first start of three nodes with 1,024 shards, and their idle processor time
+    /// The first start of three nodes with 1,024 shards, and their idle CPU time
     Shards,
     /// A change of one account with its checkpoint, among 10,000 and among 1,000,000; in this process
     Accounts,
@@ -55,7 +55,8 @@ async fn shards(clusters: &Clusters) -> Result<()> {
     sleep(QUIET).await;
     let idle = (processes.seconds()? - before) * 100.0 / QUIET.as_secs_f64() / 3.0;
     println!(
-        "1024 shards on three nodes: settled after {took:.0} s and {spent:.0} s of processor time; idle {idle:.1} % of a core on each node"
+        "1024 shards on three nodes: settled after {took:.0} s and {spent:.0} s of CPU time; idle {idle:.1} % of a core on \
+         each node"
     );
     cluster.kill();
     Ok(())

@@ -46,9 +46,9 @@ pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
         let latencies = Figures::new(all.iter().flat_map(|round| round.latencies.iter().copied()), "ms");
         println!("  {nodes} {latencies}, from the write to the last occupant's receipt");
     }
-    println!("  processor time of all nodes per delivery:");
+    println!("  CPU time of all nodes per delivery:");
     tell(&all, |round| round.spent);
-    println!("  the same without what the nodes spend while nothing is said:");
+    println!("  the same without the nodes' idle CPU time:");
     tell(&all, |round| round.above_silence);
     Ok(())
 }
@@ -86,7 +86,7 @@ async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<Round> {
     let per_delivery = 1e6 / (latencies.len() * OCCUPANTS) as f64;
     let above_silence = (spent - silent * lasted) * per_delivery;
     println!(
-        "  round {round}, nodes: {nodes}: {}; {:.2} us a delivery; {:.1} ms a second while nothing is said",
+        "  round {round}, nodes: {nodes}: {}; {:.2} us a delivery; {:.1} ms a second while idle",
         Figures::new(latencies.iter().copied(), "ms"),
         spent * per_delivery,
         silent * 1e3
@@ -112,10 +112,10 @@ fn latencies(said: &RefCell<Vec<Instant>>, hearings: &[Hearing]) -> Result<Vec<f
     for hearing in hearings {
         let hearing = hearing.borrow();
         if hearing.messages.len() != said.len() {
-            return Err(format!("an occupant heard {} of {} messages", hearing.messages.len(), said.len()).into());
+            return Err(format!("an occupant received {} of {} messages", hearing.messages.len(), said.len()).into());
         }
         for (number, at) in &hearing.messages {
-            let last = last.get_mut(*number as usize).ok_or("a message that nobody said")?;
+            let last = last.get_mut(*number as usize).ok_or("received a message that was never sent")?;
             *last = (*last).max(*at);
         }
     }

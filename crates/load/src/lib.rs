@@ -33,7 +33,7 @@ use gap::Ending;
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
-/// Measures clusters of `conclave dev`, which it starts and ends.
+/// Benchmarks `conclave dev` clusters, which it starts and stops.
 #[derive(Parser)]
 #[command(name = "load")]
 struct Arguments {
@@ -42,13 +42,13 @@ struct Arguments {
     /// The program to measure [default: conclave beside this program]
     #[arg(long, global = true, value_name = "FILE")]
     program: Option<PathBuf>,
-    /// Where to append what the nodes say; CONCLAVE_LOG says how much that is
+    /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// How often; each time with a new cluster [default: 5; compare 3, kills and freezes 30, drains 10]
+    /// The number of rounds, each with a new cluster [default: 5; compare 3, kills and freezes 30, drains 10]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
-    /// The clients of `idle` and `chat`, and those of the first program of `against`, enable resumption (XEP-0198)
+    /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
     #[arg(long, global = true)]
     resumable: bool,
 }
@@ -61,38 +61,38 @@ enum What {
         /// Only these loads, separated by commas [default: all]
         #[arg(long, value_delimiter = ',', value_name = "LOADS")]
         only: Vec<compare::Load>,
-        /// Without the peers
+        /// Measure only Conclave
         #[arg(long)]
         alone: bool,
     },
-    /// What a thing costs at the usual size and at a large one
+    /// The cost of operations at a typical and at a large scale
     Growth {
-        /// Only these things, separated by commas [default: all]
+        /// Only these benchmarks, separated by commas [default: all]
         #[arg(long, value_delimiter = ',', value_name = "THINGS")]
         only: Vec<growth::Thing>,
     },
     /// Memory per idle session
     Idle,
-    /// Processor time per delivery, 100 occupants, 10 senders with 4 messages under way each: one node and three in turn
+    /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
     Chat,
-    /// The same as a ratio to another program. Both run all the time and talk in turns, so the machine's changing speed cancels out
+    /// Like `chat`, as a ratio to another program. Both keep running and take turns, so changes in machine speed cancel out
     Against {
         /// The other program, built with the same profile
         other: PathBuf,
     },
-    /// Latency, and processor time per delivery, 100 occupants, 20 messages a second: one node and three in turn
+    /// Latency, and CPU time per delivery, 100 occupants, 20 messages a second: one node and three in turn
     Latency,
-    /// The pause when the home of a room is killed: 60 occupants on three nodes, 200 messages a second
+    /// The failover pause when a room's home node is killed: 60 occupants on three nodes, 200 messages a second
     Kills,
-    /// The same when it is frozen by SIGSTOP
+    /// Like `kills`, but the node is frozen by SIGSTOP
     Freezes,
-    /// The same when it is drained with `conclave cluster drain`
+    /// Like `kills`, but the node is drained with `conclave cluster drain`
     Drains,
-    /// The same when it gets SIGTERM
+    /// Like `kills`, but the node gets SIGTERM
     Stops,
-    /// The silence of 12 clients that resume when their node, which is also the room's home, ends: 50 messages a second
+    /// The pause for 12 clients that resume when their node, which is also the room's home, goes down: 50 messages a second
     Resumes {
-        /// How the node ends
+        /// How the node goes down
         ending: Ending,
     },
 }
@@ -127,12 +127,12 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Stops => gap::measure(&clusters, Ending::Stopped, rounds(10)).await,
         }
     };
-    // Ending this way ends the servers, too.
+    // Returning from here also stops the servers.
     let mut term = signal(SignalKind::terminate())?;
     let clients = tokio::task::LocalSet::new();
     tokio::select! {
         measured = clients.run_until(measured) => measured,
         _ = tokio::signal::ctrl_c() => Err("interrupted".into()),
-        _ = term.recv() => Err("told to end".into()),
+        _ = term.recv() => Err("terminated by SIGTERM".into()),
     }
 }

@@ -33,8 +33,9 @@ impl Peer {
     pub fn start(package: &str, command: &mut Command, dir: TempDir, address: SocketAddr) -> Result<Peer> {
         let log = File::create(dir.path().join("output"))?;
         command.current_dir(dir.path()).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
-        let child =
-            command.spawn().map_err(|error| format!("cannot start {package}: {error}; `apt-get install {package}` brings it"))?;
+        let child = command
+            .spawn()
+            .map_err(|error| format!("cannot start {package}: {error}; install it with `apt-get install {package}`"))?;
         Ok(Peer { address, child, dir })
     }
 
@@ -43,7 +44,7 @@ impl Peer {
         while TcpStream::connect(self.address).await.is_err() {
             if self.child.try_wait()?.is_some() || began.elapsed() > START_MAX {
                 let output = std::fs::read_to_string(self.dir.path().join("output"))?;
-                return Err(format!("a peer does not listen at {}; it has said: {output}", self.address).into());
+                return Err(format!("no server is listening at {}; its output: {output}", self.address).into());
             }
             sleep(Duration::from_millis(50)).await;
         }

@@ -45,7 +45,7 @@ impl Processes {
 
 fn read(pid: u32, file: &str) -> Result<String> {
     Ok(std::fs::read_to_string(format!("/proc/{pid}/{file}"))
-        .map_err(|error| format!("the server with the id {pid} has ended: {error}"))?)
+        .map_err(|error| format!("the server with pid {pid} has exited: {error}"))?)
 }
 
 /// Raises the limit of open files as far as it goes, also for the servers. If that fails, a connection says so later.

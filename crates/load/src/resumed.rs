@@ -30,7 +30,7 @@ const AGAIN_AFTER: Duration = Duration::from_millis(10);
 
 pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Result<()> {
     println!(
-        "{ending}: {CLIENTS} clients resume at the other nodes; a message that is lost, doubled or out of order is an error"
+        "{ending}: {CLIENTS} clients resume at the other nodes; a message that is lost, duplicated or out of order is an error"
     );
     let mut all = Vec::new();
     for round in 1..=rounds {
@@ -55,7 +55,7 @@ async fn one(clusters: &Clusters, ending: Ending, round: usize) -> Result<Durati
         client.enable(300, deadline).await?;
         let presence = Element::new("presence", ns::CLIENT).with("to", &format!("{room}/n{number}"));
         client.send(&presence.with_child(Element::new("x", ns::MUC)), deadline).await?;
-        while client.next(deadline).await?.ok_or("no subject comes")?.child("subject", ns::CLIENT).is_none() {}
+        while client.next(deadline).await?.ok_or("the room's subject did not arrive")?.child("subject", ns::CLIENT).is_none() {}
         listeners.push(spawn_local(hear(client, others[number % others.len()].c2s.to_string(), deadline)));
     }
     let (_, reading) = listen(speaker.ear);
@@ -88,7 +88,7 @@ async fn hear(mut client: Connection, elsewhere: String, deadline: Instant) -> R
                 longest = longest.max(last.replace(Instant::now()).map_or(Duration::ZERO, |last: Instant| last.elapsed()));
                 next += 1;
             }
-            Ok(other) => return Err(format!("instead of message {next} came {other:?}").into()),
+            Ok(other) => return Err(format!("expected message {next}, but received {other:?}").into()),
             Err(_) => match client.resume(&elsewhere, "password", deadline).await {
                 Ok(resumed) => (client, has_resumed) = (resumed, true),
                 Err(error) if Instant::now() > deadline => return Err(error.into()),
@@ -96,5 +96,5 @@ async fn hear(mut client: Connection, elsewhere: String, deadline: Instant) -> R
             },
         }
     }
-    if has_resumed { Ok(longest) } else { Err("a client has kept its connection".into()) }
+    if has_resumed { Ok(longest) } else { Err("a client was not disconnected".into()) }
 }

@@ -61,7 +61,7 @@ impl Cast {
                 draft.set(line, text.split_once(':').ok_or_else(|| Fault { line, what: what() })?)?;
             }
         }
-        Err(Fault { line: last, what: "the line of dashes that ends the clients is missing".to_owned() })
+        Err(Fault { line: last, what: "the line of dashes after the clients is missing".to_owned() })
     }
 
     /// The first comment is the title. Comments with two marks are tags.
@@ -78,7 +78,7 @@ impl Cast {
             return Err(Fault { line, what: "the client has no name: write `[Client] NAME`".to_owned() });
         }
         if self.clients.iter().any(|client| client.name == name) {
-            return Err(Fault { line, what: format!("there is a client `{name}` already") });
+            return Err(Fault { line, what: format!("duplicate client `{name}`") });
         }
         Ok(Draft { line, name: name.to_owned(), values: Default::default() })
     }
@@ -95,10 +95,11 @@ impl Draft {
     fn set(&mut self, line: usize, (key, value): (&str, &str)) -> Result<(), Fault> {
         let key = key.trim();
         let known = KEYS.iter().position(|known| *known == key);
-        let known = known.ok_or_else(|| Fault { line, what: format!("`{key}`: a client has {}", KEYS.join(", ")) })?;
+        let known =
+            known.ok_or_else(|| Fault { line, what: format!("unknown key `{key}`; valid keys are {}", KEYS.join(", ")) })?;
         match self.values[known].replace(value.trim().to_owned()) {
             None => Ok(()),
-            Some(_) => Err(Fault { line, what: format!("`{key}` is given twice") }),
+            Some(_) => Err(Fault { line, what: format!("duplicate key `{key}`") }),
         }
     }
 
@@ -108,13 +109,15 @@ impl Draft {
         let missing = |key: &str| format!("client `{name}` has no `{key}`");
         let jid = Jid::parse(&jid.ok_or_else(|| missing("jid"))?).map_err(|e| format!("client `{name}`: {e}"))?;
         if jid.local().is_none() {
-            return Err(format!("client `{name}`: `{}` is no account; write user@domain", jid.as_str()));
+            return Err(format!("client `{name}`: `{}` is not an account JID; write user@domain", jid.as_str()));
         }
         let resource = jid.resource().map(str::to_owned).or(resource).unwrap_or_else(|| resource_of(&name));
         let jid = jid.to_bare().with_resource(&resource).map_err(|e| format!("client `{name}`: {e}"))?;
         let connect_port = match connect_port {
             None => None,
-            Some(port) => Some(port.parse().map_err(|_| format!("client `{name}`: connect_port `{port}` is no port (1-65535)"))?),
+            Some(port) => {
+                Some(port.parse().map_err(|_| format!("client `{name}`: connect_port `{port}` is not a port number (1-65535)"))?)
+            }
         };
         Ok(Client { password: password.ok_or_else(|| missing("password"))?, jid, connect_host, connect_port, name })
     }

@@ -57,7 +57,7 @@ impl Extra {
 fn parse(text: &str, script: &Script) -> Result<Vec<Entry>, Fault> {
     let lines = text.lines().enumerate().map(|(index, line)| (index + 1, line));
     let blocks =
-        blocks(lines).map_err(|line| Fault { line, what: "this line stands below no `NAME may receive:`".to_owned() })?;
+        blocks(lines).map_err(|line| Fault { line, what: "this line must follow a `NAME may receive:` line".to_owned() })?;
     let mut entries = Vec::new();
     for block in &blocks {
         entries.extend(entries_of(block, script)?);
@@ -127,7 +127,7 @@ mod tests {
             ("# why\nBea may receive:\n\t<presence/>", "t.extra:2: `Bea may receive:` does not begin with a client's name"),
             ("# why\nAda may receive:\n", "t.extra:2: a stanza is missing"),
             ("# why\nAda may receive:\n\t<presence>", "t.extra:3: "),
-            ("\t<presence/>", "t.extra:1: this line stands below no"),
+            ("\t<presence/>", "t.extra:1: this line must follow a `NAME may receive:`"),
         ];
         for (text, expected) in table {
             let error = read(text).expect_err(text);

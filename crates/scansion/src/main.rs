@@ -9,15 +9,15 @@ use conclave_scansion::{Hook, Options, Script, Targets, files, play_file};
 
 /// Plays conversations written in the scansion language against a running XMPP server.
 ///
-/// Ends with 0 if all passed, 1 if any failed, 2 if there was nothing to play.
+/// Exits with 0 if all passed, 1 if any failed, 2 if there was nothing to play.
 #[derive(Parser)]
 #[command(name = "scansion", version)]
 struct Arguments {
-    /// Scripts, and folders of scripts, which are played in the order of their names.
+    /// Scripts, or directories of scripts. A directory's scripts are played in name order.
     #[arg(required = true, value_name = "FILE_OR_DIR")]
     paths: Vec<PathBuf>,
 
-    /// Where the clients connect to; they are spread over several addresses in order of appearance.
+    /// The server addresses. Clients are assigned to them round-robin, in order of appearance.
     #[arg(long, value_name = "HOST:PORT[,HOST:PORT...]", value_parser = Targets::parse, conflicts_with = "nodes")]
     at: Option<Targets>,
 
@@ -25,11 +25,11 @@ struct Arguments {
     #[arg(long, value_name = "NODES.JSON")]
     nodes: Option<PathBuf>,
 
-    /// Begin with another address than the first.
+    /// Skip N addresses before assigning the first client.
     #[arg(long, value_name = "N", default_value_t = 0)]
     rotate: usize,
 
-    /// Play every script so many times in a row.
+    /// Play every script N times in a row.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     repeat: u32,
 
@@ -41,11 +41,11 @@ struct Arguments {
     #[arg(long, value_name = "MS", default_value_t = 500)]
     silence: u64,
 
-    /// Let later steps take what earlier steps passed over.
+    /// Let later steps match stanzas that earlier steps skipped.
     #[arg(long)]
     unordered: bool,
 
-    /// Fail on stanzas that no line expects, unless they stand in NAME.extra beside NAME.scs.
+    /// Fail on unexpected stanzas, unless they are listed in NAME.extra next to NAME.scs.
     #[arg(long)]
     exact: bool,
 
@@ -61,7 +61,7 @@ struct Arguments {
     #[arg(long, value_name = "STEP", requires = "run", value_parser = clap::value_parser!(u32).range(1..))]
     after_step: Option<u32>,
 
-    /// The command, for the shell; the scenario waits until it is done.
+    /// The shell command for --after-step; the script waits until it exits.
     #[arg(long, value_name = "COMMAND", requires = "after_step")]
     run: Option<String>,
 
@@ -89,7 +89,7 @@ async fn run(arguments: Arguments) -> Result<usize, String> {
         paths.extend(files::scripts(path).map_err(|e| e.to_string())?);
     }
     if paths.is_empty() {
-        return Err("there is no .scs file in these folders".to_owned());
+        return Err("no .scs files found in these directories".to_owned());
     }
     if arguments.list_steps {
         return Ok(paths.iter().filter(|path| !listed(path)).count());

@@ -46,7 +46,7 @@ pub enum Reason {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     /// The server bound another address than the one that the script uses for this client.
-    #[error("the server bound `{bound}`, but the script counts on `{wished}`")]
+    #[error("the server bound `{bound}`, but the script expects `{wished}`")]
     OtherAddress {
         /// What the server bound.
         bound: String,
@@ -54,13 +54,13 @@ pub enum Reason {
         wished: String,
     },
     /// The script connects a client twice.
-    #[error("the client is connected already")]
+    #[error("the client is already connected")]
     OnlineAlready,
     /// The step needs a client that is connected.
     #[error("the client is not connected")]
     NotOnline,
     /// A stanza did not come.
-    #[error("the expected stanza did not come")]
+    #[error("the expected stanza did not arrive")]
     NotReceived {
         /// The line of the expected stanza.
         line: usize,
@@ -72,16 +72,16 @@ pub enum Reason {
         closed: Option<ConnectionError>,
     },
     /// A stanza came during `receives: nothing`.
-    #[error("a stanza came, but nothing should have")]
+    #[error("a stanza arrived, but none was expected")]
     NotSilent,
     /// The hook failed, or never ran.
     #[error("{0}")]
     Hook(String),
     /// The server sends without end.
-    #[error("more than {0} stanzas came")]
+    #[error("more than {0} stanzas arrived")]
     Flood(usize),
     /// `--exact`: an entity did not answer the ping that shows that all its stanzas have come.
-    #[error("{client} sent a ping to {to} in order to see everything that comes before its answer, and got no answer")]
+    #[error("{client} pinged {to} to flush pending stanzas, and got no answer")]
     NotDrained {
         /// The client's name.
         client: String,
@@ -89,7 +89,7 @@ pub enum Reason {
         to: String,
     },
     /// `--exact`: stanzas that no line expects, or lines of the `.extra` file for which no stanza came.
-    #[error("{unexpected} stanzas came that no line expects, {} entries of the .extra file were not used", stale.len())]
+    #[error("{unexpected} unexpected stanzas arrived, {} entries of the .extra file were not used", stale.len())]
     NotExact {
         /// How many stanzas no line expects.
         unexpected: usize,

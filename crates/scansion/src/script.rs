@@ -96,7 +96,7 @@ impl Fault {
 fn parse(path: &Path, text: &str) -> Result<Script, Fault> {
     let mut lines = text.lines().enumerate().map(|(index, line)| (index + 1, line));
     let cast = Cast::parse(&mut lines)?;
-    let blocks = blocks(lines).map_err(|line| Fault { line, what: "this line stands below no step".to_owned() })?;
+    let blocks = blocks(lines).map_err(|line| Fault { line, what: "this line must follow a step".to_owned() })?;
     let steps = blocks.iter().map(|block| step(block, &cast.clients)).collect::<Result<_, _>>()?;
     Ok(Script { path: path.to_owned(), title: cast.title, tags: cast.tags, clients: cast.clients, steps })
 }
@@ -115,7 +115,7 @@ fn step(block: &Block<'_>, clients: &[Client]) -> Result<Step, Fault> {
         "receives" if behind == "nothing" => alone(block, "", Act::ReceiveNothing)?,
         "sends" => Act::Send(written(block, behind, clients)?.into_iter().map(|(_, stanza)| stanza).collect()),
         "receives" => Act::Receive(written(block, behind, clients)?),
-        other => return Err(fault(format!("`{other}`: a client `connects`, `disconnects`, `sends:` or `receives:`"))),
+        other => return Err(fault(format!("unknown action `{other}`; use `connects`, `disconnects`, `sends:` or `receives:`"))),
     };
     Ok(Step { line: block.line, text: block.head.to_owned(), client, act })
 }
@@ -145,9 +145,9 @@ fn verb(rest: &str) -> (&str, &str) {
 fn alone(block: &Block<'_>, behind: &str, act: Act) -> Result<Act, Fault> {
     let below = block.body.iter().find(|(_, line)| !is_comment(line));
     match below {
-        Some((line, _)) => Err(Fault { line: *line, what: format!("nothing may stand below `{}`", block.head) }),
+        Some((line, _)) => Err(Fault { line: *line, what: format!("`{}` takes no indented lines", block.head) }),
         None if behind.is_empty() => Ok(act),
-        None => Err(Fault { line: block.line, what: format!("`{behind}` does not belong here") }),
+        None => Err(Fault { line: block.line, what: format!("unexpected `{behind}`") }),
     }
 }
 

@@ -45,14 +45,14 @@ pub fn stanzas(body: &[(usize, &str)], clients: &[Named<'_>]) -> Result<Vec<(usi
                     begun = None;
                 }
                 Incoming::Closed => {
-                    return Err(Fault { line, what: "a script closes a stream with `disconnects`".to_owned() });
+                    return Err(Fault { line, what: "use `disconnects` to close a stream".to_owned() });
                 }
             }
         }
     }
     match begun {
         None => Ok(found),
-        Some(line) => Err(Fault { line, what: "the stanza that begins here has no end".to_owned() }),
+        Some(line) => Err(Fault { line, what: "the stanza that starts here is not closed".to_owned() }),
     }
 }
 
@@ -151,7 +151,7 @@ mod tests {
             ("\n<a b='${Nobody's JID}'/>", 2, "no client `Nobody`"),
             ("<a b='${Mara's shoe}'/>", 1, "write `${NAME's JID}`"),
             ("<a b='${Mara's JID'/>", 1, "without `}`"),
-            ("<a/>\n<b>\n<c/>\n", 2, "no end"),
+            ("<a/>\n<b>\n<c/>\n", 2, "not closed"),
             ("<a>\n</b>\n", 2, ""),
             ("<a/>\nwords\n", 2, ""),
         ];

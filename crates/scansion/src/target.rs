@@ -20,7 +20,7 @@ pub struct Targets {
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
     /// The text is no list of `host:port`.
-    #[error("`{0}` is no address: write host:port, several with commas between them")]
+    #[error("invalid address `{0}`: write host:port, or several separated by commas")]
     Address(String),
     /// The file of nodes cannot be read.
     #[error("{}: {source}", path.display())]
