@@ -49,7 +49,7 @@ pub enum AccountRefusal {
     BeingDeleted(BareJid),
 }
 
-/// 32 random bytes that the service keeps for ever.
+/// 32 random bytes that never change for the life of the service.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(pub [u8; 32]);
 

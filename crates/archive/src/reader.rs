@@ -73,7 +73,7 @@ impl Reader {
         attempt().or_else(|error| if self.mend(&error) { attempt() } else { Err(error) }).map_err(|error| self.name(&error))
     }
 
-    /// Gives nothing where there is damage. A failure that may pass stays an error, because nobody will mend it.
+    /// Returns nothing for corrupt data. A transient failure stays an error, because no repair will follow it.
     pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&View) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
         self.read(read).or_else(|failure| match self.shared.damage_of(&failure.file) {
             Some(_) => Ok(None),

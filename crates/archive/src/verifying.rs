@@ -26,7 +26,7 @@ impl Archive {
         self.reader().read_segment(name, offset, max)
     }
 
-    /// The segment whose turn it is in a slow round over all of them, which goes on after a start. None if there is none.
+    /// The next segment in the slow scrub of all segments, which continues after a restart. `None` if there are no segments.
     pub fn next_to_verify(&self) -> Option<String> {
         let view = self.shared.view();
         let verified = fs::read_to_string(self.dir.join(VERIFIED)).ok();
@@ -35,8 +35,8 @@ impl Archive {
         next.or(view.segments.first()).map(|segment| names::segment_name(segment.first))
     }
 
-    /// Reads every byte of a segment and of its index. A damaged index is made again. A damaged segment is from now on among the
-    /// [`damaged`](Self::damaged), and a good one is not.
+    /// Reads every byte of a segment and of its index. A corrupt index is rebuilt. A corrupt segment is added to
+    /// [`damaged`](Self::damaged), and an intact one is removed from it.
     pub fn verify(&mut self, name: &str) -> Result<(), Damage> {
         let view = self.shared.view();
         let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("segment {name:?} does not exist")))?;
@@ -60,7 +60,7 @@ impl Archive {
         }
         match &segment.index {
             Index::Stored(stored) if !stored.is_of(&live) => self.shared.mend(segment.first),
-            // Somebody has put a good file there.
+            // The file has been replaced with an intact one.
             Index::Lost { .. } => {
                 self.sync()?;
                 let shared = Arc::clone(&self.shared);

@@ -12,7 +12,7 @@ use crate::room::{Occupant, Room};
 
 const OCCUPANTS: usize = 100;
 const SENDERS: usize = 10;
-/// How many messages of a sender may be under way at once.
+/// The maximum number of messages in flight per sender.
 const WINDOW: u32 = 4;
 const MESSAGES_PER_SENDER: u32 = 400;
 const MESSAGES: usize = SENDERS * MESSAGES_PER_SENDER as usize;

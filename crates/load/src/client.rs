@@ -49,7 +49,7 @@ pub enum Mark<'a> {
     Message(u32),
     /// The refusal of the message with this number.
     Refused(u32),
-    /// Somebody left. The bytes are the beginning of the stanza that says so.
+    /// An occupant left. The bytes are the start of that stanza.
     Left(&'a [u8]),
     /// The server asks for an acknowledgement.
     Request,
@@ -98,7 +98,7 @@ impl Client {
         Ok(())
     }
 
-    /// Counts so many messages. Returns an acknowledgement if the server has asked for one.
+    /// Counts `messages` messages. Returns an acknowledgement if the server has requested one.
     pub fn count(&mut self, messages: usize, is_asked: bool) -> Option<String> {
         let has = self.counted.as_mut()?;
         *has += messages;
@@ -163,7 +163,7 @@ impl Ear {
     }
 }
 
-/// The presence that enters a room as `n` and the number, with so many messages of history.
+/// The presence that joins a room as `n` plus the number, and requests `history` messages.
 pub fn entering(room: &str, number: usize, history: usize) -> String {
     let x = format!("<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='{history}'/></x>");
     format!("<presence to='{room}/n{number}'>{x}</presence>")

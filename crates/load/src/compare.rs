@@ -105,7 +105,7 @@ impl Server {
         Server { doors: vec![peer.address], processes: peers::processes([peer]), crowd: Crowd::default(), is_peer: true }
     }
 
-    /// Logs in clients until there are so many. Returns the microseconds for each login.
+    /// Logs in clients until there are `clients`. Returns the microseconds per login.
     async fn grow_to(&mut self, clients: usize) -> Result<f64> {
         self.register(clients).await?;
         self.processes.spent_on(self.crowd.grow_to(&self.doors, clients)).await

@@ -28,13 +28,13 @@ pub struct Crowd {
     clients: Vec<Client>,
     /// So many clients have an account of their own. The others share those of `conclave dev`.
     accounts: usize,
-    /// The rooms in which the first clients sit, so many in each.
+    /// The rooms that the first clients have joined, the same number in each.
     rooms: Vec<String>,
     occupants: usize,
 }
 
 impl Crowd {
-    /// Gives so many clients an account of their own. The peers are slow with an account that has hundreds of sessions.
+    /// Registers an account for each of `clients` clients. Other servers are slow if one account has hundreds of sessions.
     pub async fn register(&mut self, door: SocketAddr, clients: usize) -> Result<()> {
         while self.accounts < clients {
             peers::register(door, &format!("u{}", self.accounts)).await?;
@@ -43,7 +43,7 @@ impl Crowd {
         Ok(())
     }
 
-    /// Logs in clients, one after the other, until there are so many. The units are logins.
+    /// Logs in clients, one at a time, until there are `clients`. The units are logins.
     pub async fn grow_to(&mut self, doors: &[SocketAddr], clients: usize) -> Result<usize> {
         let numbers = self.clients.len()..clients;
         for number in numbers.clone() {
@@ -85,7 +85,7 @@ impl Crowd {
         Ok(())
     }
 
-    /// So many occupants of each room talk for a time. Each has `window` messages under way. The units are deliveries.
+    /// `senders` occupants of each room send for a time, each with `window` messages in flight. The units are deliveries.
     pub async fn talk(&mut self, senders: usize, window: usize, lasts: Duration) -> Result<usize> {
         let (until, said, heard) = (Instant::now() + lasts, &Cell::new(0), &Cell::new(0));
         let (rooms, occupants) = (&self.rooms, self.occupants);
@@ -113,7 +113,7 @@ impl Crowd {
         first_of(try_join_all(talks), is_over).await
     }
 
-    /// Says so many messages at an even rate, in the rooms in turn. The units are messages.
+    /// Sends `messages` messages at a constant rate, round-robin over the rooms. The units are messages.
     pub async fn say(&mut self, messages: usize, every: Duration) -> Result<usize> {
         let (rooms, occupants, heard) = (&self.rooms, self.occupants, &Cell::new(0));
         let seated = self.clients.iter_mut().take(rooms.len() * occupants);

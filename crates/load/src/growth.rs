@@ -120,7 +120,7 @@ async fn rooms(clusters: &Clusters) -> Result<()> {
 }
 
 async fn make_rooms(client: &mut Client, rooms: usize) -> Result<()> {
-    /// So many rooms are made at once.
+    /// The number of rooms that are created at once.
     const AT_ONCE: usize = 20;
     let field = |name: &str| format!("<field var='muc#roomconfig_{name}'><value>1</value></field>");
     let listed = format!("<x xmlns='jabber:x:data' type='submit'>{}{}</x>", field("persistentroom"), field("publicroom"));

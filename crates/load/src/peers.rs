@@ -64,7 +64,7 @@ pub fn processes<'a>(peers: impl IntoIterator<Item = &'a Peer>) -> Processes {
     Processes(peers.into_iter().filter_map(|peer| peer.child.id()).collect())
 }
 
-/// So many loopback addresses at which nobody listens.
+/// `N` unused loopback addresses.
 pub fn free_addresses<const N: usize>() -> Result<[SocketAddr; N]> {
     let held = (0..N).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<std::io::Result<Vec<_>>>()?;
     let addresses = held.iter().map(TcpListener::local_addr).collect::<std::io::Result<Vec<_>>>()?;

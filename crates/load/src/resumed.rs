@@ -20,7 +20,7 @@ use crate::room::address;
 const CLIENTS: usize = 12;
 /// The time between two messages: 50 a second.
 const EVERY: Duration = Duration::from_millis(20);
-/// So many messages come before the node ends, and so many in all.
+/// The number of messages before the node goes down, and in total.
 const BEFORE: u32 = 50;
 const MESSAGES: u32 = 200;
 /// A round that takes longer has failed.

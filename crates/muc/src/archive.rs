@@ -22,7 +22,7 @@ const PAGE_BYTES_MAX: usize = 256 * 1024;
 /// Messages that the room looks at for one page of those of a single sender, at most. Ten thousand take some hundredths of a second.
 const LOOKED_AT_MAX: usize = 10_000;
 
-/// A question to an archive, by somebody who may ask it.
+/// An authorized archive query.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Query {
     /// The room.

@@ -128,7 +128,7 @@ pub(crate) fn item(room: &Listing) -> Element {
         .with_children((!lang.is_empty()).then(|| text("language", lang)))
         .with_child(text("nusers", &occupants.to_string()))
         .with_child(text("service-type", "xep-0045"))
-        // Some clients take the element alone for a yes, as in the standard's example. So there is none for a no.
+        // Some clients read the element's mere presence as true, as in the standard's example. So it is omitted for false.
         .with_children(open.then(|| text("is-open", "true")))
         .with_child(text("anonymity-mode", if *non_anonymous { NOT_ANONYMOUS } else { SEMI_ANONYMOUS }))
 }

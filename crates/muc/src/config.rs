@@ -60,7 +60,7 @@ pub struct RoomConfig {
     pub forward_mentions: bool,
     /// Accounts that people may turn to. Discovery shows those that own the room.
     pub contacts: Vec<BareJid>,
-    /// Where somebody publishes what is said in the room; empty if nobody does.
+    /// The URL of the room's public logs; empty if it has none.
     pub logs: String,
     /// Whether people outside may see who is in the room.
     pub shows_occupants: bool,

@@ -101,12 +101,12 @@ impl Room {
 /// Rooms on one page of a list, at most. A page is one stanza.
 const PAGE_ROOMS_MAX: usize = 100;
 
-/// The number of rooms before a page that is asked for by its index, at most. Every home has to send so many rooms, because nobody
-/// knows in which shards they are. Pages that are asked for by `after` and `before` cost the same wherever they are.
+/// The maximum index at which a page may start. Every home has to send that many rooms, because it is unknown which shards hold
+/// them. Pages requested with `after` or `before` cost the same at any position.
 const INDEX_MAX: usize = 2000;
 
-/// A shard is asked for its share of a page, and for so many standard deviations more. With 16 shards, that is too little for
-/// three pages in a thousand.
+/// A shard is asked for its share of a page plus this many standard deviations. With 16 shards, that is too little for three
+/// pages in a thousand.
 const SHARE_DEVIATIONS: usize = 4;
 
 /// The page of rooms that a client asks for.
@@ -154,8 +154,8 @@ impl RoomQuery {
         RoomQuery { page, ..self.clone() }
     }
 
-    /// The same for one of so many shards, with only as many rooms as any shard is likely to have on the page. A hash spreads the
-    /// rooms evenly, so [`RoomQuery::has_enough`] nearly always.
+    /// The same for one of `shards` shards, with only as many rooms as any shard is likely to have on the page. A hash spreads
+    /// the rooms evenly, so [`RoomQuery::has_enough`] nearly always holds.
     pub fn of_a_share(&self, shards: usize) -> RoomQuery {
         let mut query = self.of_one_shard();
         let share = query.page.max.div_ceil(shards.max(1));

@@ -439,8 +439,8 @@ impl Existing {
         self.locked.is_some_and(is_young) && owners_only()
     }
 
-    /// Whether nobody has configured the room and it has not opened by itself either. This does not look at the service's
-    /// setting, so a room created at feature level 1 waits until somebody configures it.
+    /// Whether the room is still locked: it was neither configured nor unlocked by its timeout. This ignores the service's
+    /// setting, so a room created at feature level 1 waits until it is configured.
     pub fn awaits_configuration(&self, now: Timestamp) -> bool {
         self.locked.is_some() && self.locked_until.is_none_or(|until| now < until)
     }

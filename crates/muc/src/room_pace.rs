@@ -48,7 +48,7 @@ enum Budget {
 }
 
 impl Budget {
-    /// The units per second in a room that takes so many short lines, and their name in an error.
+    /// The units per second in a room that allows `lines` short messages per second, and their name in an error.
     fn rate(self, lines: u64) -> (u64, &'static str) {
         match self {
             Budget::Talk => (lines, "messages"),

@@ -1,4 +1,4 @@
-//! How often somebody may ask for voice. Each request shows every moderator a form, so a visitor could pester them.
+//! The rate limit for voice requests. Each request shows every moderator a form, so a visitor could spam them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

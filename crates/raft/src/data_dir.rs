@@ -31,13 +31,13 @@ pub(crate) struct DataDir {
 pub(crate) struct Record {
     pub cluster: String,
     pub node: NodeId,
-    /// Random: tells this directory from one that was made anew, or of another node.
+    /// A random id that distinguishes this directory from a recreated one, or from another node's.
     pub storage: [u8; 16],
     /// Starts so far, this one included.
     pub incarnation: u64,
-    /// Log and state have been made; before that there is nothing that could be lost.
+    /// The log and the state have been created; before that, no data can be lost.
     pub complete: bool,
-    /// It has never had a peer: nobody else has what is lost here.
+    /// The node has never had a peer, so its data has no other replica.
     pub alone: bool,
 }
 
@@ -102,7 +102,7 @@ impl DataDir {
         self.lock = None;
     }
 
-    /// A directory that was given back may be somebody else's by now.
+    /// A directory that was released may belong to another process by now.
     fn write(&self) -> Result<(), OpenError> {
         if self.lock.is_some() { write(&self.path, &self.record) } else { Ok(()) }
     }

@@ -12,7 +12,7 @@ use crate::state::{self, SnapshotFile, StateError, StateStore, Stored};
 use crate::transport::Life;
 use crate::{GroupId, OpenError, Settings, Sizes, fatal, formats, memory};
 
-/// Bytes that may wait for the log's writer, over all groups. Whoever would exceed them waits.
+/// The maximum bytes queued for the log writer, over all groups. A write that would exceed it waits.
 const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Where states of other nodes are put together for a backup. They are of no use after a restart.
@@ -85,7 +85,7 @@ impl Disk {
         }
     }
 
-    /// Closes everything and lets go of the directory, whoever still has a clone of the node.
+    /// Closes everything and releases the directory, even if clones of the node still exist.
     pub async fn close(&self) {
         let (log, state) = (self.log.clone(), self.state.clone());
         let closed = tokio::task::spawn_blocking(move || {

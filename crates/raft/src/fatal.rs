@@ -1,7 +1,7 @@
-//! The one answer to a disk that fails: the process ends.
+//! The response to a disk failure: the process exits.
 //!
-//! After a failed write or sync nobody can say what is on disk: the kernel may have dropped the page and called it clean, so a second sync that
-//! succeeds proves nothing. The node comes back through recovery, which reads what is really there.
+//! After a failed write or sync, the contents of the disk are unknown: the kernel may have dropped the page and marked it clean,
+//! so a successful retry proves nothing. The node restarts through recovery, which reads what is really there.
 
 use std::fmt::Display;
 use std::io::Write as _;

@@ -38,8 +38,8 @@ pub(crate) struct Inner {
 }
 
 impl Node {
-    /// Opens the node's directory, checks every byte of it, and begins to listen to peers on `listener`. Groups do not run yet, and no peer is let in before
-    /// [`Node::set_peers`].
+    /// Opens the node's directory, verifies all of its data, and listens for peers on `listener`. Groups do not run yet, and no
+    /// peer is accepted before [`Node::set_peers`].
     ///
     /// # Errors
     /// [`OpenError`]; nothing is repaired in silence. A state database that cannot be trusted is moved aside, since log and peers have what was in it.
@@ -83,9 +83,9 @@ impl Node {
         self.0.disk.life.incarnation
     }
 
-    /// Who may talk to this node, and where each is reached (`host:port`). This node itself may be among them. A peer that is no longer named is cut off.
-    /// `last` is the highest number that any node had by then. Numbers are never given twice: whoever has one up to this, and is not named, was removed, and is
-    /// told that it can never come back ([`Node::failed`]). None where numbers say nothing: then it may try for ever.
+    /// Sets the allowed peers and their addresses (`host:port`). This node may be among them. A peer that is no longer listed is
+    /// disconnected. `last` is the highest node id assigned so far. Ids are never reused, so an unlisted node with an id up to
+    /// `last` was removed, and is rejected permanently ([`Node::failed`]). With `None`, an unlisted node may retry indefinitely.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         let others: BTreeMap<_, _> = peers.into_iter().filter(|(node, _)| *node != self.0.id).collect();
         if !others.is_empty() {

@@ -14,7 +14,7 @@ pub enum OpenError {
         /// The data directory.
         dir: PathBuf,
     },
-    /// The directory was made for another node.
+    /// The directory belongs to another node.
     #[error(
         "{}: this directory belongs to node {node} of the cluster \"{cluster}\": use another directory, or that node's id",
         .dir.display()
@@ -46,7 +46,7 @@ pub enum OpenError {
         offset: Option<u64>,
         /// What is wrong with it.
         reason: String,
-        /// What a person can do.
+        /// What the operator can do.
         advice: String,
     },
     /// It may be quite whole, but this version cannot read it.
@@ -74,7 +74,7 @@ pub enum StartError {
     /// It runs already.
     #[error("group {0} is already running on this node")]
     Running(GroupId),
-    /// The group was made before.
+    /// The group was already created.
     #[error("group {0} already exists")]
     Exists(GroupId),
     /// Its state is lost, its log does not reach back to the beginning, and there is no peer that could help.
@@ -87,7 +87,7 @@ pub enum StartError {
         group: GroupId,
         /// The last entry that is no longer in the log.
         purged: u64,
-        /// What a person can do.
+        /// What the operator can do.
         advice: String,
     },
     /// It failed while it started.
@@ -100,7 +100,7 @@ pub enum StartError {
     },
 }
 
-/// What a person can do about damage. `accept_loss` is the program's command for it.
+/// What the operator can do about corruption. `accept_loss` is the program's command for accepting the loss.
 pub(crate) fn advice(alone: bool, accept_loss: &str) -> String {
     let must_not = "A node must not run after losing data that it acknowledged.";
     if alone {

@@ -1,4 +1,4 @@
-//! Going on with less: what only a person may decide, and only for a node that is alone.
+//! Accepting data loss: only an operator may decide this, and only for a node without peers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::settings::Sizes;
 use crate::state::{self, StateError, StateStore};
 use crate::{GroupId, OpenError, formats};
 
-/// What was given up, in words for a person.
+/// A report of the discarded data, for the operator.
 #[derive(Debug)]
 pub struct Loss {
     /// One sentence each; none when nothing was damaged.

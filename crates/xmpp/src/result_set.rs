@@ -25,7 +25,7 @@ pub struct PageRequest {
 /// Where a page lies in a list that is sorted by keys.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Place {
-    /// It begins with the item that has so many others before it.
+    /// It begins with the item at this zero-based index.
     Index(usize),
     /// It begins after this key.
     After(String),

@@ -8,7 +8,7 @@ use crate::stanza::{Stanza, StanzaFault};
 /// In front of a stanza, as if it came from a client.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
 
-/// What our own nodes may send: whatever a client's limits let in, which grows by being written anew, must pass here.
+/// The limits for stanzas from our own nodes. Anything within a client's limits must pass, even if it grew when reserialized.
 const LIMITS: Limits = Limits {
     stanza_bytes_max: usize::MAX / 8,
     depth_max: usize::MAX,

@@ -100,7 +100,7 @@ pub enum Action {
     StartTls,
     /// Find what is stored of this account; then [`Stream::credentials`].
     LookUp {
-        /// Perhaps nobody's.
+        /// The account may not exist.
         account: BareJid,
     },
     /// The client is who it says; from now on the limits of authenticated clients hold.
@@ -119,7 +119,7 @@ pub enum Action {
     Refused(Option<Encoded>),
     /// XEP-0198.
     Manage(Managing),
-    /// XEP-0352: whether somebody looks at the client.
+    /// XEP-0352: whether the client is in active use.
     Active(bool),
     /// The client has said its last word. Commit what its leaving means; then [`Stream::close`].
     Closing,
@@ -170,7 +170,7 @@ struct Negotiation {
     nonces: Nonces,
     /// What TLS offers, once it is up.
     tls: Option<ChannelBinding>,
-    /// The attempt to log in that is under way.
+    /// The authentication exchange in progress.
     exchange: Option<Exchange>,
     /// Only if that attempt is one of XEP-0388.
     inline: Option<Box<Inline>>,
@@ -383,7 +383,7 @@ impl Stream {
         Ok(())
     }
 
-    /// RFC 6120 §4.3.3: after TLS and after SASL the stream begins anew.
+    /// RFC 6120 §4.3.3: the stream restarts after TLS and after SASL.
     fn expect_header(&mut self) {
         self.stage = Stage::Header;
         self.header_sent = false;

@@ -1,4 +1,4 @@
-//! The index of a closed segment, in a file. All of it follows from the segment, so a damaged one is made again.
+//! The index file of a closed segment. It is derived from the segment, so a corrupt index is rebuilt.
 //!
 //! ```text
 //! magic 8 | version u32 | checksum u32 | summary | hash of the heads 32
@@ -20,7 +20,7 @@ use crate::record::{long, word};
 
 const MAGIC: &[u8; 8] = b"archidx\n";
 
-/// An index of another format is made again in this one.
+/// An index in another format is rebuilt in this one.
 const VERSION: u32 = 1;
 
 const HEADER_BYTES: usize = 104;

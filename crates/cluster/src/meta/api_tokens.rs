@@ -106,14 +106,14 @@ fn rights(names: &[String]) -> Result<BTreeSet<ApiRight>, String> {
 }
 
 impl Meta {
-    /// The token with this secret, and its name, also if it has run out.
+    /// The token with this secret, and its name, even if it has expired.
     pub fn api_token(&self, secret: &str) -> Option<(&str, &ApiToken)> {
         // What the time of the comparison tells is about digests, from which nobody finds a secret.
         let digest = ApiToken::digest_of(secret);
         self.api_tokens.iter().find(|(_, token)| token.digest == digest).map(|(name, token)| (name.as_str(), token))
     }
 
-    /// All tokens, by name. Some may have run out.
+    /// All tokens, by name. Some may have expired.
     pub fn api_tokens(&self) -> &BTreeMap<String, ApiToken> {
         &self.api_tokens
     }

@@ -16,7 +16,7 @@ pub enum MetaRequest {
     Begin {
         /// Its name, a DNS label.
         cluster: String,
-        /// How many shards it has, for ever.
+        /// The number of shards, which never changes.
         shards: u16,
         /// Shards are placed when this many nodes are registered.
         wait_for: u32,

@@ -23,13 +23,13 @@ const REASON_CHARS_MAX: usize = 1000;
 /// Affiliates of a room, at most, of all ranks together: they are in memory for as long as the room lives, and a list of them is
 /// one stanza.
 const AFFILIATES_MAX: usize = 20_000;
-/// Places among those that only admins and owners can fill, so that members cannot keep them from banning somebody.
+/// The affiliation slots that only admins and owners can fill, so that members cannot block bans by filling the lists.
 const AFFILIATES_RESERVE: usize = 200;
 /// Bytes of all addresses, nicks and reasons, at most, so that the stanza of a list fits into the queue of a session.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The same reserve in bytes.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
-/// A room takes so many affiliates however long their texts are.
+/// A room accepts this many affiliations regardless of their total size.
 const AFFILIATES_ANY_LENGTH: usize = 2000;
 
 /// The sender of an admin request. Its authority counts even if it is not in the room; its role counts only in the room.
@@ -169,7 +169,7 @@ fn has_owner(existing: &Existing) -> bool {
     existing.index.owners > 0
 }
 
-/// Refuses so many new members if they would take places of the reserve. This is for members that no admin has named.
+/// Refuses `members` new members if they would use reserved slots. This applies to members that no admin has added.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if existing.affiliates.size() + members > (if is_long { AFFILIATES_ANY_LENGTH } else { AFFILIATES_MAX }) - AFFILIATES_RESERVE

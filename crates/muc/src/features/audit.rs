@@ -17,7 +17,7 @@ use crate::room::{Existing, Outcome, Room, answer};
 /// Changes that a room keeps, at most: as many as one set can have. They are in memory for as long as the room lives.
 const KEPT_MAX: usize = 200;
 
-/// One change that somebody made.
+/// One moderation action.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Moderated {
     /// Its number among all changes in this room, from 1 on.
@@ -38,7 +38,7 @@ pub struct Moderated {
     pub until: Option<Timestamp>,
 }
 
-/// What somebody was given.
+/// What the target of the action was given.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Given {
     /// A role; `None` is a kick.

@@ -17,8 +17,8 @@ use crate::status::Status;
 /// The feature level from which nodes can read vCards of rooms.
 pub(crate) const SINCE: u32 = 4;
 
-/// Bytes of all pictures of one vCard together, at most. Every replica has them in memory for as long as the room lives. In
-/// base64, so many still fit into the stanza that a client may send by default.
+/// The maximum total size of the pictures in one vCard. Every replica keeps them in memory while the room exists. In base64, this
+/// size still fits into the default stanza size limit.
 const PICTURES_BYTES_MAX: usize = 128 * 1024;
 
 /// Pictures of one vCard, at most. All show the same in other formats, and everybody who asks what the room is gets their hashes.

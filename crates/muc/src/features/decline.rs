@@ -1,4 +1,4 @@
-//! §7.8.2: somebody declines an invitation. The answer comes from outside the room and reaches the inviter through the room.
+//! §7.8.2: an invitee declines. The decline comes from outside the room and reaches the inviter through the room.
 
 use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
 

@@ -23,7 +23,7 @@ impl Existing {
 }
 
 impl Room {
-    /// When the room was last used, if it has no occupants and nothing has happened for so many days.
+    /// When the room was last used, if it has no occupants and has been idle for `days` days.
     pub fn idle_for(&self, days: u32, now: Timestamp) -> Option<Timestamp> {
         let existing = self.existing.as_deref().filter(|existing| existing.occupants.is_empty())?;
         let latest = now.minus(u64::from(days) * DAY_MS + EXACT_TO_MS);
@@ -44,7 +44,7 @@ impl Room {
     }
 }
 
-/// Destroys the room if it is still idle. Somebody may have entered it since the service listed it.
+/// Destroys the room if it is still idle. A user may have joined since the service listed it.
 pub(crate) fn destroy(room: &Room, asked: &Element, context: &Context) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     let days = asked.attribute("idle-days").and_then(|days| days.parse().ok());

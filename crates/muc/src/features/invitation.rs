@@ -10,8 +10,8 @@ use crate::refusal::Refusal;
 use crate::request::{Context, Request, Service};
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// Somebody who could not enter a members-only room becomes a member first, and the answer is empty. The service then asks again
-/// and gets the invitation.
+/// An invitee who could not join a members-only room becomes a member first, and the answer is empty. The service then repeats
+/// the request and gets the invitation.
 pub(crate) fn decide(
     room: &Room,
     existing: &Existing,

@@ -25,7 +25,7 @@ const TOKENS_MAX: usize = 50;
 const DELAY_DEFAULT: u32 = 7 * 86_400;
 /// Seconds for which a token is valid, at most: a month. A link that gets out does no harm for longer.
 const DELAY_MAX: u32 = 31 * 86_400;
-/// Bytes of a token before they are written as digits. Nobody guesses so many.
+/// The size of a token before it is encoded, large enough that it cannot be guessed.
 const TOKEN_BYTES: usize = 16;
 
 pub(crate) fn decide(
@@ -109,7 +109,7 @@ fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &InviteTok
     existing.invite_tokens.iter().filter(move |token| token.until > now)
 }
 
-/// The token by which somebody without an affiliation enters. A token ends with its creator's right to invite.
+/// The token with which an unaffiliated user joins. A token becomes invalid when its creator loses the right to invite.
 pub(crate) fn given<'a>(
     existing: &'a Existing,
     stanza: &Presence,

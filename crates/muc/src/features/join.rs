@@ -154,7 +154,7 @@ fn codes(existing: &Existing, join: &Join) -> Vec<Status> {
     let created = join.creation.is_some().then_some(Status::Created);
     let anonymity = existing.config.non_anonymous.then_some(Status::RealJidsForAll);
     let renamed = join.renamed.then_some(Status::NickAssigned);
-    // §7.2.12 is about public logs. The archive is none.
+    // §7.2.12 is about public logs, and the archive is not a public log.
     let logging = (!existing.config.logs.is_empty()).then_some(Status::Logging);
     [created, anonymity, logging, renamed].into_iter().flatten().collect()
 }

@@ -29,8 +29,8 @@ pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick
     own_reserved(existing, jid).filter(|_| existing.config.enforce_nick).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
 }
 
-/// The nick in the form in which people read it, so that nobody can pass for somebody else. A nick that the account already bears
-/// or has reserved stays as it is, because older rooms have nicks in other forms.
+/// The nick in normalized form, which prevents impersonation by lookalikes. A nick that the account already uses or has reserved
+/// stays as it is, because older rooms have nicks in other forms.
 pub(crate) fn as_read(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
     let is_own =
         existing.reserved.get(asked) == Some(jid) || existing.occupants.get(asked).is_some_and(|occupant| occupant.jid == *jid);

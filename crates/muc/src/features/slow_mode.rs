@@ -34,7 +34,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     },
 };
 
-/// Somebody who has to wait.
+/// A sender who has to wait before the next message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Speaker {
     /// The occupant id, which an account keeps under every nick and in every session.
@@ -69,7 +69,7 @@ fn milliseconds(existing: &Existing) -> u64 {
     u64::from(existing.config.slow_mode_seconds) * 1000
 }
 
-/// Notes that somebody has spoken, and forgets those whose wait is over.
+/// Records that a user has sent a message, and drops those whose wait is over.
 pub(crate) fn note(existing: &mut Existing, speaker: Speaker) {
     let (now, wait) = (speaker.spoke, milliseconds(existing));
     existing.speakers.enqueue_mut(speaker);

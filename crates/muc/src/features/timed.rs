@@ -20,7 +20,7 @@ use crate::role::Role;
 use crate::room::{Existing, Room};
 use crate::status::Status;
 
-/// Seconds after which a ban or a loss of voice ends, at most: a year. A longer one can as well last until somebody ends it.
+/// The maximum duration of a timed ban or mute, in seconds: a year. A longer one may as well be permanent.
 const SECONDS_MAX: u64 = 366 * 86_400;
 
 /// Accounts of a room that have no voice for a time, at most. The room writes them all again when one is added.
@@ -89,7 +89,7 @@ fn other_voices(existing: &Existing, nick: &Nick) -> Vec<Nick> {
     others.filter(|other| other.role > Role::Visitor).map(|other| other.nick.clone()).collect()
 }
 
-/// The role of somebody who would have this one: no voice if a moderator took it for a time.
+/// The effective role of a user who would have `role`: without voice during a timed mute.
 pub(crate) fn role_of(existing: &Existing, jid: &BareJid, role: Role) -> Role {
     if role == Role::Participant && existing.muted.contains_key(jid) { Role::Visitor } else { role }
 }
@@ -123,7 +123,7 @@ impl Room {
         ban.into_iter().chain(existing.muted.values().map(|muted| muted.until.clock)).min()
     }
 
-    /// The change that ends a ban or a loss of voice whose time is over; `None` if there is none.
+    /// The change that lifts an expired ban or mute; `None` if none has expired.
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         if let Some((_, jid)) = existing.index.ban_ends.first().filter(|(end, _)| *end <= now) {

@@ -12,7 +12,7 @@ use super::types::{Raft, Types};
 use crate::node::held;
 use crate::{NodeId, Refusal};
 
-/// Barriers that may wait; who comes later waits to be let in.
+/// The maximum number of queued barriers; further callers wait for a free slot.
 const WAITING_MAX: usize = 4096;
 
 /// A barrier that no majority confirms within this time is refused.

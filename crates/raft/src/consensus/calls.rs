@@ -58,7 +58,7 @@ pub(crate) struct Service {
 }
 
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
-    // The listener puts it there for every connection; without it somebody else answered the door.
+    // The listener sets this for every connection; a request without it did not come through the listener.
     request.extensions().get::<Caller>().cloned().ok_or_else(|| Status::unauthenticated("the connection has no peer identity"))
 }
 

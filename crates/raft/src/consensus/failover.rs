@@ -14,10 +14,10 @@ use super::types::{LogId, Vote};
 use super::{codec, pulse};
 use crate::NodeId;
 
-/// Whoever was to stand has this long to win before the survivors look again who it should be.
+/// The time that the chosen candidate has to win before the survivors choose again.
 const ROUND: Duration = Duration::from_millis(150);
 
-/// After so many rounds the timeouts decide.
+/// After this many rounds, failover falls back to election timeouts.
 const ROUNDS: usize = 5;
 
 /// A survivor has this long to say how far its log is.
@@ -26,14 +26,14 @@ const ANSWER_MAX: Duration = Duration::from_millis(50);
 /// A voter whose connection to the leader has just broken waits this long for its own proof before it answers a candidate.
 pub(crate) const OWN_PROOF_MAX: Duration = Duration::from_millis(50);
 
-/// `dead` is gone: if it led this group, sees to it that somebody else does.
+/// Starts a failover if `dead` was the leader of this group.
 pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
     if replica.heard_leader() != Some(dead) || !replica.voters().contains(&replica.node) {
         return;
     }
     for round in 0..ROUNDS {
         let first = first_in_line(&replica, dead, round).await;
-        // Somebody may lead by now, or the dead one may be back.
+        // A new leader may have been elected, or the dead node may have restarted.
         let led = replica.heard_leader().is_some_and(|leader| leader != dead);
         if led || !replica.transport.is_dead(dead) || replica.stop.is_cancelled() {
             return;
@@ -66,9 +66,9 @@ pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant
     pulse::set_clock(&replica);
 }
 
-/// The survivor who should stand: one with the longest log, since nobody else could win and a second candidate would only be in its way. Among equals it
-/// depends on the group, so that not one node gets all groups of the dead one. Where one does not answer in time they take turns: if each took itself for the
-/// only one, two would stand against each other again and again.
+/// Chooses the candidate: a survivor with the longest log, since no other could win and a second candidate would split the vote.
+/// Ties are broken by group, so that one node does not get all groups of the dead node. If a survivor does not answer in time,
+/// they take turns: otherwise two could each assume they are the only candidate and split the vote repeatedly.
 async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId {
     let survivors: Vec<NodeId> =
         replica.voters().into_iter().filter(|voter| *voter != gone && !replica.transport.is_dead(*voter)).collect();

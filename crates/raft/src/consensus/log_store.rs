@@ -20,8 +20,8 @@ const VOTE: u64 = 1;
 /// Where the votes of forgotten groups are kept; the slot is the group. A replica that comes back must not vote twice in one term.
 const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 
-/// Where the positions of their last entries are kept. A replica that comes back empty must not vote for somebody who lacks what it once acknowledged: who
-/// missed that it was taken out still counts its vote.
+/// Where the positions of their last entries are kept. A replica that comes back empty must not vote for a candidate that lacks
+/// entries it once acknowledged: a node that missed its removal still counts its vote.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 
 /// Entries that go into one message to a peer, in bytes: below the limit of a call with room for what is around them.

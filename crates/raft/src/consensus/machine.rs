@@ -1,7 +1,8 @@
 //! The state machine: passes entries on to the user of the group, and asks for what belongs into checkpoints and snapshots.
 //!
-//! openraft's "snapshot" is two things here. To be rid of old entries it needs to hear that the state up to some entry is safe: that is a checkpoint in
-//! the state store. To bring a replica up that is behind the log, it needs the state itself: that is a file made from memory, on demand.
+//! openraft's "snapshot" is two things here. To purge old entries, it needs to know that the state up to an entry is durable:
+//! that is a checkpoint in the state store. To catch up a replica that is behind the start of the log, it needs the state itself:
+//! that is a file written from memory, on demand.
 
 use std::io;
 use std::path::PathBuf;
@@ -32,7 +33,7 @@ pub(crate) struct Machine {
     pub progress: Arc<Progress>,
     pub log: GroupLog,
     pub store: StateStore,
-    /// Where files for other replicas are made.
+    /// The directory of snapshot files for other replicas.
     pub snapshots: PathBuf,
     pub outgoing: LastOutgoing,
     /// Held while a checkpoint is on its way, so that no older one lands in the state that a snapshot brought.
@@ -42,7 +43,7 @@ pub(crate) struct Machine {
     pub stop: CancellationToken,
     /// Entries after which a checkpoint is due.
     pub checkpoint_entries: u64,
-    /// False while openraft reads what is there: it asks for a snapshot then, but nobody wants the state itself.
+    /// False during openraft's startup: it asks for a snapshot then, but does not need the state itself.
     pub started: Arc<std::sync::atomic::AtomicBool>,
 }
 
@@ -122,7 +123,7 @@ impl RaftStateMachine<Types> for Machine {
     async fn get_snapshot_builder(&mut self) -> Checkpoint {
         let alone = self.saving.clone().lock_owned().await;
         let (answer, changes) = Answer::new();
-        // When the user is gone nobody answers, and the builder says so.
+        // If the state machine has stopped, no answer comes, and the snapshot builder reports that.
         let _ = self.step(Step::Changes(answer)).await;
         Checkpoint {
             group: self.group,

@@ -86,8 +86,8 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
     }
 }
 
-/// One change at a time, and none on top of one that a former leader left half done: whoever asks has seen the voters of before and of after as one set, and may
-/// want what leaves no majority of those that are left in the end.
+/// Allows one change at a time, and none on top of a previous leader's unfinished change: the caller has seen the old and new
+/// voters as one set, so its request might leave the final voters without a majority.
 async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitted> {
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
@@ -106,7 +106,7 @@ fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
     (voters, nodes)
 }
 
-/// A leader cannot go while it leads: nobody would be left to say that it has gone.
+/// A leader must hand over before it is removed: otherwise no leader is left to commit the removal.
 async fn hand_over_if_us(replica: &Arc<Replica>, leaving: NodeId) -> Result<(), NotCommitted> {
     if leaving != replica.node || replica.heard_leader() != Some(replica.node) || members(replica).0.len() == 1 {
         return Ok(());
@@ -150,8 +150,8 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
     }
 }
 
-/// Ends changes of the members that their leader left half done: the voters of before and after are both asked until
-/// somebody says that it is over.
+/// Completes membership changes that their leader left unfinished: the group stays in joint consensus until a leader commits the
+/// final configuration.
 pub(crate) async fn follow_changes(replica: Arc<Replica>) {
     let mut changes = replica.raft.server_metrics();
     loop {
@@ -160,7 +160,7 @@ pub(crate) async fn follow_changes(replica: Arc<Replica>) {
             metrics.state == ServerState::Leader && metrics.membership_config.get_joint_config().len() > 1
         };
         if leads_joint {
-            // A change of our own that is under way ends by itself, and holds this lock until then.
+            // A change that this node started completes by itself, and holds this lock until then.
             let _alone = replica.membership.lock().await;
             let _ = finish(&replica).await;
         }
@@ -197,7 +197,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     ];
     match tokio::time::timeout(CHANGE_MAX, replica.raft.change_membership_if(change, retain, still)).await {
         Ok(Ok(_)) => Ok(()),
-        // The first of two entries is in the log, and whoever leads next may write the second.
+        // The first of two entries is in the log, and the next leader may write the second.
         Ok(Err(RaftError::APIError(_))) if said_by() != before => {
             Err(NotCommitted::Unknown("the membership change is incomplete; the leader will finish it".to_owned()))
         }

@@ -32,9 +32,9 @@ type SnapshotOf = openraft::alias::SnapshotOf<Types, Snapshot>;
 /// One piece of a snapshot: well below the limit of a call.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// Entries and pieces of a snapshot have to be taken within this time; then they are sent again. Only a group that hangs on a peer that lives needs it: a
-/// silent peer loses its connection within seconds, and our calls with it. All long messages that may be under way take half of it over a line of one
-/// megabit per second.
+/// The timeout after which entries and snapshot chunks are sent again. It matters only when a group hangs on a live peer: a
+/// silent peer loses its connection within seconds, which fails our calls. Sending all large messages that can be in flight takes
+/// half of this time at one megabit per second.
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
 /// Every node reads this group from its own replica, so its commits do not wait for the next append or pulse.
@@ -75,7 +75,7 @@ impl Link {
         self.network.transport.client(self.target).ok_or_else(unknown)
     }
 
-    /// One call with its deadline. The deadline is also said to the peer, so that it does not work for nobody.
+    /// One call with its deadline. The peer gets the deadline too, so that it stops working on an abandoned call.
     async fn call<T, C>(
         &self,
         action: RPCTypes,

@@ -17,7 +17,7 @@ use crate::{Leadership, NodeId, NotCommitted, Refusal};
 /// The longest proposal, in bytes: four of them and what is around fit into one call to a peer.
 pub const PROPOSAL_BYTES_MAX: usize = 512 * 1024;
 
-/// Bytes that may be proposed to one group and not yet answered. Whoever would exceed them waits.
+/// The maximum bytes of pending proposals per group. A proposal that would exceed it waits.
 pub(crate) const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// What an entry weighs beside its bytes, so that many small ones are bounded as well.

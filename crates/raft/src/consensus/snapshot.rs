@@ -1,4 +1,4 @@
-//! Snapshots as openraft hands them around: either a name for what a checkpoint holds, or a file that is being made, or one that came.
+//! Snapshots as openraft passes them around: a reference to a checkpoint, an outgoing file, or a received file.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,7 +15,7 @@ use crate::state::SnapshotFile;
 /// What travels with a snapshot's position.
 #[derive(Clone)]
 pub(crate) enum Snapshot {
-    /// Nothing: the position is that of a checkpoint, and nobody asked for the state itself.
+    /// No data: the position is that of a checkpoint, and the state itself was not requested.
     Checkpoint,
     /// A file for another replica, written beside the group's work.
     Outgoing(Outgoing),
@@ -28,11 +28,11 @@ pub(crate) enum Snapshot {
 pub(crate) struct Outgoing {
     pub meta: SnapshotMeta,
     file: watch::Receiver<Option<SnapshotFile>>,
-    /// One more for each transfer that is under way; those of a group are counted together.
+    /// The number of transfers in progress, shared by all snapshots of a group.
     sending: Arc<AtomicUsize>,
 }
 
-/// A transfer that is under way.
+/// A transfer in progress.
 pub(crate) struct Sending(Arc<AtomicUsize>);
 
 impl Drop for Sending {
@@ -56,7 +56,7 @@ impl Outgoing {
         tokio::spawn(async move {
             let Some(frozen) = frozen.await else { return };
             let written = tokio::task::spawn_blocking(move || {
-                // This node needs the file for nothing. If the disk is full, the node can still serve: whoever asked has to ask again.
+                // This node does not need the file itself. If the disk is full, it can still serve, and the peer has to retry.
                 let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
                 SnapshotFile::write(&dir, group, index, note, frozen).map_err(failed).ok()
             });
@@ -85,7 +85,7 @@ impl Outgoing {
     }
 }
 
-/// The last file that was made for others. It is kept so that a transfer which broke off can go on.
+/// The latest snapshot file for other nodes. It is kept so that an interrupted transfer can resume.
 #[derive(Clone, Default)]
 pub(crate) struct LastOutgoing {
     last: Arc<Mutex<Option<Outgoing>>>,

@@ -1,4 +1,4 @@
-//! Handing leadership over, with a limit: openraft waits for ever for a target that does not take it.
+//! Leadership transfer with a timeout: openraft waits indefinitely for a target that does not take over.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -66,7 +66,7 @@ async fn resign(replica: &Replica, vote: Vote) {
     .await;
 }
 
-/// The wish first, then the others by how far they are. Whoever is out of reach comes last.
+/// The preferred node first, then the others by replication progress. Unreachable nodes come last.
 fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
     let metrics = replica.raft.metrics();
     let metrics = metrics.borrow_watched();

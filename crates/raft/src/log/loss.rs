@@ -1,4 +1,4 @@
-//! Going on with less, when a person has decided so.
+//! Discards the corrupt part of a log, after an operator has accepted the loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

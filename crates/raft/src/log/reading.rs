@@ -76,7 +76,7 @@ impl Run {
 }
 
 impl Index {
-    /// The entries whose place is wanted, of all groups, in runs of at most about so many bytes.
+    /// The entries of all groups whose place matches `wanted`, in runs of at most about `bytes_max` bytes.
     pub fn runs(&self, bytes_max: usize, wanted: impl Fn(&Place) -> bool) -> Vec<Run> {
         let (mut runs, mut bytes) = (Vec::<Run>::new(), 0);
         for (group, stored) in &self.groups {

@@ -1,7 +1,7 @@
 //! Opening a log: all of it is read first, then what an interrupted writer left is repaired.
 //!
-//! Refused, and left as it was: whatever an interrupted writer cannot have left. Repaired: a frame behind all others that was not finished, which
-//! nobody was told of; a segment that was made and not used yet; a temporary file.
+//! Recovery repairs only what a crash can leave: an incomplete last frame, which was never acknowledged; a segment that was
+//! created but not used yet; a temporary file. Any other damage is an error, and the files stay unchanged.
 
 use conclave_segments::segment;
 

@@ -31,7 +31,7 @@ pub(super) struct Tail {
     /// Where zeros begin. What is between is a seal, or a frame that was not finished, or both.
     pub rubbish_end: u64,
     pub next_frame: u64,
-    /// A segment that was made but never used: the process ended before the one in front of it said that it follows.
+    /// A segment that was created but never used: the process stopped before the previous segment referred to it.
     pub unused: Option<u64>,
 }
 

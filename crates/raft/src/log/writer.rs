@@ -12,11 +12,11 @@ use super::output::Output;
 use super::shared::{Job, Shared, State};
 use crate::fatal;
 
-/// Takes what waits, writes it as one frame, syncs it, and tells whoever wants to know.
+/// Writes the queued changes as one frame, syncs it, and notifies the callers.
 pub(super) struct Writer {
     pub shared: Arc<Shared>,
     pub output: Output,
-    /// The frame that is being made; kept for its memory.
+    /// The frame being built; kept to reuse its allocation.
     buffer: Vec<u8>,
     /// There may be old segments that are worth emptying.
     pub crowded: bool,
@@ -123,7 +123,7 @@ pub(super) fn or_stop<T>(result: Result<T, impl Into<LogError>>) -> T {
     }
 }
 
-/// Ends the process if the writer ends in any other way than it should: nobody would ever be told anything again.
+/// Exits the process if the writer stops unexpectedly: otherwise no write would ever be acknowledged again.
 struct Watch(Arc<Shared>);
 
 impl Drop for Watch {

@@ -75,7 +75,8 @@ impl Queue {
     }
 }
 
-/// The thread. It ends when the queue is closed and empty; a panic in it ends the process, since nobody would miss its checkpoints.
+/// The checkpoint thread. It stops when the queue is closed and empty. A panic in it exits the process, since the missing
+/// checkpoints would otherwise go unnoticed.
 pub(super) fn run(shared: &Shared) {
     let worked = catch_unwind(AssertUnwindSafe(|| {
         while shared.queue.wait() {
@@ -89,7 +90,7 @@ pub(super) fn run(shared: &Shared) {
 
 /// Saves everything that waits. What waits is taken under the writer's lock, so that a replacement can drop what it makes obsolete.
 fn save_waiting(shared: &Shared) {
-    // Out here: if they cannot be saved, nobody hears of it before the process ends, not even that `done` is gone.
+    // Declared out here: if saving fails, the process exits before any caller notices, even through a dropped `done`.
     let mut taken = BTreeMap::new();
     let saved = shared.live("save a checkpoint to", |writer| {
         taken = shared.queue.take();
@@ -104,7 +105,7 @@ fn save_waiting(shared: &Shared) {
         Ok(saved)
     });
     let Ok(saved) = saved else {
-        // The database was closed; then nobody waits for its checkpoints.
+        // The database was closed, so no caller waits for its checkpoints.
         drop(shared.queue.take());
         return;
     };

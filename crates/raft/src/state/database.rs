@@ -104,7 +104,8 @@ impl Database {
 
 impl Drop for Database {
     fn drop(&mut self) {
-        // Sled writes when it is dropped, so it may panic then as well; whoever opened a damaged database wants the error, not that.
+        // Sled writes when it is dropped, so it may panic then too. A caller that opened a corrupt database needs the error
+        // instead.
         let sled = self.sled.take();
         if catch_unwind(AssertUnwindSafe(|| drop(sled))).is_err() {
             tracing::warn!(path = %self.path.display(), "sled panicked while closing the state database");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 /// Why state cannot be read, kept or taken.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
-    /// What is there is not what was written. For the database: set it aside and rebuild it. For a snapshot: have it sent anew.
+    /// The data is corrupt. A database must be moved aside and rebuilt; a snapshot must be sent again.
     #[error("{} is corrupt: {reason}", path.display())]
     Damaged {
         /// The directory or file.
@@ -56,7 +56,7 @@ pub(crate) enum StateError {
         /// The group.
         group: u32,
     },
-    /// A checkpoint that leads back.
+    /// A checkpoint that is older than the stored one.
     #[error("the checkpoint of group {group} at index {index} is older than the stored one at {stored}")]
     Backwards {
         /// The group.

@@ -13,7 +13,7 @@ use super::{SnapshotFile, StateError};
 /// Bytes of a snapshot, at most. The state is held in memory on both sides; no group's comes near this.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
-/// A transfer under way. Dropped, it can be resumed under the same name, even after a restart.
+/// A transfer in progress. If it is dropped, it can be resumed under the same name, even after a restart.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     directory: PathBuf,

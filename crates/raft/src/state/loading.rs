@@ -47,7 +47,8 @@ pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateE
     Ok(Some(Stored { index: head.index, note: head.note.clone(), hash, pairs }))
 }
 
-/// Records that belong to no head are left of a head that is gone: one that is not yet or no longer meant has a mark, and went at the start.
+/// Records without a head mean that their head was lost: an unfinished or obsolete generation has a mark, and was deleted at
+/// startup.
 fn check_strays(writer: &Writer, group: u32, head: Option<&Head>) -> Result<(), StateError> {
     let database = &writer.database;
     for record in database.scan(&group_prefix(group))? {

@@ -15,7 +15,7 @@ use super::{SnapshotFile, StateError};
 /// have to be installed before anything else is done with their groups; to drop one deletes it. To be called once, at the start: it deletes
 /// those that were to be sent. What there is of a transfer stays, so that it can be resumed.
 ///
-/// One that is damaged is renamed, and told in the log: nothing was built on it yet, and whoever sent it has another.
+/// A corrupt snapshot is renamed and logged: nothing depends on it yet, and its sender has another copy.
 pub(crate) fn pending(dir: &Path) -> Result<Vec<SnapshotFile>, StateError> {
     let directory = directory(dir);
     let entries = match std::fs::read_dir(&directory) {

@@ -15,13 +15,14 @@ use super::{Pair, StateError, StateHash};
 /// Where the files are, in the node's directory.
 const DIRECTORY: &str = "snapshots";
 
-/// Endings: made here to be sent; being received; received and whole, to be installed.
+/// File extensions: outgoing; being received; completely received and ready to install.
 pub(super) const OUT: &str = "out";
 pub(super) const PART: &str = "part";
 pub(super) const INSTALL: &str = "install";
 
-/// A whole snapshot file. It is deleted with its last clone: whoever keeps the newest of a group deletes the one before by that, but not under a
-/// transfer; and one that was received goes when it is installed, or was given up. A crash before that leaves it, for [`super::pending`].
+/// A complete snapshot file, deleted when its last clone is dropped. So keeping a group's newest snapshot deletes the previous
+/// one, but not during a transfer, and a received one is deleted once it is installed or abandoned. After a crash before that,
+/// [`super::pending`] finds it.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotFile {
     pub(crate) path: PathBuf,
@@ -40,8 +41,8 @@ pub(crate) struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// Writes one to `dir/snapshots`. It is not synced: after a crash of this node it would be written anew, under another name, and the receiver
-    /// checks what it gets. Holds one block in memory, 64 KiB or the longest value.
+    /// Writes a snapshot to `dir/snapshots`. It is not synced: after a crash it is written again under another name, and the
+    /// receiver verifies what it gets. Holds one block in memory: 64 KiB or the longest value.
     ///
     /// # Errors
     /// Those of the file system, and `InvalidInput` for a pair or note that is too long.
@@ -104,7 +105,7 @@ pub(super) fn verify(path: &Path, file: &Arc<File>) -> Result<(Subject, Whole), 
     Ok((subject, whole))
 }
 
-/// The open file of a snapshot: whoever reads it does so even when it has no name any more.
+/// The open file of a snapshot, which stays readable after it is unlinked.
 #[derive(Debug)]
 struct Kept {
     file: Arc<File>,

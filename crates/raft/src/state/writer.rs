@@ -84,7 +84,7 @@ impl Writer {
         self.write(batch)
     }
 
-    /// Marks a new generation, whose records go at the next start unless it is made the group's before.
+    /// Marks a new generation. Its records are deleted at the next startup unless it has become the group's current one.
     pub(super) fn begin(&mut self, group: u32) -> Result<u32, StateError> {
         let generation = self.new_generation();
         let mut batch = Batch::default();

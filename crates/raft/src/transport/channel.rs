@@ -34,7 +34,7 @@ impl Channel {
         Self { peer, origin, wait_max }
     }
 
-    /// The connection. Waits a little if one is being made, or what became of the last one is not known yet.
+    /// The connection. Waits briefly while one is being established, or while the loss of the last one is being checked.
     async fn connection(&self) -> Result<SendRequest<Body>, Status> {
         let mut standing = self.peer.standing.subscribe();
         let settled = standing.wait_for(|standing| match &standing.link {

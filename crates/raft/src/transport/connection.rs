@@ -1,4 +1,4 @@
-//! A connection that we make: TCP, TLS, the greetings, and HTTP/2.
+//! An outgoing connection: TCP, TLS, the node handshake, and HTTP/2.
 
 use std::io::ErrorKind::ConnectionRefused;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Keeps the connection to one peer up, and finds out at once whether the peer is gone when it breaks.
+//! Maintains the connection to one peer, and checks at once whether the peer is down when the connection is lost.
 //!
 //! Proof of a death is this and nothing else: a connection with that life of the peer was broken by the other side, and the very address at which we
 //! had reached that life refuses the next connection (`ECONNREFUSED`). A process listens for as long as it lives.
@@ -19,8 +19,8 @@ use super::local::Local;
 use super::peer::{Event, Link, Peer};
 use super::socket::{End, connect, is_broken};
 
-/// Looks at whether somebody listens, each a little later than the one before, as long as all of them are broken off: a process that dies closes its
-/// sockets one after the other, and the listener need not be the first.
+/// The delays between probes of the peer's listener, which repeat while each probe is reset: a dying process closes its sockets
+/// one by one, and not necessarily the listener first.
 const LOOKS_AFTER_MILLIS: [u64; 8] = [0, 1, 2, 4, 8, 16, 32, 64];
 
 /// A process that dies closes what is left within this time.
@@ -136,7 +136,7 @@ impl Dialler {
         Err(failure)
     }
 
-    /// How the connection ended. None: it is to be made anew for another reason.
+    /// How the connection ended. `None` means that it must be reopened for another reason.
     async fn watch(&mut self, ended: &mut oneshot::Receiver<End>) -> Option<End> {
         loop {
             let event = tokio::select! {
@@ -173,7 +173,7 @@ impl Dialler {
         made
     }
 
-    /// The same when the connection had lasted only a moment: looks, but does not connect again at once, or this could go on for ever.
+    /// The same for a short-lived connection: probes, but does not reconnect at once, which could loop indefinitely.
     async fn glance(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         self.peer.set(Link::Checking);
         let gone = self.is_gone(life).await;
@@ -193,7 +193,7 @@ impl Dialler {
                 }
                 Err(error) if is_broken(&error) => {}
                 Err(_) => return false,
-                // Nobody says anything before we do, so whatever is read is the end of it.
+                // The peer never sends first, so any result of a read means that the connection has ended.
                 Ok(mut tcp) => match timeout(DYING_MAX, tcp.read_u8()).await {
                     Ok(_) => {}
                     Err(_) => return false,
@@ -206,7 +206,7 @@ impl Dialler {
     fn proven(&self, life: [u8; 16]) {
         let incarnation = self.peer.standing.borrow().met.as_ref().map_or(0, |met| met.incarnation);
         if self.peer.died(life) {
-            // Nobody may listen, which is fine.
+            // There may be no subscribers, which is fine.
             let _ = self.local.deaths.send(Death { node: self.peer.node, incarnation });
         }
     }

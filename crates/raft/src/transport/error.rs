@@ -2,7 +2,7 @@
 
 use rustls::pki_types::pem;
 
-/// Errors of [`super::Transport::start`]. All are the operator's to mend.
+/// Errors of [`super::Transport::start`]. The operator has to fix each of them.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransportError {
     #[error("{what} is not valid PEM: {reason}. Use the file that starts with -----BEGIN.")]

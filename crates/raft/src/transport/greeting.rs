@@ -1,4 +1,4 @@
-//! The greetings on a connection, seen from both its ends: behind TLS, in front of HTTP/2.
+//! Both sides of the node handshake, which runs after TLS and before HTTP/2.
 //!
 //! ```text
 //! who connected          who listens
@@ -29,7 +29,7 @@ use crate::wire::{Answer, Hello};
 pub(super) enum Failure {
     /// Nothing listens there.
     NobodyThere(String),
-    /// It was closed or reset before the greetings were over.
+    /// The connection was closed or reset during the handshake.
     Broke(String),
     /// One of the two does not want to talk to the other.
     Refused(String),

@@ -14,7 +14,7 @@ use crate::wire::Hello;
 /// Version of everything that nodes say to each other. Another one is refused.
 pub(super) const PROTOCOL: u32 = 1;
 
-/// Bytes of a greeting: names and numbers, and a sentence.
+/// The maximum size of a handshake message, which holds names, numbers and one sentence.
 const FRAME_BYTES_MAX: u32 = 4096;
 
 /// Why a node is not among the peers.
@@ -35,7 +35,7 @@ impl Absence {
     }
 }
 
-/// What is known about a greeting without having read it: who we are, and what we know of the node it names.
+/// What a handshake is checked against: our identity, and what we know of the node that it names.
 #[derive(Debug, Clone)]
 pub(super) struct Expected<'a> {
     pub cluster: &'a str,
@@ -89,7 +89,7 @@ fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered
         if now.life != before.life {
             return Err(Refusal::Life { node, incarnation: now.incarnation });
         }
-        // The same life forgets nothing. Its answers on another connection may have overtaken this greeting.
+        // A running process loses no data. Its answers on another connection may have overtaken this handshake.
         return Ok(Remembered { synced: now.synced.max(before.synced), ..now });
     }
     if now.synced < before.synced {
@@ -124,7 +124,7 @@ pub(super) async fn write_frame(stream: &mut (impl AsyncWrite + Unpin), message:
     stream.flush().await
 }
 
-/// The same, read. Not a byte more: HTTP/2 begins behind it. What is not a greeting is [`io::ErrorKind::InvalidData`].
+/// Reads such a frame and not a byte more, because HTTP/2 follows it. An invalid message is [`io::ErrorKind::InvalidData`].
 pub(super) async fn read_frame<M: Message + Default>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<M> {
     let length = stream.read_u32().await?;
     if length > FRAME_BYTES_MAX {

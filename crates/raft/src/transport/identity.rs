@@ -16,7 +16,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use super::TransportError;
 use crate::NodeId;
 
-/// HTTP/2 is all that is spoken behind the greetings.
+/// HTTP/2 is the only protocol after the handshake.
 const ALPN: &[u8] = b"h2";
 
 /// Who a node is, and how it proves that to its peers.
@@ -26,7 +26,7 @@ pub struct Identity {
     pub cluster: String,
     /// Which node of it.
     pub node: NodeId,
-    /// The certificates of the cluster's own authority, PEM. Nobody else's word is taken.
+    /// The certificates of the cluster CA, in PEM. No other CA is trusted.
     pub ca: Vec<u8>,
     /// The node's certificate, followed by intermediate ones if there are any, PEM. It names `node-<id>.<cluster>` as a DNS name among its subject
     /// alternative names, and may be used by clients and servers.
@@ -37,7 +37,7 @@ pub struct Identity {
 
 impl fmt::Debug for Identity {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The key is nobody's business.
+        // The private key must not be printed.
         formatter.debug_struct("Identity").field("cluster", &self.cluster).field("node", &self.node).finish_non_exhaustive()
     }
 }
@@ -112,7 +112,7 @@ fn client(
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13])?;
     let mut config = builder.with_webpki_verifier(servers).with_client_auth_cert(chain, key)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    // Each connection proves anew who is there.
+    // Each connection authenticates the peer again.
     config.resumption = Resumption::disabled();
     Ok(config)
 }

@@ -27,7 +27,7 @@ use super::peer::Event;
 use super::peers::Peers;
 use super::socket::{End, Socket};
 
-/// Connections that were let in and are about to be served. They wait for nothing but a turn.
+/// The maximum number of accepted connections that are queued to be served.
 const LET_IN_MAX: usize = 16;
 
 /// After the system could not accept (no descriptors left, say).
@@ -41,7 +41,7 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    /// Serves these calls to whoever is let in. The last thing of a node to end: while it listens, the others know that the process lives.
+    /// Serves these calls to accepted peers. It stops last at shutdown: while it listens, peers know that the process is alive.
     pub async fn run(self, services: Routes, stop: CancellationToken) {
         let (serve, let_in) = mpsc::channel(LET_IN_MAX);
         tokio::spawn(serve_calls(self.local.clone(), services, ReceiverStream::new(let_in)));

@@ -1,5 +1,5 @@
-//! One connection from each node to each of its peers, for all groups and for whatever else the nodes say to each other: mutual TLS, greetings by
-//! which both find out whether they may talk, then gRPC. And the knowledge which peers are dead for certain.
+//! One connection from each node to each peer, shared by all groups and all other traffic between nodes: mutual TLS, a handshake
+//! in which both sides check each other, then gRPC. Also detects peers that are certainly dead.
 //!
 //! Knows nothing of Raft, but for carrying its calls.
 
@@ -54,11 +54,11 @@ use peers::Peers;
 /// This start of the node.
 #[derive(Debug, Clone)]
 pub(crate) struct Life {
-    /// Random, made with the data directory.
+    /// A random id, generated with the data directory.
     pub storage: [u8; 16],
     /// Counts the starts of the data directory, from 1.
     pub incarnation: u64,
-    /// Random, made with this start.
+    /// A random id of this run, generated at startup.
     pub life: [u8; 16],
 }
 
@@ -80,8 +80,8 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    /// Listens. Nobody is a peer yet, so everybody is refused. `more` are further services for the same connections; the limits of their messages are
-    /// their own.
+    /// Starts listening. There are no peers yet, so every connection is rejected. `more` are further services on the same
+    /// connections; they set their own message size limits.
     ///
     /// # Errors
     /// The identity is not usable; [`TransportError`] says what is wrong with it.
@@ -104,9 +104,9 @@ impl Transport {
         Ok(Self { local, peers, listening, listener: Mutex::new(Some(listener)) })
     }
 
-    /// Who may speak to us, and where each is reached (`host:port`). Replaces the table there was: who is in it no more is revoked, its connections
-    /// are closed at once, both ways, and new ones refused. This node itself may be named. `last` is the highest number that any node had by then, if
-    /// that is known: whoever has one up to this, and is not in the table, was removed, and is told so when it calls.
+    /// Replaces the allowed peers and their addresses (`host:port`). A peer that is no longer listed is revoked: its connections
+    /// in both directions are closed at once, and new ones are rejected. This node may be listed. `last` is the highest node id
+    /// assigned so far, if known: an unlisted node with an id up to `last` was removed, and is told so when it connects.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         self.peers.replace(peers, last);
     }
@@ -173,7 +173,7 @@ impl Transport {
         }
     }
 
-    /// Changes whenever somebody is refused who has the certificate of a node, is no peer, and may be a new one. Who that was.
+    /// The last rejected node that has a node certificate, is not a peer, and may be new. Changes with each such rejection.
     pub fn strangers(&self) -> watch::Receiver<Option<NodeId>> {
         self.local.strangers.subscribe()
     }

@@ -32,7 +32,7 @@ pub(super) enum Link {
     /// For the first time.
     Connecting,
     Up(SendRequest<Body>),
-    /// It has just broken; whether the peer is gone is being found out.
+    /// The connection was just lost; we are checking whether the peer is down.
     Checking,
     Refused(String),
     Unreachable(String),
@@ -44,7 +44,7 @@ pub(super) struct Standing {
     pub link: Link,
     /// Proven then, and nothing heard of it since.
     pub dead: Option<Instant>,
-    /// Its latest life that was let in.
+    /// The peer's latest run that we accepted.
     pub met: Option<Remembered>,
     /// Where its latest connection to us came from. None: it is not there any more.
     pub came_from: Option<IpAddr>,
@@ -62,7 +62,7 @@ pub(super) struct Peer {
     /// Bytes of long messages that may still be sent to it or asked of it.
     pub long_bytes: Arc<Semaphore>,
     events: mpsc::Sender<Event>,
-    /// Cuts the connection that it made to us.
+    /// Closes the peer's inbound connection.
     inbound: Mutex<Option<CancellationToken>>,
 }
 
@@ -94,8 +94,8 @@ impl Peer {
         });
     }
 
-    /// It has reached us from this address, by a connection that was accepted at that time. The one that it made before, if any, is left over and is cut:
-    /// it would not have made another.
+    /// The peer has connected from this address, on a connection accepted at that time. Its previous inbound connection, if any,
+    /// is stale and is closed: otherwise the peer would not have opened another.
     pub fn arrived(&self, met: Remembered, from: IpAddr, accepted: Instant, cut: CancellationToken) {
         self.standing.send_modify(|standing| {
             standing.came_from = Some(from.to_canonical());
@@ -140,8 +140,8 @@ impl Peer {
         })
     }
 
-    /// All addresses to try, where its name leads to `named`. The address that it came from goes first if the name does not lead there: a machine that has
-    /// got a new address is at it before all resolvers know. Whoever answers still has to prove who it is.
+    /// All addresses to try, given that the peer's name resolves to `named`. The address that it last connected from comes first
+    /// if the name does not resolve to it: DNS may be stale after a machine changes its address. The peer is still authenticated.
     pub fn places(&self, port: Option<u16>, mut named: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let came_from = self.standing.borrow().came_from;
         let place = came_from.zip(port).map(SocketAddr::from);

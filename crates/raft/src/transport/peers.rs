@@ -42,7 +42,7 @@ impl Peers {
         }
     }
 
-    /// Who is named no more is cut off; who is named with another address is connected to anew.
+    /// Disconnects peers that are no longer listed, and reconnects to those whose address has changed.
     pub fn replace(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         table.last = last;

@@ -2,7 +2,7 @@
 
 use crate::NodeId;
 
-/// What is wrong with who greets. Each text names the node, says what is wrong, and what a person can do.
+/// Why a handshake is rejected. Each text names the node, what is wrong, and what the operator can do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
     #[error("invalid handshake: {0}. The peer is not a Conclave node, or runs an incompatible version.")]
@@ -55,7 +55,7 @@ pub(super) enum Refusal {
 }
 
 impl Refusal {
-    /// Whether the refused one is never let in again as it is: it lost something that it needs to be itself, or its membership.
+    /// Whether the rejection is permanent: the node has lost data that its identity depends on, or its membership.
     pub fn unfit(&self) -> bool {
         matches!(
             self,

@@ -23,7 +23,7 @@ pub(super) enum End {
     Failed(String),
     /// It was cut from this side: by the token.
     Cut,
-    /// Whoever owned it closed it.
+    /// Its owner closed it.
     Closed,
 }
 
@@ -51,7 +51,7 @@ impl Socket {
 
     fn ended(&mut self, end: End) {
         if let Some(sender) = self.end.take() {
-            // Nobody may wait for it, which is fine.
+            // There may be no receiver, which is fine.
             let _ = sender.send(end);
         }
     }
@@ -114,7 +114,7 @@ impl AsyncWrite for Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // Whoever owned it has closed it without a reason from below: unanswered pings, say.
+        // The owner closed it without a socket error, for example after a ping timeout.
         self.ended(End::Closed);
     }
 }
@@ -129,6 +129,6 @@ pub(super) fn is_broken(error: &io::Error) -> bool {
 pub(super) async fn connect(address: SocketAddr, limits: &TransportLimits) -> io::Result<TcpStream> {
     let limited = tokio::time::timeout(limits.connect_max, TcpStream::connect(address)).await;
     let tcp = limited.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no response from the host")))?;
-    // On the same machine TCP may choose the very port that nobody listens at, and meet itself.
+    // On the same machine, TCP may pick the unused target port as its source port and connect to itself.
     if tcp.local_addr()? == address { Err(io::ErrorKind::ConnectionRefused.into()) } else { Ok(tcp) }
 }

@@ -23,7 +23,7 @@ struct Binding {
 }
 
 impl Namespaces {
-    /// None so far, and so many at once.
+    /// No declarations yet; at most `max` may be in scope at once.
     pub fn new(max: usize) -> Namespaces {
         Namespaces { bindings: Vec::new(), level: 0, max }
     }

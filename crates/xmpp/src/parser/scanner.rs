@@ -58,11 +58,11 @@ enum State {
     /// In a start tag, perhaps in a quoted value.
     StartTag(Option<u8>),
     EndTag,
-    /// Behind `<!` and so many bytes of `[CDATA[`.
+    /// After `<!` and this many bytes of `[CDATA[`.
     Bang(usize),
-    /// In a CDATA section, behind so many `]`.
+    /// In a CDATA section, after this many `]`.
     CData(usize),
-    /// Behind `<?` and so many bytes of `xml` and the blank that follows.
+    /// After `<?` and this many bytes of `xml` and the following space.
     Question(usize),
     /// In the XML declaration, behind a `?` or not.
     Declaration(bool),

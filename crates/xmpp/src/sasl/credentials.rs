@@ -77,7 +77,7 @@ impl Credentials {
 
     /// Whether this is the password (RFC 4616 §4). The time it takes says nothing about the answer.
     pub fn verify_plain(&self, password: &str) -> bool {
-        // A text that nobody can have as a password fails for every account alike, so it may fail at once.
+        // A string that is not a valid password fails for every account alike, so it may fail at once.
         let Ok(password) = saslprep(password) else { return false };
         if password.is_empty() {
             return false;

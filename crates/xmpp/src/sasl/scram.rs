@@ -64,7 +64,7 @@ impl Scram {
         let State::LookUp { account, opening } = std::mem::replace(&mut self.state, State::Over) else {
             return Err(Failure::REJECTED);
         };
-        // The decoy is made for every account, so that its making takes no time that an existing one would not take.
+        // The decoy is computed for every account, so that timing does not reveal whether the account exists.
         let decoy = decoy.credentials(account.jid());
         let credentials = found.unwrap_or(&decoy);
         let salt = STANDARD.encode(&credentials.salt);
@@ -102,7 +102,7 @@ impl Scram {
             }
             BindingFlag::Used(_) => Err(Failure::malformed("channel binding needs a mechanism whose name ends in -PLUS")),
             _ if self.plus => Err(Failure::malformed("a mechanism whose name ends in -PLUS needs channel binding")),
-            // The client saw no -PLUS where some was offered: somebody between us took it out of the list.
+            // The client saw no -PLUS although it was offered: a downgrade attack removed it from the list.
             BindingFlag::NotOffered if offered => Err(Failure::new(
                 FailureCondition::NotAuthorized,
                 "the server offered channel binding, but the client did not see the offer",

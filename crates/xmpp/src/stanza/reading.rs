@@ -11,7 +11,7 @@ use crate::jid::Jid;
 use crate::ns;
 use crate::stanza_error::{Condition, StanzaError};
 
-/// An element that came where a stanza belongs and is none that can be handled.
+/// A top-level element that is not a valid stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StanzaFault {
     /// No stanza at all: the stream ends with `unsupported-stanza-type` (RFC 6120 §4.9.3.24).

@@ -15,7 +15,7 @@ use crate::stream_error::{StreamCondition, StreamError};
 type Done = Result<(), StreamError>;
 
 impl Stream {
-    /// Takes an element of somebody who has not logged in.
+    /// Handles an element from an unauthenticated client.
     pub(super) fn of_stranger(&mut self, element: Element, out: &mut Vec<Action>) -> Done {
         match element.namespace() {
             ns::SASL => self.sasl(&element, out),
@@ -139,12 +139,12 @@ impl Stream {
         Ok(())
     }
 
-    /// The namespace of the attempt that is under way.
+    /// The namespace of the authentication exchange in progress.
     fn profile(&self) -> &'static str {
         if self.is_inline() { ns::SASL2 } else { ns::SASL }
     }
 
-    /// RFC 6120 §6.4.5: the client may try again on the same stream, but not for ever.
+    /// RFC 6120 §6.4.5: the client may retry on the same stream a limited number of times.
     pub(super) fn failed(&mut self, failure: Failure, out: &mut Vec<Action>) -> Done {
         out.push(send(&if self.is_inline() { inline::failure(failure) } else { failure.to_element() }));
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };

@@ -29,7 +29,7 @@ impl PendingBind {
 }
 
 impl Stream {
-    /// Takes an element of somebody who has logged in and has no session yet.
+    /// Handles an element from an authenticated client that has no session yet.
     pub(super) fn of_account(
         &mut self,
         account: &BareJid,
@@ -95,7 +95,7 @@ impl Stream {
         }
     }
 
-    /// RFC 6120 §7.7.3: the client may try again, but not for ever.
+    /// RFC 6120 §7.7.3: the client may retry a limited number of times.
     pub(super) fn bind_failed(&mut self) -> Result<(), StreamError> {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         negotiation.bind = None;
@@ -107,13 +107,13 @@ impl Stream {
     }
 }
 
-/// Whether this IQ asks us, and not somebody else, for a resource.
+/// Whether this IQ is a bind request that is addressed to this server.
 pub(super) fn asks_to_bind(iq: &Iq, account: &BareJid) -> bool {
     let ours = iq.head.to.as_ref().is_none_or(|to| *account == *to || to.as_str() == account.domain());
     ours && iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| payload.is("bind", ns::BIND))
 }
 
-/// The resource that the client would like; an empty one is none.
+/// The resource that the client requests; an empty one counts as absent.
 fn wish(iq: &Iq) -> Option<String> {
     let resource = iq.payload()?.child("resource", ns::BIND)?.text();
     (!resource.is_empty()).then_some(resource)

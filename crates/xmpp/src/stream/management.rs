@@ -19,13 +19,13 @@ pub enum Managing {
     },
     /// The client asks how many of its stanzas are handled.
     Request,
-    /// The client has so many stanzas.
+    /// The client has received this many stanzas.
     Acknowledged(u32),
     /// Find the session; then [`Stream::resumed`].
     Resume {
-        /// Perhaps nobody's.
+        /// The token may not match any session.
         token: String,
-        /// The client has so many stanzas.
+        /// The number of stanzas that the client has received.
         has: u32,
     },
 }
