@@ -177,7 +177,7 @@ pub const PLANTED: &[Planted] = &[
             faults: &["power_loss_all"],
             seed: 4,
             promises: &["I1", "I3"],
-            complaint: Some("A node must not go on with less than it acknowledged"),
+            complaint: Some("A node must not run after losing data that it acknowledged"),
         }],
     },
     Planted {

@@ -26,7 +26,7 @@ const SHOWN: usize = 20;
 const ROUNDS: u32 = 3;
 
 /// A node logs this when it installs a snapshot.
-const TAKEN: &str = "a snapshot takes the place of the state";
+const TAKEN: &str = "replacing the state with a snapshot";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_was_away_for_long_is_a_home_by_what_it_was_handed() {

@@ -64,7 +64,7 @@ fn entries_of_the_shard_itself_do_as_well() {
 fn what_is_no_entry_is_refused_and_never_guessed() {
     for bytes in [&b""[..], b"\xff", b"\x12\x03r@c", b"\x12\x03r@c\x52\x00"] {
         let error = decode(bytes).unwrap_err().to_string();
-        assert!(error.starts_with("what was stored or said cannot be read: "), "{error}");
+        assert!(error.starts_with("could not decode a stored record or peer message: "), "{error}");
     }
 }
 

@@ -379,13 +379,13 @@ fn records_of_others_are_passed_over_and_damage_is_said() {
     let records: [(&[u8], &[u8]); 2] = [(b"head", b"\xff"), (b"session/x", b"\xff")];
     assert!(read(records.into_iter()).unwrap().is_empty());
     for (key, value, said) in [
-        (&b"room/r@c"[..], &b""[..], "the end of a room's address"),
-        (b"room/r@c\0subject", b"", "the head of a room"),
-        (b"room/r@c\0colour", b"", "a part of a room that is known"),
-        (b"room/r@c\0head", b"\x0a\x03r@c", "a choice of private messages"),
+        (&b"room/r@c"[..], &b""[..], "the terminator of the room address"),
+        (b"room/r@c\0subject", b"", "the room header"),
+        (b"room/r@c\0colour", b"", "a known room record type"),
+        (b"room/r@c\0head", b"\x0a\x03r@c", "a known private message policy"),
         (b"room/r@c\0occupant/x", b"\x18\x01", "a session of an occupant"),
-        (b"room/r@c\0affiliate/x", b"", "an affiliation that is known"),
-        (b"room/r@c\0moderated/x", b"\x1a\x05a@h/1", "a role or an affiliation that is known"),
+        (b"room/r@c\0affiliate/x", b"", "a known affiliation"),
+        (b"room/r@c\0moderated/x", b"\x1a\x05a@h/1", "a known role or affiliation"),
     ] {
         let error = read([(key, value)].into_iter()).unwrap_err().to_string();
         assert!(error.contains(said), "{error}");

@@ -144,20 +144,20 @@ fn what_makes_no_sense_is_named() {
     .map(|query| found(&mut stage, "ann", query) + "\n")
     .collect();
     expect![[r#"
-         type='modify'><bad-request/><text>start takes a time such as 2026-01-31T14:05:09Z</text>
+         type='modify'><bad-request/><text>start must be a timestamp such as 2026-01-31T14:05:09Z</text>
          type='modify'><bad-request/><text>with "@" is not a JID: nodepart empty despite the presence of a @</text>
-         type='cancel'><feature-not-implemented/><text>an archive has no filter "withtext"</text>
+         type='cancel'><feature-not-implemented/><text>unknown archive filter "withtext"</text>
          complete='true'><set><count>6</count></set>
          complete='true'><set><count>6</count></set>
          type='cancel'><item-not-found/><text>there is no message "0000000000000004ba29a1b03d6bd131" in this archive</text>
          type='cancel'><item-not-found/><text>there is no message "nobody's" in this archive</text>
          type='cancel'><item-not-found/><text>there is no message "000000000000000600000000" in this archive</text>
-         type='modify'><bad-request/><text>max of the result set is no number</text>
-         type='cancel'><feature-not-implemented/><text>an archive is not read by numbers: use before and after with ids</text>
-         type='modify'><bad-request/><text>before and after of the result set stand together; use before-id and after-id</text>
+         type='modify'><bad-request/><text>max in the result set is not a number</text>
+         type='cancel'><feature-not-implemented/><text>paging by index is not supported: use before or after with a message id</text>
+         type='modify'><bad-request/><text>before and after cannot be combined in a result set; use before-id and after-id</text>
          type='cancel'><item-not-found/><text>there is no message "ffffffffffffffff00000000" in this archive</text>
         abcdef complete='true'><set><first>#0</first><last>#5</last><count>6</count></set>
-         type='modify'><not-acceptable/><text>ids takes at most 250 ids</text>
+         type='modify'><not-acceptable/><text>ids must have at most 250 ids</text>
     "#]]
     .assert_eq(&said);
 }
@@ -167,7 +167,7 @@ fn who_may_enter_may_read() {
     let mut stage = talked();
     assert!(found(&mut stage, "stranger", "").starts_with("abcdef"), "the room is open");
     stage.play(&configure(&[("muc#roomconfig_roomsecret", "sesame")]));
-    assert!(found(&mut stage, "stranger", "").contains("has a password"));
+    assert!(found(&mut stage, "stranger", "").contains("is password-protected"));
     assert!(found(&mut stage, "ann", "").starts_with("abcdef"), "she is in");
     stage.play(&configure(&[("muc#roomconfig_roomsecret", ""), ("muc#roomconfig_membersonly", "1")]));
     assert!(found(&mut stage, "stranger", "").contains("only members"));

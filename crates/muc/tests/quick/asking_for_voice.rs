@@ -70,7 +70,7 @@ fn only_visitors_ask_and_only_moderators_give() {
         &mut stage,
         &format!("{}{}{}", form("mod", &[ROLE]), form("vic", &[ROLE, VIC, ALLOW]), form("eve", &[ROLE])),
         &expect![[r#"
-            mod < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>you have voice already</text></error></message>
+            mod < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>you already have voice</text></error></message>
             vic < <message from='r@c' id='v' type='error'><error type='auth'><forbidden/><text>only moderators may give voice</text></error></message>
             eve < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
         "#]],
@@ -103,12 +103,12 @@ fn a_bad_form_is_refused() {
         &forms.concat(),
         &expect![[r#"
             vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#role is missing</text></error></message>
-            vic < <message from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>muc#role takes participant: nobody can ask for another role</text></error></message>
+            vic < <message from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>muc#role must be participant: no other role can be requested</text></error></message>
             mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#roomnick is missing</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#request_allow takes 0, 1, false or true</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#jid takes a full JID: "vic@h" is not a JID: it lacks a resource</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the person who asked is no longer in the room</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the person who asked is no longer in the room</text></error></message>
+            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#request_allow must be 0, 1, false or true</text></error></message>
+            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#jid must be a full JID: "vic@h" is not a JID: the resource is missing</text></error></message>
+            mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
+            mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
             vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be http://jabber.org/protocol/muc#request</text></error></message>
         "#]],
     );

@@ -36,14 +36,14 @@ fn admins_and_owners_can_read_who_moderated_what() {
         &mut stage,
         &read("bob"),
         &expect![[r#"
-        bob < <iq from='r@c' id='w' type='error'><error type='auth'><forbidden/><text>only admins and owners may read who moderated what</text></error></iq>
+        bob < <iq from='r@c' id='w' type='error'><error type='auth'><forbidden/><text>only admins and owners may read the moderation log</text></error></iq>
     "#]],
     );
     check(
         &mut stage,
         &read("owner").replace("'get'", "'set'"),
         &expect![[r#"
-        owner < <iq from='r@c' id='w' type='error'><error type='modify'><bad-request/><text>the list of moderations can only be read</text></error></iq>
+        owner < <iq from='r@c' id='w' type='error'><error type='modify'><bad-request/><text>the moderation log is read-only</text></error></iq>
     "#]],
     );
 }

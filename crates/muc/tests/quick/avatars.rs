@@ -131,11 +131,11 @@ fn a_picture_that_the_room_does_not_take_is_named() {
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the BINVAL of PHOTO is not base64</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the TYPE of PHOTO is "image/png", but the picture is image/gif</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the picture in PHOTO is none of PNG, JPEG, GIF and WebP</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>PHOTO has the address of a picture (EXTVAL); send the picture itself (BINVAL)</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 2100006 bytes, and a room keeps at most 131072; send a smaller one</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 131073 bytes, and a room keeps at most 131072; send a smaller one</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>a room has at most 5 pictures; send fewer</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the vCard has 10032 bytes beside the picture, and a room keeps at most 8192</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 2100006 bytes; the maximum is 131072. Send a smaller one</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 131073 bytes; the maximum is 131072. Send a smaller one</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>a room may have at most 5 pictures; send fewer</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the vCard has 10032 bytes without the picture; the maximum is 8192</text></error></iq>
         owner < <iq from='r@c' id='g' type='error'><error type='cancel'><item-not-found/><text>this room has no vCard</text></error></iq>
     "#]],
     );

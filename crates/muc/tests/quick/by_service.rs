@@ -79,19 +79,19 @@ fn a_room_is_made_as_a_whole_or_not_at_all() {
         ],
     );
     expect![[r#"
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs</text></error></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>muc#roomconfig_membersonly takes 0, 1, false or true</text></error></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><not-acceptable/><text>a room that begins without occupants has to be persistent, or it would end at once</text></error></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>"friend" is no affiliation; there are owner, admin, member, outcast and none</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is not a room configuration field; valid fields are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>muc#roomconfig_membersonly must be 0, 1, false or true</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><not-acceptable/><text>a room that is created without occupants must be persistent</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>unknown affiliation "friend"; use owner, admin, member, outcast or none</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><not-allowed/><text>only accounts can be admins or owners</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel' by='c'><item-not-found/><text>there is no such room</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='result'/>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><conflict/><text>there is such a room already</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><conflict/><text>the room already exists</text></error></iq>
     "#]].assert_eq(&said);
     stage.rooms_full = true;
     stage.room = conclave_muc::Room::absent(bare("r@c"));
     expect![[r#"
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='wait' by='c'><resource-constraint/><text>the service has all the rooms that it may have; try again later</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='wait' by='c'><resource-constraint/><text>the service has reached its maximum number of rooms; try again later</text></error></iq>
     "#]].assert_eq(&stage.serve(&create(&[], &[])));
 }
 
@@ -182,15 +182,15 @@ fn the_service_moderates_without_being_there() {
         ann < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='307'/><item affiliation='none' role='none'><reason>flood</reason></item></x></presence>
         owner < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='307'/><item affiliation='none' role='none' jid='bob@h/1'><actor jid='c/administration'/><reason>flood</reason></item></x></presence>
         SERVICE < <iq from='r@c' id='service' type='result'/>
-        SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item nick='Nobody' role='none'><reason>flood</reason></item></query><error type='cancel'><item-not-found/><text>nobody of that nickname is in the room</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item nick='Nobody' role='none'><reason>flood</reason></item></query><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></iq>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='admin' role='moderator' jid='ann@h/1'/><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='admin' role='moderator' jid='ann@h/1'><actor jid='c/administration'/></item></x></presence>
         ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/></x></presence>
         SERVICE < <iq from='r@c' id='service' type='result'/>
-        SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item jid='ann@h' affiliation='queen'/></query><error type='modify'><bad-request/><text>"queen" is no affiliation; there are owner, admin, member, outcast and none</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item jid='ann@h' affiliation='queen'/></query><error type='modify'><bad-request/><text>unknown affiliation "queen"; use owner, admin, member, outcast or none</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><conflict/><text>a room must keep an owner</text></error></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item jid='admin@h' affiliation='outcast'/></query><error type='cancel'><not-allowed/><text>this is an admin of the service, who may enter every room</text></error></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><query #='admin'><item jid='admin@h' affiliation='outcast'/></query><error type='cancel'><not-allowed/><text>this user is a service admin, who may join every room</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='modify'><bad-request/><text>colour is not a room configuration field; valid fields are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs</text></error></iq>
         SERVICE < <iq from='r@c' id='service' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
@@ -249,7 +249,7 @@ fn an_invitation_opens_a_members_only_room_to_the_person() {
         SERVICE < <iq from='r@c' id='service' type='result'/>
         SERVICE < <iq from='r@c' id='service' type='result'><x xmlns='jabber:x:conference' jid='r@c' password='sesame' reason='tea'/></iq>
         SERVICE < <iq from='r@c' id='service' type='result'><x xmlns='jabber:x:conference' jid='r@c' password='sesame' reason='tea'/></iq>
-        SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><not-allowed/><text>this person is banned from the room; lift the ban first</text></error></iq>
+        SERVICE < <iq from='r@c' id='service' type='error'><error type='cancel'><not-allowed/><text>this user is banned from the room; lift the ban first</text></error></iq>
         owner < <iq from='r@c' id='l' type='result'><query #='admin'><item affiliation='member' jid='bob@h'/></query></iq>
     "#]].assert_eq(&said);
 }

@@ -168,28 +168,28 @@ fn the_door_refuses_in_order() {
         &format!("{}{}", join("bad", "Bad"), join("ann", "Mel")),
         &expect![[r#"
         bad < <presence from='r@c/Bad' type='error'><x #='muc'/><error type='auth' code='403' by='r@c'><forbidden/><text>you are banned from this room</text></error></presence>
-        ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved for somebody else</text></error></presence>
+        ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved by another user</text></error></presence>
     "#]],
     );
     check(
         &mut stage,
         &join("ann", "Owner"),
         &expect![[r#"
-        ann < <presence from='r@c/Owner' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by somebody else</text></error></presence>
+        ann < <presence from='r@c/Owner' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by another occupant</text></error></presence>
     "#]],
     );
     check(
         &mut stage,
         &format!("ann: <presence to='r@c'>{JOIN}</presence>"),
         &expect![[r#"
-        ann < <presence from='r@c' type='error'><x #='muc'/><error type='modify' by='r@c'><jid-malformed/><text>entering takes a nick: room@service/nick</text></error></presence>
+        ann < <presence from='r@c' type='error'><x #='muc'/><error type='modify' by='r@c'><jid-malformed/><text>a nickname is required to join: room@service/nick</text></error></presence>
     "#]],
     );
     check(
         &mut stage,
         "ann: <presence to='r@c/Ann'/>",
         &expect![[r#"
-        ann < <presence from='r@c/Ann' type='error'><error type='cancel' by='c'><item-not-found/><text>entering takes a presence with the muc element</text></error></presence>
+        ann < <presence from='r@c/Ann' type='error'><error type='cancel' by='c'><item-not-found/><text>to join, send a presence with the muc element</text></error></presence>
     "#]],
     );
     stage.play(&configure(&[("muc#roomconfig_roomsecret", "sesame"), ("muc#roomconfig_membersonly", "1")]));
@@ -222,7 +222,7 @@ fn a_full_room_still_takes_admins() {
         &mut stage,
         &join("bob", "Bob"),
         &expect![[r#"
-        bob < <presence from='r@c/Bob' type='error'><x #='muc'/><error type='wait' by='r@c'><service-unavailable/><text>the room is full; try again when somebody has left</text></error></presence>
+        bob < <presence from='r@c/Bob' type='error'><x #='muc'/><error type='wait' by='r@c'><service-unavailable/><text>the room is full; try again later</text></error></presence>
     "#]],
     );
     assert!(stage.play(&join("ann", "Ann")).contains("code='110'"));

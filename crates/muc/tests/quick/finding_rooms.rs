@@ -101,10 +101,10 @@ fn public_rooms_are_listed_in_pages() {
             <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='tea@c' name='Café Zürich'/><set xmlns='http://jabber.org/protocol/rsm'><first index='3'>tea@c</first><last>tea@c</last><count>4</count></set></query></iq>
             <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='den@c' name='Den'/><set xmlns='http://jabber.org/protocol/rsm'><first index='2'>den@c</first><last>den@c</last><count>4</count></set></query></iq>
             <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><set xmlns='http://jabber.org/protocol/rsm'><count>4</count></set></query></iq>
-            <iq type='error'><error type='cancel'><feature-not-implemented/><text>a list of rooms has no index above 2000; ask for what comes after the last room that you know</text></error></iq>
-            <iq type='error'><error type='cancel'><feature-not-implemented/><text>a list of rooms has no index above 2000; ask for what comes after the last room that you know</text></error></iq>
+            <iq type='error'><error type='cancel'><feature-not-implemented/><text>the maximum index in a room list is 2000; page with after and the last room that you received</text></error></iq>
+            <iq type='error'><error type='cancel'><feature-not-implemented/><text>the maximum index in a room list is 2000; page with after and the last room that you received</text></error></iq>
             <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><set xmlns='http://jabber.org/protocol/rsm'><count>4</count></set></query></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>max of the result set cannot be understood</text></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>invalid max in the result set</text></error></iq>
         "#]],
     );
 }
@@ -178,16 +178,16 @@ fn a_search_that_makes_no_sense_is_told_why() {
     check(
         &answers,
         &expect![[r#"
-            <iq type='error'><error type='cancel'><bad-request/><text>the field q has to say what to search for</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='cancel'><bad-request/><text>the field q has to say what to search for</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search takes 1 to 10 words with 500 characters at most</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search takes 1 to 10 words with 500 characters at most</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search takes 1 to 10 words with 500 characters at most</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search lists all rooms, or those that have certain words, but not both</text><conflicting-fields xmlns='SEARCH:error'><var>all</var><var>q</var></conflicting-fields></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>names, descriptions and addresses are all left out, so there is nothing to search in</text><conflicting-fields xmlns='SEARCH:error'><var>sinname</var><var>sindescription</var><var>sinaddr</var></conflicting-fields></error></iq>
-            <iq type='error'><error type='modify'><feature-not-implemented/><text>rooms cannot be sorted by "colour"; the form has the possible values</text><invalid-sort-key xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>sinname takes 0, 1, false or true</text></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>q stands twice</text></error></iq>
+            <iq type='error'><error type='cancel'><bad-request/><text>the field q must contain the search terms</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
+            <iq type='error'><error type='cancel'><bad-request/><text>the field q must contain the search terms</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>a search can list all rooms or match search terms, but not both</text><conflicting-fields xmlns='SEARCH:error'><var>all</var><var>q</var></conflicting-fields></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>select at least one of names, descriptions and addresses to search in</text><conflicting-fields xmlns='SEARCH:error'><var>sinname</var><var>sindescription</var><var>sinaddr</var></conflicting-fields></error></iq>
+            <iq type='error'><error type='modify'><feature-not-implemented/><text>rooms cannot be sorted by "colour"; the search form lists the valid values</text><invalid-sort-key xmlns='SEARCH:error'/></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>sinname must be 0, 1, false or true</text></error></iq>
+            <iq type='error'><error type='modify'><bad-request/><text>q appears twice</text></error></iq>
             <iq type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be SEARCH:search-params</text></error></iq>
         "#]],
     );

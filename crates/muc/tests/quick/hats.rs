@@ -43,7 +43,7 @@ fn an_admin_makes_a_hat_and_gives_it_to_somebody() {
         &mut stage,
         &command("ann", "create", ""),
         &expect![[r#"
-        ann < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' sessionid='s' status='executing'><actions execute='complete'><complete/></actions><x xmlns='jabber:x:data' type='form'><title>Create or change a hat</title><instructions>If there is a hat of this URI, it gets the new title and colour.</instructions><field type='hidden' var='FORM_TYPE'><value>urn:xmpp:hats:commands</value></field><field type='text-single' label='Title' var='hats#title'><required/></field><field type='text-single' label='URI, which names the hat for programs' var='hats#uri'><required/></field><field type='text-single' label='Colour: an angle from 0 to 360 degrees' var='hats#hue'/></x></command></iq>
+        ann < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' sessionid='s' status='executing'><actions execute='complete'><complete/></actions><x xmlns='jabber:x:data' type='form'><title>Create or change a hat</title><instructions>If a hat with this URI exists, its title and colour are updated.</instructions><field type='hidden' var='FORM_TYPE'><value>urn:xmpp:hats:commands</value></field><field type='text-single' label='Title' var='hats#title'><required/></field><field type='text-single' label='URI that identifies the hat' var='hats#uri'><required/></field><field type='text-single' label='Colour: an angle from 0 to 360 degrees' var='hats#hue'/></x></command></iq>
     "#]],
     );
     let filled = form(&[("uri", SPEAKER), ("title", "Speaker"), ("hue", "327.25")]);
@@ -194,9 +194,9 @@ fn each_account_is_shown_the_commands_that_it_may_run() {
         bob < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'><item jid='r@c' node='urn:xmpp:hats:commands:list' name='List the hats'/></query></iq>
         bob < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#info' node='http://jabber.org/protocol/commands'><identity category='automation' type='command-list' name='Commands'/><feature var='http://jabber.org/protocol/commands'/></query></iq>
         ann < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#info' node='urn:xmpp:hats:commands:create'><identity category='automation' type='command-node' name='Create or change a hat'/><feature var='http://jabber.org/protocol/commands'/><feature var='jabber:x:data'/></query></iq>
-        bob < <iq from='r@c' id='d' type='error'><error type='cancel'><forbidden/><text>this command is for people of a higher affiliation</text></error></iq>
-        bob < <iq from='r@c' id='d' type='error'><error type='cancel'><service-unavailable/><text>a room has no such node</text></error></iq>
-        bob < <iq from='r@c' id='h' type='error'><error type='cancel'><forbidden/><text>this command is for people of a higher affiliation</text></error></iq>
+        bob < <iq from='r@c' id='d' type='error'><error type='cancel'><forbidden/><text>this command requires a higher affiliation</text></error></iq>
+        bob < <iq from='r@c' id='d' type='error'><error type='cancel'><service-unavailable/><text>the room has no such node</text></error></iq>
+        bob < <iq from='r@c' id='h' type='error'><error type='cancel'><forbidden/><text>this command requires a higher affiliation</text></error></iq>
         bob < <iq from='r@c' id='h' type='error'><error type='cancel'><item-not-found/><text>the room has no such command</text></error></iq>
     "#]],
     );
@@ -219,11 +219,11 @@ fn a_command_can_be_cancelled_and_takes_no_unknown_action() {
         &script.concat(),
         &expect![[r#"
         owner < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' sessionid='s' status='canceled'/></iq>
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>the command has no step before this one</text><bad-action xmlns='http://jabber.org/protocol/commands'/></error></iq>
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>"dance" is no action; there are execute, complete, next, prev and cancel</text><malformed-action xmlns='http://jabber.org/protocol/commands'/></error></iq>
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>a sessionid has at most 200 characters</text><bad-sessionid xmlns='http://jabber.org/protocol/commands'/></error></iq>
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>a command is run by a set</text></error></iq>
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>the command is not named (node)</text></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>the command has no previous step</text><bad-action xmlns='http://jabber.org/protocol/commands'/></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>unknown action "dance"; use execute, complete, next, prev or cancel</text><malformed-action xmlns='http://jabber.org/protocol/commands'/></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>a sessionid may have at most 200 characters</text><bad-sessionid xmlns='http://jabber.org/protocol/commands'/></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>a command must be sent in an IQ set</text></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>the command has no node attribute</text></error></iq>
     "#]],
     );
     // The room names an execution that the client has not named, and no other has this name.
@@ -264,17 +264,17 @@ fn a_form_that_asks_for_no_hat_is_refused_field_by_field() {
     expect![[r#"
         create: <error type='modify'><bad-request/><text>hats#title is missing</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
         create: <error type='modify'><bad-request/><text>hats#title is missing</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
-        create: <error type='modify'><bad-request/><text>hats#uri takes a URI, such as https://example.org/hats#speaker</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
-        create: <error type='modify'><bad-request/><text>hats#uri takes a URI, such as https://example.org/hats#speaker</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
-        create: <error type='modify'><not-acceptable/><text>hats#title takes at most 50 characters</text></error>
-        create: <error type='modify'><not-acceptable/><text>hats#title takes a single line</text></error>
-        create: <error type='modify'><bad-request/><text>hats#hue takes an angle from 0 to 360, such as 327.25</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
-        create: <error type='modify'><bad-request/><text>hats#hue takes an angle from 0 to 360, such as 327.25</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
-        create: <error type='modify'><bad-request/><text>hats#hue takes an angle from 0 to 360, such as 327.25</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
+        create: <error type='modify'><bad-request/><text>hats#uri must be a URI, such as https://example.org/hats#speaker</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
+        create: <error type='modify'><bad-request/><text>hats#uri must be a URI, such as https://example.org/hats#speaker</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
+        create: <error type='modify'><not-acceptable/><text>hats#title must have at most 50 characters</text></error>
+        create: <error type='modify'><not-acceptable/><text>hats#title must be a single line</text></error>
+        create: <error type='modify'><bad-request/><text>hats#hue must be an angle from 0 to 360, such as 327.25</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
+        create: <error type='modify'><bad-request/><text>hats#hue must be an angle from 0 to 360, such as 327.25</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
+        create: <error type='modify'><bad-request/><text>hats#hue must be an angle from 0 to 360, such as 327.25</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
         destroy: <error type='cancel'><item-not-found/><text>the room has no hat "urn:x:b"</text></error>
         assign: <error type='modify'><bad-request/><text>hats#jid is missing</text><bad-payload xmlns='http://jabber.org/protocol/commands'/></error>
         assign: <error type='modify'><jid-malformed/><text>hats#jid: "@" is not a JID: nodepart empty despite the presence of a @</text></error>
-        assign: <error type='modify'><jid-malformed/><text>hats#jid: a domain wears no hats; name a person</text></error>
+        assign: <error type='modify'><jid-malformed/><text>hats#jid: a hat cannot be assigned to a domain; name a user</text></error>
         unassign: <error type='cancel'><item-not-found/><text>the room has no hat "urn:x:b"</text></error>
     "#]].assert_eq(&refusals);
     let mut bare = Stage::opened();
@@ -296,7 +296,7 @@ fn hats_are_few() {
         &mut stage,
         &create("urn:x:more", "Hat"),
         &expect![[r#"
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>a room has at most 32 hats; destroy one first</text></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>a room may have at most 32 hats; destroy one first</text></error></iq>
     "#]],
     );
     let worn: String = (0..8).map(|number| assign("bob", &format!("urn:x:{number}"))).collect();
@@ -305,7 +305,7 @@ fn hats_are_few() {
         &mut stage,
         &assign("bob", "urn:x:9"),
         &expect![[r#"
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>bob@h wears 8 hats, and nobody may wear more; take one first</text></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>bob@h already wears the maximum of 8 hats; remove one first</text></error></iq>
     "#]],
     );
     let crowd: String = (0..500).map(|number| assign(&format!("u{number}"), "urn:x:20")).collect();
@@ -314,7 +314,7 @@ fn hats_are_few() {
         &mut stage,
         &assign("mel", "urn:x:20"),
         &expect![[r#"
-        owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>at most 500 people wear the same hat</text></error></iq>
+        owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>at most 500 users may wear the same hat</text></error></iq>
     "#]],
     );
 }

@@ -98,8 +98,8 @@ fn members_issue_tokens_if_they_may_invite() {
         &mut stage,
         &format!("{}{}", ask("ann", "set", "<request/>"), ask("eve", "get", "<tokens/>")),
         &expect![[r#"
-        ann < <iq from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not make members of this room, so you may not issue tokens either</text></error></iq>
-        eve < <iq from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not make members of this room, so you may not issue tokens either</text></error></iq>
+        ann < <iq from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not add members to this room, so you may not issue tokens</text></error></iq>
+        eve < <iq from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not add members to this room, so you may not issue tokens</text></error></iq>
     "#]],
     );
     stage.play(&configure(&[("muc#roomconfig_allowinvites", "1")]));
@@ -116,7 +116,7 @@ fn members_issue_tokens_if_they_may_invite() {
         &mut stage,
         &format!("{}{}", revoke("ann", &other), revoke("ann", &own)),
         &expect![[r#"
-        ann < <iq from='r@c' id='t' type='error'><error type='cancel'><item-not-found/><text>there is no such token that you may revoke</text></error></iq>
+        ann < <iq from='r@c' id='t' type='error'><error type='cancel'><item-not-found/><text>the token does not exist, or you may not revoke it</text></error></iq>
         ann < <iq from='r@c' id='t' type='result'/>
     "#]],
     );
@@ -132,10 +132,10 @@ fn bad_requests_are_refused() {
         &mut stage,
         &all,
         &expect![[r#"
-        owner < <iq from='r@c' id='t' type='error'><error type='modify'><bad-request/><text>delay takes a whole number from 1 on</text></error></iq>
-        owner < <iq from='r@c' id='t' type='error'><error type='modify'><bad-request/><text>counter takes a whole number from 1 on</text></error></iq>
-        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><item-not-found/><text>there is no such token that you may revoke</text></error></iq>
-        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>a room does not do that</text></error></iq>
+        owner < <iq from='r@c' id='t' type='error'><error type='modify'><bad-request/><text>delay must be a positive integer</text></error></iq>
+        owner < <iq from='r@c' id='t' type='error'><error type='modify'><bad-request/><text>counter must be a positive integer</text></error></iq>
+        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><item-not-found/><text>the token does not exist, or you may not revoke it</text></error></iq>
+        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
     "#]],
     );
     (0..50).for_each(|_| drop(issue(&mut stage, "owner", "")));
@@ -143,7 +143,7 @@ fn bad_requests_are_refused() {
         &mut stage,
         &ask("owner", "set", "<request/>"),
         &expect![[r#"
-        owner < <iq from='r@c' id='t' type='error'><error type='wait'><resource-constraint/><text>this room has 50 tokens already; revoke one first</text></error></iq>
+        owner < <iq from='r@c' id='t' type='error'><error type='wait'><resource-constraint/><text>this room already has the maximum of 50 tokens; revoke one first</text></error></iq>
     "#]],
     );
 }
@@ -156,7 +156,7 @@ fn older_nodes_could_not_read_tokens() {
         &mut stage,
         &ask("owner", "set", "<request/>"),
         &expect![[r#"
-        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>a room does not do that</text></error></iq>
+        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
     "#]],
     );
 }

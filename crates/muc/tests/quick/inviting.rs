@@ -74,7 +74,7 @@ fn into_a_room_for_members_only_an_invitation_brings_a_membership() {
         &format!("{}{}", invite("ann", "<invite to='hen@h'/>"), invite("owner", "<invite to='ida@h'/><invite to='bad@h'/>")),
         &expect![[r#"
             ann < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>only admins and owners may invite others to this room</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><not-allowed/><text>this person is banned from the room; lift the ban first</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='cancel'><not-allowed/><text>this user is banned from the room; lift the ban first</text></error></message>
         "#]],
     );
     stage.play(&configure(&[("{http://prosody.im/protocol/muc}roomconfig_allowmemberinvites", "1")]));
@@ -134,13 +134,13 @@ fn bad_invitations_are_refused_as_a_whole() {
         &mut stage,
         &all,
         &expect![[r#"
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>an invitation names the account in `to`</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>an invitation must name the invitee in `to`</text></error></message>
             owner < <message from='r@c' id='i' type='error'><error type='modify'><jid-malformed/><text>"@h" is not a JID: nodepart empty despite the presence of a @</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"gus@elsewhere" is no account of this server</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"r2@c" is no account of this server</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"h" is no account of this server</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a message has at most 20 invitations</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a reason has at most 1000 characters</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"gus@elsewhere" is not an account on this server</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"r2@c" is not an account on this server</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"h" is not an account on this server</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a message may have at most 20 invitations</text></error></message>
+            owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a reason may have at most 1000 characters</text></error></message>
         "#]],
     );
     check(
@@ -186,7 +186,7 @@ fn bad_declines_are_refused() {
         &expect![[r#"
             bad < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>you are banned from this room</text></error></message>
             gus < <message from='r@c' id='i' type='error'><error type='modify'><jid-malformed/><text>"@" is not a JID: nodepart empty despite the presence of a @</text></error></message>
-            gus < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>a decline names the inviter in `to`</text></error></message>
+            gus < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>a decline must name the inviter in `to`</text></error></message>
         "#]],
     );
     stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
@@ -207,7 +207,7 @@ fn a_room_says_what_it_takes() {
         "owner: <message to='r@c' id='m'><body>hello?</body></message>
          eve: <message to='r@c' id='m'><body>hello?</body></message>",
         &expect![[r#"
-            owner < <message from='r@c' id='m' type='error'><error type='cancel'><feature-not-implemented/><text>this is no invitation, no decline and no request for voice; all else goes to a room as groupchat</text></error></message>
+            owner < <message from='r@c' id='m' type='error'><error type='cancel'><feature-not-implemented/><text>a message to the room must be of type groupchat, unless it is an invitation, a decline or a voice request</text></error></message>
             eve < <message from='r@c' id='m' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
         "#]],
     );

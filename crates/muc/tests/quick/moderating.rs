@@ -40,7 +40,7 @@ fn roles_are_given_and_taken() {
         &mut stage,
         &admin("ann", "<item nick='Owner' role='none'/>"),
         &expect![[r#"
-            ann < <iq from='r@c' id='a' type='error'><query #='admin'><item nick='Owner' role='none'/></query><error type='cancel'><not-allowed/><text>nobody may be moderated by somebody of a lower affiliation</text></error></iq>
+            ann < <iq from='r@c' id='a' type='error'><query #='admin'><item nick='Owner' role='none'/></query><error type='cancel'><not-allowed/><text>you cannot moderate an occupant with a higher affiliation</text></error></iq>
         "#]],
     );
     check(
@@ -112,14 +112,14 @@ fn bans_hold_for_accounts_and_domains() {
         &mut stage,
         &admin("owner", "<item jid='owner@h' affiliation='outcast'/>"),
         &expect![[r#"
-            owner < <iq from='r@c' id='a' type='error'><query #='admin'><item jid='owner@h' affiliation='outcast'/></query><error type='cancel'><conflict/><text>nobody may ban itself</text></error></iq>
+            owner < <iq from='r@c' id='a' type='error'><query #='admin'><item jid='owner@h' affiliation='outcast'/></query><error type='cancel'><conflict/><text>you cannot ban yourself</text></error></iq>
         "#]],
     );
     check(
         &mut stage,
         &list("ann", "<item affiliation='outcast'/>"),
         &expect![[r#"
-        ann < <iq from='r@c' id='l' type='error'><error type='auth'><forbidden/><text>this list is not for you</text></error></iq>
+        ann < <iq from='r@c' id='l' type='error'><error type='auth'><forbidden/><text>you are not allowed to read this list</text></error></iq>
     "#]],
     );
 }
@@ -190,7 +190,7 @@ fn registering_reserves_a_nick() {
         &mut stage,
         &register("ann", "Owner"),
         &expect![[r#"
-        ann < <iq from='r@c' id='r' type='error'><error type='cancel'><conflict/><text>this nickname belongs to somebody else</text></error></iq>
+        ann < <iq from='r@c' id='r' type='error'><error type='cancel'><conflict/><text>this nickname belongs to another user</text></error></iq>
     "#]],
     );
     check(

@@ -25,7 +25,7 @@ fn nicks_change_with_303_and_keep_the_role() {
         &mut stage,
         "ann: <presence to='r@c/Owner'/>",
         &expect![[r#"
-        ann < <presence from='r@c/Owner' type='error'><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by somebody else</text></error></presence>
+        ann < <presence from='r@c/Owner' type='error'><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by another occupant</text></error></presence>
     "#]],
     );
 }

@@ -62,7 +62,7 @@ fn moderators_retract_what_others_said() {
         &mut stage,
         &moderate("owner", &advertisement).replace(&advertisement, "nothing"),
         &expect![[r#"
-        owner < <iq from='r@c' id='m' type='error'><error type='cancel'><item-not-found/><text>this room has no message with this id; it is the one by which the room names it</text></error></iq>
+        owner < <iq from='r@c' id='m' type='error'><error type='cancel'><item-not-found/><text>this room has no message with this id; use the stanza-id that the room assigned</text></error></iq>
     "#]],
     );
     let sent = stage

@@ -27,16 +27,16 @@ fn whoever_is_detached_is_still_there_for_everybody() {
          bob: <presence to='r@c/Ann' type='probe'/>
          bob: <iq to='r@c/Ann' type='get' id='2'><query xmlns='jabber:iq:version'/></iq>",
         &expect![[r#"
-            bob < <message from='r@c/Ann' id='1' type='error'><error type='wait'><recipient-unavailable/><text>the receiver has lost its connection and may be back in a moment; send this again then</text></error></message>
+            bob < <message from='r@c/Ann' id='1' type='error'><error type='wait'><recipient-unavailable/><text>the recipient is temporarily disconnected; try again in a moment</text></error></message>
             bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            bob < <iq from='r@c/Ann' id='2' type='error'><error type='wait'><recipient-unavailable/><text>whom you ask is disconnected; try again later</text></error></iq>
+            bob < <iq from='r@c/Ann' id='2' type='error'><error type='wait'><recipient-unavailable/><text>the recipient is disconnected; try again later</text></error></iq>
         "#]],
     );
     check(
         &mut stage,
         &join("eve", "Ann"),
         &expect![[r#"
-        eve < <presence from='r@c/Ann' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by somebody else</text></error></presence>
+        eve < <presence from='r@c/Ann' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by another occupant</text></error></presence>
     "#]],
     );
     check(
@@ -328,7 +328,7 @@ fn a_persistent_room_waits_for_the_next_who_enters() {
         &mut stage,
         &(join("ann", "Mel") + &join("ann", "Ann")),
         &expect![[r#"
-            ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved for somebody else</text></error></presence>
+            ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved by another user</text></error></presence>
             ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
             ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
             ann < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>

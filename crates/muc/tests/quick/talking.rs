@@ -102,8 +102,8 @@ fn private_messages_reach_one_occupant() {
         &expect![[r#"
             bob < <message from='r@c/Ann' id='1' type='chat'><body>psst</body><x #='user'/></message>
             bob/2 < <message from='r@c/Ann' id='1' type='chat'><body>psst</body><x #='user'/></message>
-            ann < <message from='r@c/Eve' id='2' type='error'><error type='cancel'><item-not-found/><text>nobody of that nickname is in the room</text></error></message>
-            ann < <message from='r@c/Bob' id='3' type='error'><error type='modify'><bad-request/><text>a private message is not of type groupchat</text></error></message>
+            ann < <message from='r@c/Eve' id='2' type='error'><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></message>
+            ann < <message from='r@c/Bob' id='3' type='error'><error type='modify'><bad-request/><text>a private message must not be of type groupchat</text></error></message>
         "#]],
     );
     stage.play(&configure(&[("muc#roomconfig_allowpm", "moderators")]));
@@ -139,8 +139,8 @@ fn occupants_ask_each_other_through_the_room() {
          ann: <iq id='n' type='get' to='r@c/Nobody'><ping xmlns='urn:xmpp:ping'/></iq>",
         &expect![[r#"
             ann < <iq from='r@c/Ann' id='s' type='result'/>
-            ann < <iq from='r@c/Owner' id='v' type='error'><error type='cancel'><service-unavailable/><text>this account keeps no such thing</text></error></iq>
-            ann < <iq from='r@c/Nobody' id='n' type='error'><error type='cancel'><item-not-found/><text>nobody of that nickname is in the room</text></error></iq>
+            ann < <iq from='r@c/Owner' id='v' type='error'><error type='cancel'><service-unavailable/><text>this account does not support the request</text></error></iq>
+            ann < <iq from='r@c/Nobody' id='n' type='error'><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></iq>
         "#]],
     );
 }

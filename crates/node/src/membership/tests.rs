@@ -138,7 +138,7 @@ async fn a_node_that_does_not_come_in_time_may_not_come_any_more() {
     let node = trial.node(1).invite("127.0.0.1:1".to_owned()).await.unwrap().node();
     trial.everywhere(|meta| !meta.nodes().contains_key(&node)).await;
     let refused = trial.node(1).ask(registration(node)).await.unwrap_err();
-    assert!(refused.to_string().contains("its invitation has run out"), "{refused}");
+    assert!(refused.to_string().contains("its invitation has expired"), "{refused}");
     trial.end_all().await;
 }
 

@@ -241,7 +241,7 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
             "contacts = [\"abuse=a@example.org\"]",
             expect![[r#"
             the settings cannot be used
-              conclave.toml:4:12: `contacts` cannot be ["abuse=a@example.org"] ("a@example.org" is no URI; one begins with mailto:, xmpp: or https:); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support"#]],
+              conclave.toml:4:12: `contacts` cannot be ["abuse=a@example.org"] ("a@example.org" is not a URI, such as one that starts with mailto:, xmpp: or https:); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support"#]],
         ),
         (
             "web_chat = \"https://example.org\"",

@@ -201,7 +201,7 @@ fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
     let clients = Clients::start(&cluster, Load::default());
     clients.await_commits(20);
     let answer = cluster.ask(cluster.leader(1), "transfer 1 any 1 2 3");
-    assert!(answer.contains("no other node may take"), "{answer}");
+    assert!(answer.contains("no other node is eligible"), "{answer}");
     let silent = 1 + cluster.leader(1) % 3;
     cluster.node(silent).pause();
     // A busy machine may have an election within the half second, so one refusal is enough.

@@ -60,9 +60,9 @@ fn scripts_that_fail_or_cannot_be_read_are_counted() {
 #[test]
 fn nothing_to_play_is_an_error_of_its_own() {
     let folder = Folder::with("none", &[("notes.txt", "")]);
-    assert_eq!(scansion(&folder.0, &[]), (Some(2), "scansion: there is no .scs file in these folders\n".to_owned()));
+    assert_eq!(scansion(&folder.0, &[]), (Some(2), "scansion: no .scs files found in these directories\n".to_owned()));
     let (code, printed) = scansion(&folder.0.join("absent"), &[]);
     assert_eq!((code, printed.starts_with("scansion: DIR: ")), (Some(2), true), "{printed}");
     let (code, printed) = scansion(&folder.0, &["--at", "nowhere"]);
-    assert_eq!((code, printed.contains("`nowhere` is no address: write host:port")), (Some(2), true), "{printed}");
+    assert_eq!((code, printed.contains("invalid address `nowhere`: write host:port")), (Some(2), true), "{printed}");
 }

@@ -68,7 +68,7 @@ async fn a_stanza_that_does_not_come_fails_with_a_report() {
         expect![[r#"
             FAIL  t.scs (Mara asks)
             t.scs:14: step 3: `Mara receives:`
-              the expected stanza did not come
+              the expected stanza did not arrive
               within 1000 ms
               expected:
                 <message id='3' type='chat'>
@@ -95,7 +95,7 @@ async fn nothing_at_all_fails_too() {
         expect![[r#"
             FAIL  t.scs (Mara asks)
             t.scs:12: step 2: `Mara receives:`
-              the expected stanza did not come
+              the expected stanza did not arrive
               within 1000 ms
               expected:
                 <message/>
@@ -175,7 +175,7 @@ async fn a_login_that_fails_says_why() {
     let table: [(Lines, &str); 3] = [
         (&[("FEATURES", " ")], "does not offer SASL PLAIN without TLS; it offers: none"),
         (Box::leak(Box::new([("FEATURES", scram)])), "it offers: SCRAM-SHA-1"),
-        (&[("RESOURCE", "other")], "the server bound `mara@one.example/other`, but the script counts on `mara@one.example/desk`"),
+        (&[("RESOURCE", "other")], "the server bound `mara@one.example/other`, but the script expects `mara@one.example/desk`"),
     ];
     for (lines, what) in table {
         let outcome = played(lines, "").await.to_string();
@@ -259,7 +259,7 @@ async fn exact_names_what_no_line_expects_and_the_order() {
     expect![[r#"
         FAIL  t.scs (Mara asks)
         t.scs: after the last step
-          1 stanzas came that no line expects, 0 entries of the .extra file were not used
+          1 unexpected stanzas arrived, 0 entries of the .extra file were not used
           Mara received, and no line expects:
             <presence id='2'/>
           Mara received in this order:
@@ -294,7 +294,7 @@ async fn an_entry_that_is_not_used_fails() {
         Folder::with_extra("stale", "# why\nMara may receive:\n\t<presence id='2'/>\n# why\nOren may receive:\n\t<message/>\n");
     let outcome = exactly(THREE, &format!("{ASK}{ONE_AND_THREE}"), Some(&folder)).await.to_string();
     assert!(outcome.contains("line 6 of the .extra file was not used: Oren may receive:\n    <message/>"), "{outcome}");
-    assert!(outcome.contains("0 stanzas came that no line expects, 1 entries"), "{outcome}");
+    assert!(outcome.contains("0 unexpected stanzas arrived, 1 entries"), "{outcome}");
 }
 
 #[tokio::test]
@@ -316,5 +316,5 @@ async fn exact_sees_what_comes_behind_the_last_step() {
 async fn exact_fails_if_pings_are_not_answered() {
     let fake = Fake::start(&[("NO PINGS", "")]).await;
     let outcome = play(&script(ASK), &Options { exact: true, ..impatient(&fake) }).await.expect("played").to_string();
-    assert!(outcome.contains("Mara sent a ping to hall@conference.one.example in order to see"), "{outcome}");
+    assert!(outcome.contains("Mara pinged hall@conference.one.example to flush"), "{outcome}");
 }

@@ -37,7 +37,7 @@ async fn every_line_is_answered_by_one() {
 "#;
     expect![[r#"
         {"answer":"done","account":"romeo@localhost"}
-        {"answer":"refused","reason":"exists","text":"the account romeo@localhost exists already; `conclave user passwd` sets another password"}
+        {"answer":"refused","reason":"exists","text":"the account romeo@localhost already exists; use `conclave user passwd` to change its password"}
         {"answer":"refused","reason":"invalid","text":"romeo@example.org is not an account of this server, whose domain is localhost"}
         {"answer":"refused","reason":"invalid","text":"the password is empty"}
         {"answer":"refused","reason":"absent","text":"there is no account juliet@localhost"}
@@ -142,7 +142,7 @@ async fn settings_of_the_service_are_listed_and_set() {
         {"answer":"set","from":"","to":"a@localhost b@localhost"}
         {"answer":"set","from":"10000","to":"10000"}
         {"answer":"refused","reason":"invalid","text":"`rooms_max` cannot be \"none\"; it takes a number from 1 to 10000000 (rooms)"}
-        {"answer":"refused","reason":"unavailable","text":"`domain` is as it was when the cluster was made, for ever: accounts and rooms are named by it"}
+        {"answer":"refused","reason":"unavailable","text":"`domain` cannot be changed after the cluster is created: it is part of every account or room address"}
     "#]].assert_eq(&format!("{set}\n"));
     running.stop().await;
 }

@@ -214,9 +214,9 @@ fn a_directory_becomes_one_node_and_no_other() {
     let said = typed("init --shards 4 --peer 10.0.0.1:7400 --dir DIR", dir.path());
     assert!(said.contains("the first node of a new cluster"), "{said}");
     let again = typed("init --dir DIR", dir.path());
-    assert!(again.contains("not done: DIR is the directory of a node already"), "{again}");
+    assert!(again.contains("not done: DIR already belongs to a node"), "{again}");
     let no_token = typed("join hello --dir DIR", dir.path());
-    assert!(no_token.contains("not done: this is no token"), "{no_token}");
+    assert!(no_token.contains("not done: invalid join token"), "{no_token}");
 }
 
 #[test]
@@ -237,5 +237,5 @@ async fn what_the_messages_about_damage_name_exists() {
     running.stop().await;
     let path = dir.path().to_owned();
     let said = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();
-    assert_eq!(said, "Nothing is damaged; nothing was changed.\n");
+    assert_eq!(said, "No corruption found; nothing was changed.\n");
 }

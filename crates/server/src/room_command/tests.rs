@@ -143,7 +143,7 @@ fn rooms_are_listed_and_shown() {
         - show garden@localhost --dir DIR
         not done: garden@localhost is not a room of this server, whose room domain is conference.localhost
         - show garden@conference.localhost/nick --dir DIR
-        not done: "garden@conference.localhost/nick" is not a valid room address: "garden@conference.localhost/nick" is not a JID: a resource does not belong here
+        not done: "garden@conference.localhost/nick" is not a valid room address: "garden@conference.localhost/nick" is not a JID: it must not have a resource
         - show conference.localhost --dir DIR
         not done: there is no room conference.localhost@conference.localhost; its home would be node 2 (shard 3, epoch 17)
         - destroy r0001 --dir DIR
@@ -155,7 +155,7 @@ fn rooms_are_listed_and_shown() {
         - destroy r0001 --alternate meadow@rooms.example --dir DIR
         not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(meadow@rooms.example), password: None, reason: None, grave_until: None }, idle_days: None }
         - destroy r0001 --alternate r0002/nick --dir DIR
-        not done: "r0002/nick" is not a valid room address: "r0002/nick@conference.localhost" is not a JID: a resource does not belong here
+        not done: "r0002/nick" is not a valid room address: "r0002/nick@conference.localhost" is not a JID: it must not have a resource
         - destroy garden@localhost --dir DIR
         not done: garden@localhost is not a room of this server, whose room domain is conference.localhost
         - create r0001 roomname=a=b presencebroadcast=visitor presencebroadcast=none --owner Ann --affiliate b=x@h=admin --dir DIR

@@ -109,7 +109,7 @@ async fn what_a_node_is_told_of_the_service_counts_at_the_beginning_only() {
     running.stop().await;
 
     let said = refusal(settings(dir.path(), &[("CONCLAVE_DOMAIN", "other.example")]), dir.path()).await;
-    expect![[r#"the cluster does not register this node: `domain` of node 1 is "other.example", and this service is at "localhost" for ever: set it so, or make a new cluster for another service"#]].assert_eq(&said);
+    expect![[r#"the cluster refused to register this node: `domain` is "other.example" on node 1, but the cluster's value is "localhost" and cannot be changed: use that value, or create a new cluster"#]].assert_eq(&said);
 }
 
 fn holds(running: &Running, key: &str) -> String {

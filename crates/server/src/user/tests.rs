@@ -54,7 +54,7 @@ async fn accounts_are_managed_beside_a_running_node() {
         > add Juliet@localhost --password-file DIR/password --config DIR/conclave.toml
         juliet@localhost added
         > add romeo --password-file DIR/password --dir DIR
-        not done: the account romeo@localhost exists already; `conclave user passwd` sets another password
+        not done: the account romeo@localhost already exists; use `conclave user passwd` to change its password
         > add romeo@example.org --password-file DIR/password --dir DIR
         not done: romeo@example.org is not an account of this server, whose domain is localhost
         > add tybalt --password-file DIR/empty --dir DIR

@@ -33,7 +33,7 @@ fn the_largest_vcard_survives_a_backup_and_a_restart() {
     set_vcard(&mut owner, &note);
     owner.until("type='result'/>");
     set_vcard(&mut owner, &format!("y{note}"));
-    owner.until("the vCard has 131073 bytes, and an account keeps at most 131072");
+    owner.until("the vCard has 131073 bytes; the maximum is 131072");
 
     let dir = tempfile::tempdir().unwrap();
     let backup = dir.path().join("backup");

@@ -58,15 +58,15 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         > room create garden roomname=The_garden membersonly=1 --owner user --affiliate user2=member
         garden@conference.localhost created
         > room create garden
-        conclave: garden@conference.localhost: there is such a room already
+        conclave: garden@conference.localhost: the room already exists
         (failed)
         > room create hill colour=red
-        conclave: hill@conference.localhost: colour is no field of a room; there are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs
+        conclave: hill@conference.localhost: colour is not a room configuration field; valid fields are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs
         (failed)
         > room set garden roomdesc=Tea whois=anyone
         garden@conference.localhost changed
         > room set garden whois=nobody
-        conclave: garden@conference.localhost: muc#roomconfig_whois takes one of: moderators, anyone
+        conclave: garden@conference.localhost: muc#roomconfig_whois must be one of: moderators, anyone
         (failed)
         > room set nowhere whois=anyone
         conclave: there is no room nowhere@conference.localhost
@@ -75,9 +75,9 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         user2@localhost: member
         user@localhost: owner
         > room occupants garden
-        conclave: nobody is in this room
+        conclave: this room has no occupants
         > room affiliate garden user3 friend
-        conclave: garden@conference.localhost: "friend" is no affiliation; there are owner, admin, member, outcast and none
+        conclave: garden@conference.localhost: unknown affiliation "friend"; use owner, admin, member, outcast or none
         (failed)
         > room affiliate garden example.org outcast --reason spam
         garden@conference.localhost: the affiliation of example.org is outcast now
@@ -111,13 +111,13 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         > room occupants garden
         Ada: user@localhost, moderator, owner
         > room say garden Tea_is_ready --id 7
-        garden@conference.localhost: it is said
+        garden@conference.localhost: message sent
         > room say garden Tea_is_ready --id 7
-        garden@conference.localhost: it is said
+        garden@conference.localhost: message sent
         > room invite garden user3 --reason tea
         garden@conference.localhost: user3 is invited
         > room invite garden user2
-        conclave: user2@localhost is not online, so nobody got the invitation
+        conclave: user2@localhost is not online, so the invitation was not delivered
         (failed)
         > room invite garden nobody
         conclave: garden@conference.localhost: there is no account nobody@localhost
@@ -125,14 +125,14 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         > user rooms user3
         garden@conference.localhost: member
         > user rooms user
-        garden@conference.localhost: owner, there as Ada
+        garden@conference.localhost: owner, joined as Ada
         > user rooms nobody
         conclave: there is no account nobody@localhost
         (failed)
         > user check user
-        this is the password of user
+        the password of user is correct
         > user check nobody
-        conclave: there is no account nobody, or this is not its password
+        conclave: wrong password, or there is no account nobody
         (failed)
         > session list
         user3@localhost/rake on node 1
@@ -141,9 +141,9 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         conclave: nobody@localhost is not online
         (failed)
         > room idle 1
-        conclave: no room is idle for so long
+        conclave: no room has been idle that long
         > room idle 1 --destroy
-        conclave: no room is idle for so long
+        conclave: no room has been idle that long
     "#]]
     .assert_eq(&there);
     let invitation = guest.until("</message>");
@@ -157,20 +157,20 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
 
     expect![[r#"
         > room kick garden Eve --reason flood
-        garden@conference.localhost: Eve is removed
+        garden@conference.localhost: Eve was kicked
         > room kick garden Eve
-        conclave: garden@conference.localhost: nobody of that nickname is in the room
+        conclave: garden@conference.localhost: no occupant has that nickname
         (failed)
     "#]]
     .assert_eq(&play(&server, "room kick garden Eve --reason flood\nroom kick garden Eve"));
     assert!(guest.until("</presence>").contains("<status code='307'/>"));
     expect![[r#"
         > session end user3/rake
-        1 session ended
+        1 session closed
         > session end user
-        1 session ended
+        1 session closed
         > session list
-        conclave: nobody is online
+        conclave: there are no sessions
         > room destroy garden
         garden@conference.localhost destroyed
         > room list

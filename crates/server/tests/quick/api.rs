@@ -96,25 +96,25 @@ fn calls_that_cannot_be_carried_out_say_why() {
     let account = r#"{"name": "romeo", "password": "secret"}"#;
     let long = format!("{{\"name\": \"{}\"}}", "a".repeat(70_000));
     let cases: &[Refused<'_>] = &[
-        ("GET /v1/accounts", &[], b"", 401, "this needs a token"),
-        ("GET /v1/accounts", &[wrong], b"", 401, "this token is not known"),
-        ("GET /v1/accounts", &["Authorization: Basic YTpi"], b"", 401, "has to be the word Bearer"),
-        ("GET /v1/rooms", &[accounts], b"", 403, "lacks the right `rooms`"),
-        ("PUT /v1/accounts", &[accounts], b"", 405, "it has GET, POST, HEAD"),
-        ("GET /v1/account", &[accounts], b"", 404, "/v1/openapi.json lists all calls"),
-        ("GET /v1/accounts?limit=0&after", &[accounts], b"", 400, "limit has to be a whole number from 1 to 200; after is empty"),
+        ("GET /v1/accounts", &[], b"", 401, "missing token"),
+        ("GET /v1/accounts", &[wrong], b"", 401, "unknown token"),
+        ("GET /v1/accounts", &["Authorization: Basic YTpi"], b"", 401, "expected Bearer TOKEN"),
+        ("GET /v1/rooms", &[accounts], b"", 403, "lacks the permission `rooms`"),
+        ("PUT /v1/accounts", &[accounts], b"", 405, "allowed methods are GET, POST, HEAD"),
+        ("GET /v1/account", &[accounts], b"", 404, "/v1/openapi.json lists all endpoints"),
+        ("GET /v1/accounts?limit=0&after", &[accounts], b"", 400, "limit must be an integer from 1 to 200; after is empty"),
         ("POST /v1/accounts", &[accounts], account.as_bytes(), 415, "Content-Type: application/json"),
-        ("POST /v1/accounts", &[accounts, JSON], b"", 400, "the body is no JSON"),
-        ("POST /v1/accounts", &[accounts, JSON], b"name=romeo", 400, "the body is no JSON"),
+        ("POST /v1/accounts", &[accounts, JSON], b"", 400, "the body is not valid JSON"),
+        ("POST /v1/accounts", &[accounts, JSON], b"name=romeo", 400, "the body is not valid JSON"),
         ("POST /v1/accounts", &[accounts, JSON], b"\xff\xfe{\0}\0", 400, "UTF-16"),
         ("POST /v1/accounts", &[accounts, JSON], b"{\"name\": \"a\"}", 400, "#/password is missing"),
-        ("POST /v1/accounts", &[accounts, JSON], long.as_bytes(), 413, "at most 65536 bytes"),
+        ("POST /v1/accounts", &[accounts, JSON], long.as_bytes(), 413, "limit of 65536 bytes"),
         (
             "POST /v1/accounts",
             &[accounts, JSON],
             br#"{"name": "a b", "password": "x"}"#,
             422,
-            "' ' (U+0020) may not stand before the @",
+            "' ' (U+0020) is not allowed before the @",
         ),
         ("DELETE /v1/accounts/nobody", &[accounts], b"", 404, "there is no account nobody@localhost"),
     ];
@@ -206,13 +206,13 @@ fn a_token_is_listed_and_refused_once_it_is_deleted() {
     let dir = &api.node.dir;
     assert_eq!(api.ask("GET /v1/cluster", &[&token], b"").json()["health"], "healthy");
     let listed = conclave(dir, &["list"]).unwrap();
-    assert!(listed.starts_with("billing: rooms, cluster; until 20"), "{listed}");
+    assert!(listed.starts_with("billing: rooms, cluster; expires on 20"), "{listed}");
     let listed: Value = serde_json::from_str(&conclave(dir, &["list", "--json"]).unwrap()).unwrap();
     assert_eq!(listed[0]["has_run_out"], false);
     let complaint = |arguments: &[&str]| conclave(dir, arguments).unwrap_err();
-    assert!(complaint(&["add", "billing", "--may", "rooms"]).contains("there is a token \"billing\" already"));
-    assert!(complaint(&["add", "two words", "--may", "rooms"]).contains("cannot be the name of a token"));
-    assert!(complaint(&["add", "other", "--may", "all"]).contains("there is no right \"all\""));
+    assert!(complaint(&["add", "billing", "--may", "rooms"]).contains("a token named \"billing\" already exists"));
+    assert!(complaint(&["add", "two words", "--may", "rooms"]).contains("invalid token name"));
+    assert!(complaint(&["add", "other", "--may", "all"]).contains("unknown right \"all\""));
     assert_eq!(conclave(dir, &["del", "billing"]).unwrap(), "billing deleted\n");
     let asked = Instant::now();
     assert_eq!(api.ask("GET /v1/cluster", &[&token], b"").status, 401);

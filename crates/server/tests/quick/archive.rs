@@ -136,7 +136,7 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
     assert!(removed.status.success(), "{removed:?}");
     assert_eq!(files(&second.dir), kept);
     let log = second.said();
-    assert!(log.contains("will be fetched") && log.contains("the archive is whole again"), "{log}");
+    assert!(log.contains("will be fetched") && log.contains("the archive is complete again"), "{log}");
     first.signal(Signal::KILL);
     assert_eq!(texts(&mut log_in(&second)), said);
 }
@@ -173,7 +173,7 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
         damaged.map_or_else(|| std::fs::remove_file(&paths[1]), |bytes| std::fs::write(&paths[1], bytes)).unwrap();
         second = start(1);
         assert!(second.await_said("an archive is damaged: ").contains(".seg, byte "));
-        second.await_said("the archive is whole again");
+        second.await_said("the archive is complete again");
         assert_eq!(std::fs::read(&paths[1]).unwrap(), whole);
     }
 
@@ -189,7 +189,7 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
     for dir in dirs {
         let mut accept = Command::new(env!("CARGO_BIN_EXE_conclave"));
         let said = accept.args(["cluster", "accept-loss", "--archives", "--dir"]).arg(dir).output().unwrap();
-        assert!(said.stdout.starts_with(b"Given up in the archive"), "{said:?}");
+        assert!(said.stdout.starts_with(b"Discarded from a room archive"), "{said:?}");
     }
     let nodes = [0, 1].map(&start).map(listening);
     assert_eq!(texts(&mut log_in(&nodes[0])), "night door still");

@@ -184,7 +184,7 @@ fn faults_are_named(dir: &Path, backup: &Path) {
     let whole = fs::read(backup).unwrap();
     let said = done(&["backup", "check"], &[backup]);
     assert!(
-        said.contains("backup is whole\naccounts  4 of localhost\nrooms     1 at conference.localhost\nshards    all "),
+        said.contains("backup is intact\naccounts  4 of localhost\nrooms     1 at conference.localhost\nshards    all "),
         "{said}"
     );
     let (broken, target) = (dir.join("broken"), dir.join("target"));
@@ -192,8 +192,8 @@ fn faults_are_named(dir: &Path, backup: &Path) {
     flipped[whole.len() - 300] ^= 4;
     for (bytes, expected) in [
         (flipped.as_slice(), "is damaged in shard "),
-        (&whole[..whole.len() - 1], "is not complete: it ends in shard "),
-        (b"something else", "is no backup of Conclave"),
+        (&whole[..whole.len() - 1], "is truncated: it ends in shard "),
+        (b"something else", "is not a Conclave backup"),
     ] {
         fs::write(&broken, bytes).unwrap();
         let said = refused(&["backup", "check"], &[&broken]);
@@ -237,7 +237,7 @@ fn one_directory_of_three_is_enough_to_go_on() {
     let retracted = owner.archive("library").into_iter().find(|(_, text)| text == "word 3").unwrap().0;
     owner.retract("library", &retracted);
     let said = refused(&["backup", "salvage", "--accept-loss"], &[&backup, &server.dir().join("node1")]);
-    assert!(said.contains("a node runs with the directory "), "{said}");
+    assert!(said.contains("a running node is using the directory "), "{said}");
     let saved = dir.path().join("saved");
     kill_all(&server, &saved);
     drop(server);
@@ -246,7 +246,7 @@ fn one_directory_of_three_is_enough_to_go_on() {
     let said = refused(&["backup", "salvage", "--accept-loss"], &[&backup, &saved.join("node3"), &saved.join("nothing")]);
     assert!(said.contains("nothing cannot be read: ") && said.contains("Is its disk mounted?"), "{said}");
     let said = done(&["backup", "salvage", "--accept-loss"], &[&backup, &saved.join("node3")]);
-    assert!(said.contains("shard 0: to entry "), "{said}");
+    assert!(said.contains("shard 0: recovered up to entry "), "{said}");
     let machine = dir.path().join("machine");
     done(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup]);
     let mut node = Serving::start(&machine, WITHOUT_TLS);

@@ -85,7 +85,7 @@ fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
 
     new.store(dir.path());
     node.signal(Signal::HUP);
-    node.await_said("new connections get the certificate that is in");
+    node.await_said("reloaded the certificate from");
     assert_eq!(shown(&connect(address, &new).unwrap()), new.certificate.der());
     greeted(&mut before);
 
@@ -93,7 +93,7 @@ fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
     std::fs::write(dir.path().join("key.pem"), other.key.serialize_pem()).unwrap();
     node.signal(Signal::HUP);
     let why = node.await_said("the new one cannot be used: ");
-    assert!(why.contains("key.pem does not belong to the certificate in "), "{why}");
+    assert!(why.contains("key.pem does not match the certificate in "), "{why}");
     assert_eq!(shown(&connect(address, &new).unwrap()), new.certificate.der());
 
     // The node finds the new files without a signal.
@@ -112,7 +112,7 @@ fn a_certificate_that_has_ended_is_warned_of() {
     let dir = tempfile::tempdir().unwrap();
     Pair::ending((2001, 2, 3)).store(dir.path());
     let node = Serving::start(dir.path(), SETTINGS);
-    assert!(node.said().contains("cert.pem has ended on 2001-02-03: clients refuse it"), "{}", node.said());
+    assert!(node.said().contains("cert.pem expired on 2001-02-03: clients reject it"), "{}", node.said());
 }
 
 fn within<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {

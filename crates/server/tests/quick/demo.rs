@@ -8,10 +8,10 @@ fn a_killed_home_is_a_pause_and_no_departure() {
     let (said, errors) = (String::from_utf8(shown.stdout).unwrap(), String::from_utf8(shown.stderr).unwrap());
     assert!(shown.status.success(), "{said}{errors}");
     for words in [
-        "is killed: kill -9",
-        "is back through another node",
-        "shown leaving: nobody",
-        "lost: nothing; doubled: nothing",
+        "the home of the room, with kill -9",
+        "rejoined through another node",
+        "seen leaving the room: nobody",
+        "lost: 0; duplicated: 0",
         "all: yes",
     ] {
         assert!(said.contains(words), "no \"{words}\" in: {said}");

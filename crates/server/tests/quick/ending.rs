@@ -139,7 +139,7 @@ fn an_account_that_is_deleted_takes_its_sessions_along() {
     for mut client in [occupant, other] {
         let end = client.rest();
         assert!(end.contains("<stream:error><not-authorized "), "{end}");
-        assert!(end.ends_with("this account is deleted</text></stream:error></stream:stream>"), "{end}");
+        assert!(end.ends_with("this account was deleted</text></stream:error></stream:stream>"), "{end}");
     }
     assert_left(&mut witness, "ward", "Patient");
     unbound.send("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>");

@@ -40,7 +40,7 @@ fn the_limits_are_for_the_clients_and_not_for_the_balancer() {
     assert!(refused.contains("<policy-violation") && refused.ends_with("</stream:stream>"), "{refused}");
     assert_eq!(count(&server, "conclave_turned_away_total{why=\"connections_per_address_max\"}"), 1);
     let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
-    let line = said.lines().find(|line| line.contains("turned away")).unwrap_or_else(|| panic!("{said}"));
+    let line = said.lines().find(|line| line.contains("connection rejected")).unwrap_or_else(|| panic!("{said}"));
     assert!(line.contains("192.0.2.1") && line.contains("connections_per_address_max"), "{line}");
 }
 
@@ -105,7 +105,7 @@ fn clients_above_the_limit_of_all_are_told_so_and_the_log_has_one_line() {
         assert!(served.len() <= 2);
     }
     let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
-    assert_eq!(said.matches("as many as `connections_max` allows").count(), 1, "{said}");
+    assert_eq!(said.matches("the node has reached `connections_max`").count(), 1, "{said}");
 }
 
 #[test]

@@ -105,11 +105,9 @@ fn settings_that_are_wrong_stop_the_start() {
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
     let said = String::from_utf8(output.stderr).unwrap();
-    for part in [
-        "CONCLAVE_PLAIN: there is no such setting",
-        "--depth-max: `depth_max` cannot be \"many\"",
-        "`certificate` and `key` must be set",
-    ] {
+    for part in
+        ["CONCLAVE_PLAIN: unknown setting", "--depth-max: `depth_max` cannot be \"many\"", "`certificate` and `key` must be set"]
+    {
         assert!(said.contains(part), "{said}");
     }
 }

@@ -97,7 +97,7 @@ fn a_login_is_bound_to_its_connection() {
     let bound = Scram { mechanism: "SCRAM-SHA-256-PLUS", header: "p=tls-exporter,,", binding: client.exported(), ..SCRAM };
 
     let said = client.scram(&Scram { binding: elsewhere.exported(), ..bound.clone() });
-    assert!(said.last.contains("<not-authorized/><text xml:lang='en'>the channel binding is not"), "{}", said.last);
+    assert!(said.last.contains("<not-authorized/><text xml:lang='en'>the channel binding does not match"), "{}", said.last);
     let said = client.scram(&Scram { header: "n,,", ..bound.clone() });
     assert!(said.first.contains("<malformed-request/>"), "{}", said.first);
 

@@ -20,13 +20,13 @@ fn a_log_shows_more_for_a_while_and_names_its_node() {
     let knock = || drop(TcpStream::connect(node.status().addresses.c2s[0]).unwrap());
 
     let (done, said) = conclave(&node, &["log", "debug", "--for", "2s"]);
-    assert!(done && said.contains("this node logs at debug now, and in 2 s at info again"), "{said}");
+    assert!(done && said.contains("log level set to debug; it resets to info in 2 s"), "{said}");
     knock();
     node.await_said("\"level\":\"DEBUG\"");
-    node.await_said("the log is at info again");
+    node.await_said("log level reset to info");
 
     let (done, said) = conclave(&node, &["log", "loud"]);
-    assert!(!done && said.contains("neither a level nor a target with one"), "{said}");
+    assert!(!done && said.contains("neither a log level nor TARGET=LEVEL"), "{said}");
 
     let said = node.said();
     let lines: Vec<serde_json::Value> = said.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -54,7 +54,7 @@ fn a_reload_says_what_came_of_it() {
     store_certificate(dir.path());
     let (done, said) = conclave(&node, &["reload"]);
     assert!(done && said.contains("cert.pem"), "{said}");
-    node.await_said("new connections get the certificate that is in");
+    node.await_said("reloaded the certificate from");
 
     std::fs::write(dir.path().join("key.pem"), "nothing").unwrap();
     let (done, said) = conclave(&node, &["reload"]);

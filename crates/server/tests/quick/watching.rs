@@ -62,7 +62,7 @@ fn the_death_of_a_node_is_told_once_by_each_new_home() {
     let ends = events.iter().filter(|event| event.event == "node_ended" && event.about == Some(1));
     assert_eq!(ends.count(), 1, "{events:?}");
     let failovers: Vec<&Event> = events.iter().filter(|event| event.event == "failover").collect();
-    assert!(failovers.iter().all(|event| event.text.contains("; node 1 died; nobody answered for ")), "{failovers:?}");
+    assert!(failovers.iter().all(|event| event.text.contains("; node 1 crashed; unavailable for ")), "{failovers:?}");
     let log = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
     for event in &failovers {
         assert_eq!(log.matches(&event.text).count(), 1, "{log}");

@@ -77,5 +77,5 @@ fn a_page_talks_and_its_session_goes_on_over_the_other_transport() {
 fn a_page_from_elsewhere_and_half_a_stanza_are_refused() {
     let server = Running::start_with(&[("CONCLAVE_WEBSOCKET_ORIGINS", "https://chat.example.org/")]);
     assert!(Page::open(&server, "https://elsewhere.example").is_err_and(|error| error.contains("403")));
-    Page::logged_in(&server).ask("<iq type='set'", "a message holds one whole element");
+    Page::logged_in(&server).ask("<iq type='set'", "a message must contain exactly one complete element");
 }

@@ -64,12 +64,12 @@ async fn what_cannot_be_is_refused_and_nothing_happens() {
     ];
     let said: Vec<String> = said.into_iter().map(|outcome| outcome.unwrap_err().to_string()).collect();
     expect![[r#"
-        the account romeo@example.org exists already; `conclave user passwd` sets another password
+        the account romeo@example.org already exists; use `conclave user passwd` to change its password
         romeo@example.com is not an account of this server, whose domain is example.org
         "@example.org" is not a JID: nodepart empty despite the presence of a @
-        "a b@example.org" is not a JID: ' ' (U+0020) may not stand before the @
-        "romeo@example.org/phone" is not a JID: a resource does not belong here
-        the name is too long: 256 bytes, domain and all, at most
+        "a b@example.org" is not a JID: ' ' (U+0020) is not allowed before the @
+        "romeo@example.org/phone" is not a JID: it must not have a resource
+        the name is too long: the maximum is 256 bytes, including the domain
         "@example.org" is not a JID: nodepart empty despite the presence of a @
         the password is empty
         there is no account juliet@example.org
