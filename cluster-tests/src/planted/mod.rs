@@ -65,7 +65,7 @@ impl Planted {
     }
 }
 
-/// The table of the README, with a line for each proof. The last column has the command of the test.
+/// The table of `docs/planted-bugs.md`, with a line for each proof. The last column has the command of the test.
 pub fn markdown() -> String {
     let mut text = "| bug | what is broken | found by | seed | promise | command |\n|---|---|---|---|---|---|\n".to_owned();
     for Planted { name, what, proofs } in PLANTED {
@@ -86,7 +86,7 @@ pub fn markdown() -> String {
                     (format!("processes: {traffic}, {}", faults.join(", ")), seed, promises.join(", ") + or)
                 }
             };
-            text += &format!("| `{name}` | {what} | {by} | {seed} | {promise} | `… planted {}` |\n", name.replace('-', "_"));
+            text += &format!("| `{name}` | {what} | {by} | {seed} | {promise} | `… planted::{}` |\n", name.replace('-', "_"));
         }
     }
     text
@@ -97,8 +97,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_readme_has_the_table() {
-        assert!(include_str!("../../README.md").contains(&markdown()), "the table of the README must be\n{}", markdown());
+    fn the_page_has_the_table() {
+        let page = include_str!("../../../docs/planted-bugs.md");
+        assert!(page.contains(&markdown()), "the table of docs/planted-bugs.md must be\n{}", markdown());
     }
 
     #[test]

@@ -13,28 +13,28 @@ const LINES_MAX: usize = 20;
 
 /// The text of each promise, by its number.
 const WORDS: [(&str, &str); 23] = [
-    ("I1", "Everybody in a room sees its messages in one order."),
-    ("I2", "A client that stays in a room sees every message once, without a hole and without a repeat."),
-    ("I3", "A message that was acknowledged is never lost."),
-    ("I4", "One send becomes at most one message, even if it was repeated."),
-    ("I5", "Every message was sent by somebody in the room, and arrives as it was sent."),
-    ("I6", "A request that timed out happened once or never, and that does not change."),
-    ("I7", "A newcomer is shown the past, and then everything from there on."),
+    ("I1", "All occupants of a room see its messages in the same order."),
+    ("I2", "A client that stays in a room sees every message once, with no gap and no duplicate."),
+    ("I3", "An acknowledged message is never lost."),
+    ("I4", "One send becomes at most one message, even if it was retried."),
+    ("I5", "Every message was sent by an occupant of the room, and arrives unchanged."),
+    ("I6", "A request that timed out took effect once or never, and that outcome does not change."),
+    ("I7", "A client that joins gets the history, and then every later message."),
     ("I8", "The archive holds all messages, in their order."),
-    ("I9", "Affiliations, configuration, subject and registrations change and are read as if one call came after the other."),
-    ("I10", "Banned and kicked people hear nothing more, banned ones cannot come back, and nobody speaks without voice."),
-    ("I11", "A nick belongs to one person, and a registered nick to its owner."),
-    ("I12", "There is one room of a name at a time. One person makes it, and nothing of it outlives its end."),
-    ("I13", "Soon after the last fault, everybody has the same list of occupants, and it is true."),
-    ("I14", "Everybody is shown that an occupant has gone, once and in time."),
+    ("I9", "Reads and writes of affiliations, configuration, subject and registrations are linearizable."),
+    ("I10", "Banned and kicked users receive nothing more, banned users cannot rejoin, and nobody speaks without voice."),
+    ("I11", "A nick belongs to one user, and a registered nick to its owner."),
+    ("I12", "A name denotes one room at a time. One user creates it, and none of its state outlives it."),
+    ("I13", "Soon after the last fault, all occupants have the same, correct occupant list."),
+    ("I14", "Every occupant is told of a departure, once and in time."),
     ("I15", "An occupant who stays is never shown as gone, and an occupant who is removed is told so."),
-    ("I16", "A client that asks whether it is in the room is told the truth."),
-    ("I17", "A stream that is resumed goes on as if it had never broken."),
+    ("I16", "A self-ping tells a client correctly whether it is in the room."),
+    ("I17", "A resumed stream continues as if it had never broken."),
     ("I18", "Nodes without a majority refuse requests, and say so in time."),
-    ("I19", "Private messages and real addresses reach the people they are for, and nobody else."),
-    ("I20", "Service is back in time."),
+    ("I19", "Private messages and real JIDs reach only their intended receivers."),
+    ("I20", "Service recovers in time."),
     ("I21", "Replicas agree."),
-    ("I22", "All promises hold while nodes have different versions."),
+    ("I22", "All invariants hold while nodes run different versions."),
     ("I23", "Memory, queues and disk stay within bounds."),
 ];
 
@@ -100,10 +100,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_readme_has_the_same_promises() {
-        let readme = include_str!("../../../README.md");
+    fn the_page_of_guarantees_has_the_same_promises() {
+        let page = include_str!("../../../../docs/guarantees.md");
         for (number, words) in WORDS {
-            assert!(readme.contains(&format!("\n| {number} | {words} |")), "the README says something else about {number}");
+            assert!(page.contains(&format!("\n| {number} | {words} |")), "docs/guarantees.md words {number} differently");
         }
     }
 }
