@@ -82,12 +82,15 @@ fn of_cut(evidence: &Evidence<'_>, cut: &Cut<'_>, replicas: &BTreeMap<u16, BTree
         let shard = evidence.rooms.get(asked.line.room.as_str()).and_then(|room| room.shard);
         // A room that never existed has no known shard. Then the majority of all nodes counts.
         let replicas = shard.and_then(|shard| replicas.get(&shard)).unwrap_or(&all);
-        // A session that is resumed at another node gets its answer there.
-        if !cut.is_in_minority(asked.line.node, replicas) || asked.end.is_some_and(|end| end.node != asked.line.node) {
+        if !cut.is_in_minority(asked.line.node, replicas) {
             continue;
         }
-        findings.checked += 1;
-        let what = done(cut, asked).or_else(|| late(evidence, cut, asked));
+        // A session that is resumed at another node gets its answer there. Until its connection breaks, the time limit holds.
+        let is_answered_here = asked.end.is_none_or(|end| end.node == asked.line.node);
+        let what = done(cut, asked).filter(|_| is_answered_here).or_else(|| late(evidence, cut, asked));
+        if is_answered_here || what.is_some() {
+            findings.checked += 1;
+        }
         let proof: Vec<&Line> =
             [Some(cut.trouble.begun), Some(asked.line), asked.end, cut.trouble.ended].into_iter().flatten().collect();
         findings.breaches.extend(what.map(|what| Breach::new(what, &proof)));
@@ -167,8 +170,8 @@ mod tests {
         let done = ["say is done through node 1, which reaches no majority"];
         assert_eq!(judged_with_resumption_at(1, answered).breaches(), done);
         assert_eq!(judged_with_resumption_at(2, "A invoke s1\nA ok s1 1\n@ 3\nA resumed 2 done").breaches(), done);
-        let unanswered = judged_with_resumption_at(2, "A invoke s1\n@ 3\nA resumed 2 done");
-        assert_eq!(unanswered.breaches(), ["say through node 1 has no answer within 7 s"]);
+        let waited = judged_with_resumption_at(2, "A invoke s1\n@ 12\nA resumed 11 done\nA ok s1 1");
+        assert_eq!(waited.breaches(), ["say through node 1 has no answer within 7 s"]);
     }
 
     #[test]
