@@ -36,7 +36,7 @@ use crate::judge::verdict::{Breach, Verdict};
 /// At most this many breaches of one promise are written to `verdicts.json`: a thousand tell no more than a hundred.
 const WRITTEN_MAX: usize = 100;
 
-/// One promise of `cluster-tests/README.md`, and its checker.
+/// One invariant of `docs/guarantees.md`, and its checker.
 pub(crate) struct Promise {
     pub number: &'static str,
     pub title: &'static str,

@@ -1,4 +1,4 @@
-//! The program `chaos`; see the README of this package.
+//! The program `chaos`; see `docs/testing.md`.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The program `judge`; see the README of this package.
+//! The program `judge`; see `docs/testing.md`.
 
 use std::process::ExitCode;
 

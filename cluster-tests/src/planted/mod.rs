@@ -98,8 +98,13 @@ mod tests {
 
     #[test]
     fn the_page_has_the_table() {
-        let page = include_str!("../../../docs/planted-bugs.md");
-        assert!(page.contains(&markdown()), "the table of docs/planted-bugs.md must be\n{}", markdown());
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/planted-bugs.md");
+        let (page, table) = (std::fs::read_to_string(path).expect("the page exists"), markdown());
+        let head = table.lines().next().expect("the table has a head");
+        let (prose, _) = page.split_once(head).expect("the page ends with the table");
+        assert!(prose.contains(&format!("holds {} deliberate bugs", PLANTED.len())), "the page has another number of bugs");
+        // `UPDATE_EXPECT=1` writes the table.
+        expect_test::expect_file![path].assert_eq(&format!("{prose}{table}"));
     }
 
     #[test]

@@ -8,17 +8,17 @@ use crate::traffic::Profile::{Chat, Moderation, Nicks, Rooms, Whispers};
 pub const PLANTED: &[Planted] = &[
     Planted {
         name: "acknowledge-before-commit",
-        what: "The home takes its proposals for committed.",
+        what: "The home treats its proposals as committed.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 1, "I21"), judged(Chat, 8, "I3")],
     },
     Planted {
         name: "acknowledged-unkept",
-        what: "A client is told that its stanza is handled before the keeper knows.",
+        what: "A client is told that its stanza is handled before the standby has it.",
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
         name: "ban-unseen",
-        what: "Only the home folds bans, so the next home does not know them.",
+        what: "Only the home applies bans, so the next home does not know them.",
         proofs: &[
             simulated("whoever_is_banned_says_nothing_and_hears_nothing_from_then_on", 0, "I21"),
             judged(Moderation, 2, "I10"),
@@ -36,12 +36,12 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "deaf-after-move",
-        what: "The edges learn of a session that arrives only after its seats have moved.",
+        what: "The edges learn of a resumed session only after its seats have moved.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow moves_while" }],
     },
     Planted {
         name: "detach-endless",
-        what: "The grace of a detached session never ends.",
+        what: "The grace period of a detached session never ends.",
         proofs: &[
             simulated("an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen", 0, "I13"),
             judged(Rooms, 13, "I14"),
@@ -50,7 +50,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "duplicate-check-off",
-        what: "A request that is repeated is judged again, although it is in the log.",
+        what: "A retried request is decided again, although it is in the log.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 4, "I4"), judged(Whispers, 0, "I4")],
     },
     Planted {
@@ -60,7 +60,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "expire-stale",
-        what: "The end of a grace removes a session that has come back meanwhile.",
+        what: "The end of a grace period removes a session that has come back meanwhile.",
         proofs: &[simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 0, "I15"), judged(Nicks, 7, "I15")],
     },
     Planted {
@@ -70,12 +70,12 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "former-node-heard",
-        what: "A home takes requests from a node that has their session no more.",
+        what: "A home takes requests from a node that no longer has their session.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow is_not_ended" }],
     },
     Planted {
         name: "frame-dropped",
-        what: "An edge loses every 97th frame, and takes it for delivered.",
+        what: "An edge loses every 97th frame, and treats it as delivered.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2"), judged(Chat, 1, "I2")],
     },
     Planted {
@@ -90,7 +90,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "heir-unkept",
-        what: "The journal of an heir lacks the sessions that wait there.",
+        what: "After a drain, the journal of the target node lacks the migrated sessions.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow survives_a_drain" }],
     },
     Planted {
@@ -105,7 +105,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "incarnation-ignored",
-        what: "A node that lives again is taken for never having died.",
+        what: "A restarted node is treated as if it had never crashed.",
         proofs: &[
             simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 76, "I15"),
             judged(Rooms, 84, "I14"),
@@ -113,17 +113,17 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "judged-by-committed",
-        what: "Rules judge by what is committed, and forget what is in flight.",
+        what: "Rules see only committed entries, not those in flight.",
         proofs: &[simulated("of_two_that_want_a_nick_one_gets_it", 4, "I11"), judged(Nicks, 3, "I11")],
     },
     Planted {
         name: "missed-frames-skipped",
-        what: "A replica takes an edge that attends for one that has all frames.",
+        what: "A replica assumes that a subscribing edge has all frames.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2")],
     },
     Planted {
         name: "new-before-old",
-        what: "A session that arrives gets new stanzas out of their order.",
+        what: "A resumed session gets new stanzas out of their order.",
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
@@ -146,7 +146,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "repeats-forgotten",
-        what: "A busy shard forgets a request before its client may repeat it at another node.",
+        what: "A busy shard forgets a request before its client may retry it at another node.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow repeats_forgotten" }],
     },
     Planted {
@@ -161,12 +161,12 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "snapshot-without-occupancy",
-        what: "A state that is handed over has no occupants.",
+        what: "A snapshot has no occupants.",
         proofs: &[simulated("an_edge_that_missed_frames_for_good_is_told_so", 2, "I13"), judged(Nicks, 4, "I13")],
     },
     Planted {
         name: "snapshot-without-repeats",
-        what: "A state that is handed over does not know which requests are in the log.",
+        what: "A snapshot does not know which requests are in the log.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I21")],
     },
     Planted {
@@ -182,7 +182,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "untaken-after-resume",
-        what: "A message that a resumed session has got also goes the way of those that nobody took.",
+        what: "A message that a resumed session has received is also treated as undelivered.",
         proofs: &[Proof::Test { promise: "I17", command: "--test quick one_way" }],
     },
     Planted {
@@ -192,7 +192,7 @@ pub const PLANTED: &[Planted] = &[
     },
     Planted {
         name: "written-unkept",
-        what: "A stanza is written to a client before the keeper has it.",
+        what: "A stanza is written to a client before the standby has it.",
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
 ];

@@ -3,7 +3,7 @@
 //! The crate is built like a room. Each request is judged once, the log holds the decision, and every replica folds it to the
 //! same state. This crate has no clock, no I/O and no randomness.
 //!
-//! Promises of `cluster-tests/README.md` that this crate keeps: a stanza reaches only the sessions that its receiver has bound (I19).
+//! Invariants of `docs/guarantees.md` that this crate keeps: a stanza reaches only the sessions that its receiver has bound (I19).
 
 #![warn(missing_docs)]
 

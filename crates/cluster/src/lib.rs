@@ -3,7 +3,7 @@
 //!
 //! This crate is pure: it does not know how bytes travel, what time it is, or where a log is kept.
 //!
-//! Promises of `cluster-tests/README.md` that this crate keeps: one log gives each room one order (I1, I7), frames name the one before,
+//! Invariants of `docs/guarantees.md` that this crate keeps: one log gives each room one order (I1, I7), frames name the one before,
 //! so an edge notices a gap (I2), nobody sees a change before it is committed (I3, I5), the log remembers requests, so repeats change
 //! nothing (I4, I6), seats of dead nodes end with their grace (I13 to I15), and answers wait for a proof that the home still leads
 //! (I16, I18). A journal and the rings let a session go on at another node (I17).

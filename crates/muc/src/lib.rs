@@ -7,7 +7,7 @@
 //! This crate does not know that there is more than one node. It has no clock, no I/O and no random numbers: the caller passes
 //! time and secrets in with the [`Context`], and gets back [`Effect`]s that say what to send.
 //!
-//! Promises of `cluster-tests/README.md` that this crate keeps: the rules judge each request once, by all that was decided before it
+//! Invariants of `docs/guarantees.md` that this crate keeps: the rules judge each request once, by all that was decided before it
 //! (I9 to I12), and each effect names its audience and what that audience may see (I19).
 
 #![warn(missing_docs)]

@@ -3,7 +3,7 @@
 //! This crate is I/O for the machines of `conclave_cluster`: [`shard_task`] and [`edge_task`] carry out the outputs of the drivers, and [`delivery`] is the way
 //! between them. [`session`] has the sessions of clients, and [`membership`] keeps the node in its cluster. No rule of a room or an account is here.
 //!
-//! Promises of `cluster-tests/README.md` that this crate keeps: a node that ends hands over first (I20), a session goes on at any node
+//! Invariants of `docs/guarantees.md` that this crate keeps: a node that ends hands over first (I20), a session goes on at any node
 //! (I17, see [`journal`]), and every queue has a bound (I23).
 
 pub mod about;

@@ -1,7 +1,7 @@
 //! What the node writes to standard error while it runs.
 //!
 //! Important events have names that do not change: `info!(name: "home_taken", …)`. Logs in JSON show them as `event`, and
-//! `deploy/EVENTS.md` lists them.
+//! `docs/events.md` lists them.
 
 mod lines;
 mod repeats;

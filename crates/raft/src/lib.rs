@@ -15,7 +15,7 @@
 //! Not promised: that an unknown proposal is not committed later (recognise repeats yourself); that a node alone survives the loss of its disk; that damage to
 //! the very last frame of the log is told from a torn write when the power went at the same moment.
 //!
-//! Promises of `cluster-tests/README.md` that this crate keeps: an acknowledged entry is on disk on a majority (I3), a minority passes no barrier (I18), a
+//! Invariants of `docs/guarantees.md` that this crate keeps: an acknowledged entry is on disk on a majority (I3), a minority passes no barrier (I18), a
 //! dead leader is replaced at once (I20), every replica gets the same entries (I21), and old entries are purged (I23).
 
 #![warn(missing_docs)]

@@ -3,7 +3,7 @@
 //!
 //! This crate writes, syncs and reads the files. Its user decides what the frames mean.
 //!
-//! Promise of `cluster-tests/README.md` that this crate keeps: a frame that was synced is read back, or its damage is named (I3).
+//! Invariant of `docs/guarantees.md` that this crate keeps: a frame that was synced is read back, or its damage is named (I3).
 
 pub mod error;
 pub mod frame;

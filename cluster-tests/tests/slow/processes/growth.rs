@@ -1,4 +1,4 @@
-//! A cluster grows from one node to three and shrinks again, with the commands of the README, while a client chats.
+//! A cluster grows from one node to three and shrinks again, with the commands of the manual, while a client chats.
 
 use std::time::Duration;
 

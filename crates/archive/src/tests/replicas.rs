@@ -184,7 +184,7 @@ fn nothing_is_appended_while_a_segment_is_half_in_its_place() {
     let obstacle = segment_path(dir.path(), &archive.segments()[0]).with_extension(names::OLD);
     fs::create_dir(&obstacle).unwrap();
     archive.adopt_segment(&info.name, &file).unwrap_err();
-    assert!(archive.append(&record(30)).unwrap_err().to_string().contains("when the archive is opened again"));
+    assert!(archive.append(&record(30)).unwrap_err().to_string().contains("when the archive is next opened"));
     archive.sync().unwrap_err();
     fs::remove_dir(obstacle).unwrap();
     assert_eq!(content(&open(dir.path())).unwrap()[2..], records(30)[13..]);

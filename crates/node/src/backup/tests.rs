@@ -73,7 +73,7 @@ fn every_flipped_bit_and_every_cut_is_found() {
     }
     let mut longer = whole.clone();
     longer.push(0);
-    assert_eq!(said(&longer), "is damaged in its end: something follows. Use another backup");
+    assert_eq!(said(&longer), "is damaged in its end: unexpected data follows the end marker. Use another backup");
 }
 
 fn said(bytes: &[u8]) -> String {
@@ -93,7 +93,7 @@ fn faults_are_named_with_their_place() {
     assert!(said(&newer).starts_with("was created by Conclave 9.8.7, but this is Conclave "), "{}", said(&newer));
     let mut told = Vec::new();
     Writer::begin(&mut told, &head()).unwrap().fail("nobody leads shard 1".to_owned()).unwrap();
-    assert_eq!(said(&told), "is not complete: nobody leads shard 1");
+    assert_eq!(said(&told), "is incomplete: nobody leads shard 1");
 }
 
 #[test]

@@ -445,7 +445,7 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
         room_creation = "admins"
         `room_creation` cannot be "nobody"; it takes "anyone" or "admins"
         contacts = "abuse=mailto:a@h abuse=xmpp:a@h support=https://h/?a=b"
-        `contacts` cannot be ["a@h"] ("a@h" has no =); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support
+        `contacts` cannot be ["a@h"] ("a@h" is not of the form purpose=URI); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support
         contacts = ""
         web_chat = "https://h/#{room}"
         `web_chat` cannot be "https://h/"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}"

@@ -19,7 +19,7 @@ use crate::serving::{Serving, WITHOUT_TLS};
 const END_MAX: Duration = Duration::from_secs(4);
 
 const SHUTDOWN: &str = "<stream:error><system-shutdown xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>\
-    <text xmlns='urn:ietf:params:xml:ns:xmpp-streams' xml:lang='en'>the server stops</text></stream:error></stream:stream>";
+    <text xmlns='urn:ietf:params:xml:ns:xmpp-streams' xml:lang='en'>the server is shutting down</text></stream:error></stream:stream>";
 
 /// Ten megabytes. That is more than the system buffers for a client that does not read, and fewer stanzas than a session may send
 /// at once.

@@ -7,24 +7,17 @@ mod running;
 #[path = "../common/serving.rs"]
 mod serving;
 
-mod accounts;
 mod administering;
 mod api;
-mod archive;
-mod backup;
-mod certificate;
 mod demo;
 mod destroying;
 mod dev;
 mod ending;
-mod hostile;
 mod monitoring;
 mod proxy_protocol;
 mod resuming;
-mod rolling;
 mod scenarios;
 mod serve;
 mod tls;
 mod upkeep;
-mod watching;
 mod web_socket;

@@ -1,4 +1,4 @@
-//! What `deploy/monitoring` and `deploy/EVENTS.md` say is true of the program.
+//! What `deploy/monitoring` and `docs/events.md` say is true of the program.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::read_to_string;
@@ -160,7 +160,7 @@ fn listed(events: &str, heading: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_list_of_events_is_that_of_the_program() {
-    let events = read_to_string(project().join("deploy/EVENTS.md")).unwrap();
+    let events = read_to_string(project().join("docs/events.md")).unwrap();
     let mut all = Vec::new();
     for folder in std::fs::read_dir(project().join("crates")).unwrap().map(|folder| folder.unwrap().path().join("src")) {
         if folder.exists() {

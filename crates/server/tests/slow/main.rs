@@ -7,4 +7,11 @@ mod running;
 #[path = "../common/serving.rs"]
 mod serving;
 
+mod accounts;
+mod archive;
+mod backup;
+mod certificate;
+mod hostile;
 mod released;
+mod rolling;
+mod watching;

@@ -7,7 +7,7 @@ use conclave_xmpp::BareJid;
 use super::{Decoded, lacks, proto};
 
 /// This function does not need to know the feature level. Below the level of a field, rooms have its default, so that default must
-/// be a value that is not written. `tests/levels.rs` finds a field that is written too early.
+/// be a value that is not written. The test `levels` finds a field that is written too early.
 pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
     let allow_pm = match config.allow_pm {
         AllowPm::Anyone => proto::AllowPm::Anyone,
