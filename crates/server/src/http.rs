@@ -4,44 +4,23 @@
 //! the monitoring reaches.
 
 mod board;
+pub(crate) mod listener;
 mod page;
 #[cfg(test)]
 mod tests;
 
-use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use conclave_node::metrics::{Format, Metrics};
-use conclave_streams::places::Places;
 use http_body_util::Full;
-use hyper::body::Incoming;
 use hyper::header::{ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Method, Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::time::timeout;
+use hyper::http::request::Parts;
+use hyper::{Method, Response, StatusCode};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use tracing::{debug, warn};
 
 pub use board::{Board, Looking, View};
-
-/// How many connections are served at one time, and how many from one address: a program that keeps them open must not hide the
-/// node from probes. Further ones are closed. Few programs watch a node.
-const CONNECTIONS_MAX: usize = 64;
-const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
-
-/// How long a connection may take for its request and the answer together.
-const CONNECTION_MAX: Duration = Duration::from_secs(5);
-
-/// The most bytes of a request's head. It has one line, and what a client adds by itself.
-const HEAD_BYTES_MAX: usize = 8 * 1024;
-
-/// The most header fields of a request.
-const HEADERS_MAX: usize = 32;
 
 /// All that can be asked for.
 const PATHS: [&str; 6] = ["/", "/status.json", "/can-stop", "/metrics", "/healthz", "/readyz"];
@@ -63,40 +42,16 @@ pub struct Answers {
 
 /// Answers until the node ends.
 pub async fn serve(listener: TcpListener, answers: Arc<Answers>, shutdown: CancellationToken) {
-    let places = Places::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
-    loop {
-        let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await else { return };
-        match accepted {
-            Ok((stream, from)) => {
-                let Ok(place) = places.take().and_then(|place| places.take_for(place, from.ip())) else {
-                    debug!(%from, "too many connections for metrics and health; this one is closed");
-                    continue;
-                };
-                let (answers, shutdown) = (answers.clone(), shutdown.clone());
-                tokio::spawn(async move {
-                    let _ = shutdown.run_until_cancelled(timeout(CONNECTION_MAX, converse(stream, &answers))).await;
-                    drop(place);
-                });
-            }
-            Err(cause) => {
-                warn!("could not accept a connection for metrics and health: {cause}; trying again");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
+    listener::serve(listener, answers, shutdown).await;
 }
 
-async fn converse(stream: TcpStream, answers: &Answers) {
-    let service = service_fn(|request: Request<Incoming>| async move {
-        let accept = request.headers().get_all(ACCEPT).iter();
+impl listener::Routes for Answers {
+    const PURPOSE: &'static str = "metrics and health";
+
+    async fn respond(&self, request: &Parts) -> Response<Full<Bytes>> {
+        let accept = request.headers.get_all(ACCEPT).iter();
         let format = Format::wanted(accept.filter_map(|value| value.to_str().ok()));
-        Ok::<_, Infallible>(answers.to(request.method(), request.uri().path(), format).await)
-    });
-    let mut http = http1::Builder::new();
-    http.keep_alive(false).half_close(true).max_buf_size(HEAD_BYTES_MAX).max_headers(HEADERS_MAX);
-    http.timer(TokioTimer::new()).header_read_timeout(CONNECTION_MAX);
-    if let Err(cause) = http.serve_connection(TokioIo::new(stream), service).await {
-        debug!("a connection for metrics and health broke: {cause}");
+        self.to(&request.method, request.uri.path(), format).await
     }
 }
 
@@ -128,11 +83,11 @@ fn checked(outcome: Result<String, String>, otherwise: StatusCode) -> Response<F
     }
 }
 
-fn text(status: StatusCode, text: String) -> Response<Full<Bytes>> {
+pub(crate) fn text(status: StatusCode, text: String) -> Response<Full<Bytes>> {
     answer(status, "text/plain; charset=utf-8", text)
 }
 
-fn answer(status: StatusCode, kind: &'static str, text: impl Into<Bytes>) -> Response<Full<Bytes>> {
+pub(crate) fn answer(status: StatusCode, kind: &'static str, text: impl Into<Bytes>) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(text.into()));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
