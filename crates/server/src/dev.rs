@@ -1,14 +1,17 @@
-//! `conclave dev`: a cluster on this machine for trials and tests. Each node is a process of its own, as in a real cluster.
+//! `conclave dev`: a local cluster for trials and tests. Each node is a separate process, as in production.
 
 mod certificates;
+mod error;
 mod greeting;
 pub(crate) mod members;
 mod node;
 mod nodes_json;
+mod page;
 mod ports;
+mod probe;
 mod serving;
+mod supervisor;
 
-use std::fmt;
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -19,162 +22,130 @@ use conclave_node::settings::variable_of;
 use futures_util::future::{join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::admin::client::ClientError;
 use crate::args::Dev;
-use crate::complaint::complain;
 use crate::run::Signals;
-use node::Node;
+use members::Place;
+use node::{Launcher, Node};
+use page::Page;
+use supervisor::Supervisor;
 
+pub use error::DevError;
 pub use nodes_json::Line;
 
 const DOMAIN: &str = "localhost";
 const SERVICE_DOMAIN: &str = "conference.localhost";
 
-/// Accounts that are always there. The last one is an admin of the service.
+/// The room that the page uses and the greeting suggests.
+const ROOM: &str = "garden";
+
+/// The accounts that every start creates. The last one is a service admin.
 const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", ADMIN];
 const ADMIN: &str = "admin";
 const PASSWORD: &str = "password";
 
-/// Running nodes. They end when this is dropped.
+/// The default log filter of the nodes. It omits what `conclave dev` reports itself, and warnings that do not apply to a cluster
+/// on one machine.
+const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,conclave_server::cluster=error,conclave_server::open_files=error";
+
+/// The log filter for [`Dev::quiet`].
+const LOG_QUIET: &str = "error";
+
+/// The nodes of a local cluster. Dropping this kills their processes.
 pub struct Nodes {
     dir: PathBuf,
+    launcher: Launcher,
+    places: Vec<Place>,
+    /// The child processes that have not exited.
     running: Vec<Node>,
     lines: Vec<Line>,
     _lock: File,
 }
 
-/// Why `conclave dev` did not start, or has ended.
-#[derive(Debug)]
-pub enum DevError {
-    /// Another `conclave dev` uses the directory.
-    Held(PathBuf),
-    /// The directory has a cluster of another size.
-    OtherSize {
-        dir: PathBuf,
-        /// How many nodes the cluster has.
-        has: usize,
-        /// How many nodes were asked for.
-        asked: usize,
-    },
-    /// Ports are taken.
-    Ports {
-        refused: Vec<ports::Refused>,
-        /// Whether the nodes of the directory have run before.
-        has_run: bool,
-    },
-    /// A file cannot be written or read.
-    File(PathBuf, io::Error),
-    /// The certificates cannot be made.
-    Certificates(rcgen::Error),
-    /// The nodes cannot be made one cluster.
-    Members(String),
-    /// A node cannot be started or told to end.
-    Process(io::Error),
-    /// A node was not ready in time.
-    Late(usize),
-    /// The nodes serve, but the cluster is not complete. The text says what was still missing.
-    Incomplete(String),
-    /// A node ended by itself.
-    Ended(usize, std::process::ExitStatus),
-    /// A node does not answer.
-    Admin(ClientError),
-    /// A node refuses to make an account.
-    Account(String),
-}
-
-/// What the nodes log by default. It leaves out what this program says itself, and what goes without saying when all nodes are on
-/// one machine.
-const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,conclave_server::cluster=error,conclave_server::open_files=error";
-
-/// What the nodes log if only errors are wanted.
-const LOG_QUIET: &str = "error";
-
-/// Runs the nodes until SIGTERM or SIGINT. If all nodes end by themselves, that is an error. No node is started again. `log` is
-/// what the nodes log.
+/// Runs the nodes and serves the page until SIGTERM or SIGINT. `log` is the log filter of the nodes.
+///
+/// No node restarts automatically. Returns an error when the last node exits, unless the page killed it.
 pub async fn run(dev: Dev, log: Option<String>) -> Result<(), DevError> {
     let signals = Signals::new().map_err(DevError::Process)?;
     let mut signalled = pin!(signals.wait());
     let mut nodes = tokio::select! {
-        // Dropping the unfinished start ends the nodes that it has started.
+        // Dropping the unfinished start kills the nodes that it has spawned.
         _ = &mut signalled => return Ok(()),
         started = Nodes::start_logging(&dev, log.as_deref()) => started?,
     };
-    // If nobody reads standard output, the cluster serves all the same.
-    let _ = io::Write::write_all(&mut io::stdout(), greeting::of(&nodes.lines).as_bytes());
-    loop {
-        let ended = tokio::select! {
-            _ = &mut signalled => return nodes.end().await,
-            ended = nodes.ended() => ended,
-        };
-        if nodes.running.is_empty() {
-            nodes_json::remove(&nodes.dir)?;
-            return Err(ended);
-        }
-        complain(&format_args!("{ended}; {}", greeting::what_is_left(nodes.running.len(), nodes.lines.len())));
-        if let DevError::Ended(node, _) = ended {
-            complain(&greeting::to_restart(node, &nodes.dir));
-        }
-    }
+    let (supervisor, control) = Supervisor::new(&nodes);
+    let page = Page::start(dev.port, control).await.map_err(DevError::Page)?;
+    // The cluster keeps running if standard output is closed.
+    let _ = io::Write::write_all(&mut io::stdout(), greeting::of(&nodes.lines, page.url()).as_bytes());
+    let last_exit = tokio::select! {
+        _ = &mut signalled => None,
+        last_exit = supervisor.run(&mut nodes) => Some(last_exit),
+    };
+    drop(page);
+    nodes.end().await?;
+    last_exit.map_or(Ok(()), Err)
 }
 
 impl Nodes {
-    /// Starts the nodes. Returns when all of them serve, and every shard has a leader and its replicas.
+    /// Starts the nodes. Returns when all are ready and every shard has a leader and its replicas.
     pub async fn start(dev: &Dev) -> Result<Nodes, DevError> {
         Nodes::start_logging(dev, None).await
     }
 
     async fn start_logging(dev: &Dev, log: Option<&str>) -> Result<Nodes, DevError> {
-        make_directory(&dev.dir)?;
+        create_directory(&dev.dir)?;
         let dir = std::path::absolute(&dev.dir).map_err(|cause| DevError::File(dev.dir.clone(), cause))?;
         let lock = lock(&dir)?;
-        // A program may wait for this file, and must not find the one of an earlier start.
+        // Other programs wait for this file, and must not find a stale one.
         nodes_json::remove(&dir)?;
         let certificates = certificates::prepare(&dir)?;
         let places = members::places(&dir, dev, ports::check)?;
         members::prepare(&places)?;
         let usual = if dev.quiet { LOG_QUIET } else { LOG };
-        // The nodes inherit the environment, and with it the variable of the log.
-        let log = log.or_else(|| std::env::var_os(variable_of("log")).is_none().then_some(usual));
-        let started = places.iter().map(|place| Node::start(place, dev, &certificates, log));
-        let mut running = started.collect::<Result<Vec<Node>, DevError>>()?;
-        // Wait for all nodes together, because none of them serves before a majority runs.
+        // The nodes inherit `CONCLAVE_LOG`, which the default must not override.
+        let launcher = Launcher::new(log.or_else(|| std::env::var_os(variable_of("log")).is_none().then_some(usual)))?;
+        places.iter().try_for_each(|place| node::write_settings(place, dev, &certificates))?;
+        let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
+        // Wait for all nodes together, because none is ready before a majority runs.
         let statuses = try_join_all(running.iter_mut().map(Node::ready)).await?;
         serving::prepare_accounts(&places, dev).await?;
         serving::complete(&places, &statuses).await?;
         let lines: Vec<Line> = places.iter().zip(&statuses).map(|(place, status)| Line::of(place, status)).collect();
         nodes_json::write(&dir, &lines)?;
-        Ok(Nodes { dir, running, lines, _lock: lock })
+        Ok(Nodes { dir, launcher, places, running, lines, _lock: lock })
     }
 
-    /// Where the nodes are. A node that has ended is still in the list.
+    /// The addresses of the nodes, including those that have exited.
     pub fn lines(&self) -> &[Line] {
         &self.lines
     }
 
-    /// Waits until a node ends by itself, and forgets it.
+    /// Waits until a child process exits, and reaps it.
     pub async fn ended(&mut self) -> DevError {
+        self.next_exit().await.1
+    }
+
+    /// Like [`Nodes::ended`], with the number of the node. Cancel-safe.
+    async fn next_exit(&mut self) -> (usize, DevError) {
         if self.running.is_empty() {
             return std::future::pending().await;
         }
-        let (ended, at, _) = select_all(self.running.iter_mut().map(|node| Box::pin(node.ended()))).await;
-        self.running.remove(at);
-        ended
+        let (exit, at, _) = select_all(self.running.iter_mut().map(|node| Box::pin(node.exited()))).await;
+        (self.running.remove(at).number, exit)
     }
 
-    /// Ends all nodes.
+    /// Stops all child processes.
     pub async fn end(self) -> Result<(), DevError> {
         nodes_json::remove(&self.dir)?;
-        join_all(self.running.into_iter().map(Node::end)).await.into_iter().collect()
+        join_all(self.running.into_iter().map(Node::stop)).await.into_iter().collect()
     }
 }
 
-fn make_directory(path: &Path) -> Result<(), DevError> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
-    made.map_err(|cause| DevError::File(path.to_owned(), cause))
+fn create_directory(path: &Path) -> Result<(), DevError> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
+    created.map_err(|cause| DevError::File(path.to_owned(), cause))
 }
 
-/// Locks the directory, because two commands at once would overwrite each other's files. The system unlocks it when the process
-/// ends in any way.
+/// Locks the directory, because two commands would overwrite each other's files. The kernel releases the lock even after a crash.
 fn lock(dir: &Path) -> Result<File, DevError> {
     let path = dir.join("lock");
     let opened = OpenOptions::new().write(true).create(true).truncate(false).open(&path);
@@ -190,38 +161,3 @@ fn write_file(path: &Path, text: &str, mode: u32) -> Result<(), DevError> {
     let written = opened.and_then(|mut file| io::Write::write_all(&mut file, text.as_bytes()));
     written.map_err(|cause| DevError::File(path.to_owned(), cause))
 }
-
-impl fmt::Display for DevError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DevError::OtherSize { dir, has, asked } => write!(
-                f,
-                "{} has a cluster of {has}, and {asked} are asked for; say --nodes {has}, or choose another directory with --dir",
-                dir.display()
-            ),
-            DevError::Ports { refused, has_run } => ports::explain(refused, *has_run, f),
-            DevError::Members(text) => write!(f, "the nodes cannot be made one cluster: {text}"),
-            DevError::Incomplete(text) => {
-                write!(f, "the cluster is not complete after {} seconds: {text}", serving::COMPLETE_MAX.as_secs())
-            }
-            DevError::Held(path) => {
-                write!(
-                    f,
-                    "{} is in use by another `conclave dev`; end that, or choose another directory with --dir",
-                    path.display()
-                )
-            }
-            DevError::File(path, cause) => write!(f, "{}: {cause}; choose another directory with --dir", path.display()),
-            DevError::Certificates(cause) => write!(f, "the certificates cannot be made: {cause}"),
-            DevError::Process(cause) => write!(f, "a node's process cannot be started or ended: {cause}"),
-            DevError::Late(number) => write!(f, "node {number} is not ready after {} seconds", node::READY_MAX.as_secs()),
-            DevError::Ended(number, status) if status.code().is_none() => write!(f, "node {number} was killed ({status})"),
-            DevError::Ended(number, status) if status.success() => write!(f, "node {number} was told to end, and has ended"),
-            DevError::Ended(number, status) => write!(f, "node {number} has ended ({status}); it has said why above"),
-            DevError::Admin(cause) => cause.fmt(f),
-            DevError::Account(text) => write!(f, "an account cannot be made: {text}"),
-        }
-    }
-}
-
-impl std::error::Error for DevError {}

@@ -1,4 +1,4 @@
-//! A certificate authority for `conclave dev`, and a certificate for its nodes.
+//! A CA for `conclave dev`, and a certificate for its nodes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,28 +21,27 @@ use super::{DOMAIN, DevError, SERVICE_DOMAIN, write_file};
 /// All names by which a client may reach a node.
 const NAMES: [&str; 4] = [DOMAIN, SERVICE_DOMAIN, "127.0.0.1", "::1"];
 
-/// How long a certificate holds. Some clients refuse more than 825 days.
+/// The validity period. Some clients reject more than 825 days.
 const LIFETIME: Duration = Duration::from_secs(820 * 24 * 3600);
 
-/// Certificates that end within this time are replaced.
+/// Certificates that expire within this time are replaced.
 const LEFT_MIN: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// Certificates hold from this long before they are made, because clocks differ.
-const EARLIER: Duration = Duration::from_secs(24 * 3600);
+/// Certificates are backdated by this much, to allow for clock skew.
+const BACKDATE: Duration = Duration::from_secs(24 * 3600);
 
-/// Makes the certificates, unless those of an earlier start still hold. So a client that was told to trust the authority need not
-/// be told again.
+/// Creates the certificates, unless those of an earlier start are still valid. Clients that trust the CA then keep working.
 pub(super) fn prepare(dir: &Path) -> Result<CertificateFiles, DevError> {
     let files = CertificateFiles { certificate: dir.join("cert.pem"), key: dir.join("key.pem") };
     let authority = dir.join("ca.pem");
-    if !hold(&authority, &files) {
-        make(&authority, &dir.join("ca-key.pem"), &files)?;
+    if !are_valid(&authority, &files) {
+        create(&authority, &dir.join("ca-key.pem"), &files)?;
     }
     Ok(files)
 }
 
-/// Whether a client that trusts the authority would accept the node under each of its names, also after [`LEFT_MIN`].
-fn hold(authority: &Path, files: &CertificateFiles) -> bool {
+/// Whether a client that trusts the CA would accept the node under each of its names, even after [`LEFT_MIN`].
+fn are_valid(authority: &Path, files: &CertificateFiles) -> bool {
     let checked = || -> Option<()> {
         Tls::load(files).ok()?;
         let mut roots = RootCertStore::empty();
@@ -59,7 +58,7 @@ fn hold(authority: &Path, files: &CertificateFiles) -> bool {
     checked().is_some()
 }
 
-fn make(authority: &Path, authority_key: &Path, files: &CertificateFiles) -> Result<(), DevError> {
+fn create(authority: &Path, authority_key: &Path, files: &CertificateFiles) -> Result<(), DevError> {
     let (authority_pem, issuer) = new_authority().map_err(DevError::Certificates)?;
     let key = KeyPair::generate().map_err(DevError::Certificates)?;
     let leaf = leaf_params().and_then(|params| params.signed_by(&key, &issuer)).map_err(DevError::Certificates)?;
@@ -97,7 +96,7 @@ fn leaf_params() -> Result<CertificateParams, rcgen::Error> {
 
 fn lasting(mut params: CertificateParams) -> CertificateParams {
     let now = SystemTime::now();
-    params.not_before = (now - EARLIER).into();
+    params.not_before = (now - BACKDATE).into();
     params.not_after = (now + LIFETIME).into();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params
@@ -108,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn certificates_are_kept_while_they_hold_and_made_anew_when_not() {
+    fn certificates_are_kept_while_valid_and_replaced_otherwise() {
         let directory = tempfile::tempdir().unwrap();
         let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
         let files = prepare(directory.path()).unwrap();
@@ -117,17 +116,17 @@ mod tests {
         prepare(directory.path()).unwrap();
         assert_eq!((read("ca.pem"), read("cert.pem")), (authority.clone(), leaf.clone()));
 
-        // A certificate of another authority does not hold.
+        // A certificate from another CA is invalid.
         std::fs::write(directory.path().join("ca.pem"), new_authority().unwrap().0).unwrap();
         prepare(directory.path()).unwrap();
         assert_ne!(read("cert.pem"), leaf);
         std::fs::write(&files.key, "").unwrap();
         prepare(directory.path()).unwrap();
-        assert!(hold(&directory.path().join("ca.pem"), &files));
+        assert!(are_valid(&directory.path().join("ca.pem"), &files));
     }
 
     #[test]
-    fn a_certificate_that_ends_soon_does_not_hold() {
+    fn a_certificate_that_expires_soon_is_invalid() {
         let directory = tempfile::tempdir().unwrap();
         let files = prepare(directory.path()).unwrap();
         let (authority, issuer) = new_authority().unwrap();
@@ -137,6 +136,6 @@ mod tests {
         std::fs::write(directory.path().join("ca.pem"), authority).unwrap();
         std::fs::write(&files.certificate, params.signed_by(&key, &issuer).unwrap().pem()).unwrap();
         std::fs::write(&files.key, key.serialize_pem()).unwrap();
-        assert!(!hold(&directory.path().join("ca.pem"), &files));
+        assert!(!are_valid(&directory.path().join("ca.pem"), &files));
     }
 }

@@ -10,13 +10,14 @@ use conclave_node::membership;
 use super::DevError;
 use crate::args::Dev;
 
-/// How much higher than the first port the others are. Between them is room for the ports of all nodes.
-const TLS_BEHIND: u16 = 100;
-const HTTP_BEHIND: u16 = 200;
-const PEER_BEHIND: u16 = 300;
-const WEBSOCKET_BEHIND: u16 = 400;
+/// The offsets from `--port` of each kind of port. The gaps leave room for all nodes.
+const TLS_OFFSET: u16 = 100;
+const HTTP_OFFSET: u16 = 200;
+const PEER_OFFSET: u16 = 300;
+const WEBSOCKET_OFFSET: u16 = 400;
+pub(super) const PAGE_OFFSET: u16 = 500;
 
-/// The file with the addresses at which the nodes of a directory find each other.
+/// The file that stores the peer addresses of the nodes.
 const PEERS: &str = "peers.json";
 
 /// The directory and the ports of one node. If a port is 0, the system chooses it.
@@ -32,7 +33,14 @@ pub(super) struct Place {
     pub peer: SocketAddr,
 }
 
-/// Places for all nodes. Nodes of an earlier start keep the addresses at which they find each other.
+impl Place {
+    /// The path of the node's configuration file.
+    pub(super) fn settings(&self) -> PathBuf {
+        self.dir.join("conclave.toml")
+    }
+}
+
+/// Assigns directories and ports to all nodes. The nodes of an existing cluster keep their peer addresses.
 pub(super) fn places(
     dir: &Path,
     dev: &Dev,
@@ -43,33 +51,32 @@ pub(super) fn places(
         Some(peers) => peers.clone(),
         None => new_peers(dev).map_err(DevError::Process)?,
     };
-    let port = |number: u16, behind: u16| if dev.port == 0 { 0 } else { dev.port + behind + number - 1 };
+    let port = |number: u16, offset: u16| if dev.port == 0 { 0 } else { dev.port + offset + number - 1 };
     let place = |(number, peer): (u16, SocketAddr)| Place {
         number: number.into(),
         dir: dir.join(format!("node{number}")),
         c2s: port(number, 0),
-        c2s_tls: port(number, TLS_BEHIND),
-        websocket: port(number, WEBSOCKET_BEHIND),
-        http: port(number, HTTP_BEHIND),
+        c2s_tls: port(number, TLS_OFFSET),
+        websocket: port(number, WEBSOCKET_OFFSET),
+        http: port(number, HTTP_OFFSET),
         peer,
     };
     let places: Vec<Place> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
     check(&places, known.is_some())?;
     if known.is_none() {
-        // Only after the check: if it fails, the user chooses other ports, and with them other addresses at which the nodes find
-        // each other.
+        // Only after the check: if it fails, the user retries with other ports, which changes the peer addresses.
         store_peers(dir, &peers)?;
     }
     Ok(places)
 }
 
-/// Gives each node that has none an identity, as members of one cluster.
+/// Creates an identity in one common cluster for each node that lacks one.
 pub(super) fn prepare(places: &[Place]) -> Result<(), DevError> {
     let dirs: Vec<_> = places.iter().map(|place| (place.dir.clone(), place.peer.to_string())).collect();
     membership::prepare(&dirs, None).map_err(|error| DevError::Members(error.to_string()))
 }
 
-/// Reads the addresses that an earlier start has stored.
+/// Reads the peer addresses that an earlier start stored.
 fn known_peers(dir: &Path, dev: &Dev) -> Result<Option<Vec<SocketAddr>>, DevError> {
     let path = dir.join(PEERS);
     let text = match std::fs::read(&path) {
@@ -88,10 +95,10 @@ fn store_peers(dir: &Path, peers: &[SocketAddr]) -> Result<(), DevError> {
     super::write_file(&path, &(text + "\n"), 0o644)
 }
 
-/// Ports above those for clients, or any free ones. All are held until the last one is found, so that they differ.
+/// Chooses peer addresses. Free ports stay bound until the last one is found, so that they differ.
 fn new_peers(dev: &Dev) -> io::Result<Vec<SocketAddr>> {
     if dev.port != 0 {
-        let port = |number: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, dev.port + PEER_BEHIND + number - 1));
+        let port = |number: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, dev.port + PEER_OFFSET + number - 1));
         return Ok((1..=dev.nodes).map(port).collect());
     }
     let host = own_host();
@@ -143,7 +150,7 @@ mod tests {
         assert_eq!((peers.len(), peers.contains(&0)), (3, false));
         let refused = places(dir.path(), &dev("--nodes 2 --port 0"), |_, _| Ok(())).unwrap_err().to_string();
         assert!(
-            refused.ends_with("has a cluster of 3, and 2 are asked for; say --nodes 3, or choose another directory with --dir")
+            refused.ends_with("holds a 3-node cluster, but --nodes is 2; pass --nodes 3, or choose another directory with --dir")
         );
     }
 

@@ -10,32 +10,38 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
 use super::members::Place;
-use super::{ADMIN, DOMAIN, DevError, SERVICE_DOMAIN, make_directory, serving, write_file};
+use super::{ADMIN, DOMAIN, DevError, SERVICE_DOMAIN, create_directory, probe, write_file};
 use crate::admin::Status;
 use crate::args::Dev;
 
-/// How long a node may take to start.
+/// The timeout for a node's first start.
 pub(super) const READY_MAX: Duration = Duration::from_secs(30);
 
-/// How long a node may take to end before it is killed. It first hands over what it leads, and ends its streams.
-const END_MAX: Duration = Duration::from_secs(8);
+/// How long a node may take to stop before it is killed. It first transfers its leaderships and closes its streams.
+const STOP_MAX: Duration = Duration::from_secs(8);
 
-/// The pause before a starting node is asked again.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+/// How often a starting node is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Spawns nodes, at the first start and at restarts alike.
+pub(super) struct Launcher {
+    /// Resolved once: after a rebuild, Linux reports the path of the running executable as deleted.
+    pub program: PathBuf,
+    log: Option<String>,
+}
 
 /// A node and its process.
 ///
-/// The process has one end of a pipe as its standard input. It ends when the other end is closed, which also happens when this
-/// program is killed.
+/// The process reads a pipe as its standard input and stops when the pipe closes. So it also stops if `conclave dev` is killed.
 pub(super) struct Node {
     pub number: usize,
     dir: PathBuf,
     process: Child,
-    /// This program's end of the pipe. `Child` must not have it, because it closes the pipe when it waits.
+    /// The write end of the pipe. `Child` must not own it, because `Child::wait` closes it.
     pipe: Option<ChildStdin>,
 }
 
-/// Settings of a node that only this program may set.
+/// The settings that environment variables must not override.
 const OURS: [&str; 13] = [
     "config",
     "domain",
@@ -52,72 +58,87 @@ const OURS: [&str; 13] = [
     "admins",
 ];
 
-impl Node {
-    /// Writes the settings of a node and starts it.
-    pub(super) fn start(place: &Place, dev: &Dev, certificates: &CertificateFiles, log: Option<&str>) -> Result<Node, DevError> {
-        let dir = place.dir.clone();
-        make_directory(&dir)?;
-        let settings = dir.join("conclave.toml");
-        write_file(&settings, &settings_text(place, dev, certificates), 0o600)?;
-        let program = std::env::current_exe().map_err(DevError::Process)?;
-        let mut command = Command::new(program);
-        command.arg("serve").arg("--config").arg(settings).arg("--end-with-stdin");
-        // If this program is a service itself, its manager is not that of the nodes.
+impl Launcher {
+    pub(super) fn new(log: Option<&str>) -> Result<Launcher, DevError> {
+        Ok(Launcher { program: std::env::current_exe().map_err(DevError::Process)?, log: log.map(str::to_owned) })
+    }
+
+    /// Spawns a node with the file that [`write_settings`] wrote.
+    pub(super) fn spawn(&self, place: &Place) -> Result<Node, DevError> {
+        let mut command = Command::new(&self.program);
+        command.arg("serve").arg("--config").arg(place.settings()).arg("--end-with-stdin");
+        // If `conclave dev` runs as a service, the nodes must not notify its service manager.
         command.env_remove("NOTIFY_SOCKET");
         command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
-        // In a group of its own the process does not get Ctrl-C from the terminal. This program ends it instead.
+        // In its own process group the node does not get Ctrl-C from the terminal. `conclave dev` stops it instead.
         command.process_group(0);
-        // The environment can change other settings, but not these.
         for key in OURS {
             command.env_remove(variable_of(key));
         }
-        if let Some(log) = log {
+        if let Some(log) = &self.log {
             command.env(variable_of("log"), log);
         }
         let mut process = command.spawn().map_err(DevError::Process)?;
         let pipe = process.stdin.take();
-        Ok(Node { number: place.number, dir, process, pipe })
+        Ok(Node { number: place.number, dir: place.dir.clone(), process, pipe })
+    }
+}
+
+impl Node {
+    /// The process id, until the process is reaped.
+    pub(super) fn pid(&self) -> Option<u32> {
+        self.process.id()
     }
 
-    /// Waits until the node is a member of its cluster and answers. Returns where it listens.
+    /// Waits until the node has joined its cluster and responds. Returns its addresses.
     pub(super) async fn ready(&mut self) -> Result<Status, DevError> {
-        let (dir, process) = (self.dir.clone(), self.process.id());
-        let answers = async {
+        let (dir, pid) = (self.dir.clone(), self.pid());
+        let responds = async {
             loop {
-                let dir = dir.clone();
-                match serving::blocking(move || serving::status(&dir)).await {
-                    Ok(status) if Some(status.pid) == process => return status,
-                    // The node does not answer yet, or the socket of an earlier process is still there.
-                    Ok(_) | Err(_) => sleep(LOOK_AGAIN).await,
+                match probe::status(&dir).await {
+                    Ok(status) if Some(status.pid) == pid => return status,
+                    // The node does not listen yet, or an earlier process still owns the socket.
+                    Ok(_) | Err(_) => sleep(POLL_INTERVAL).await,
                 }
             }
         };
         tokio::select! {
-            status = timeout(READY_MAX, answers) => status.map_err(|_| DevError::Late(self.number)),
+            status = timeout(READY_MAX, responds) => status.map_err(|_| DevError::Late(self.number)),
             status = self.process.wait() => Err(DevError::Ended(self.number, status.map_err(DevError::Process)?)),
         }
     }
 
-    /// Waits until the node ends by itself.
-    pub(super) async fn ended(&mut self) -> DevError {
+    /// Waits until the process exits.
+    pub(super) async fn exited(&mut self) -> DevError {
         match self.process.wait().await {
             Ok(status) => DevError::Ended(self.number, status),
             Err(cause) => DevError::Process(cause),
         }
     }
 
-    /// Lets the node end, and kills it if that takes too long.
-    pub(super) async fn end(mut self) -> Result<(), DevError> {
+    /// Stops the node gracefully, and kills it after a timeout.
+    pub(super) async fn stop(mut self) -> Result<(), DevError> {
         drop(self.pipe.take());
-        match timeout(END_MAX, self.process.wait()).await {
-            Ok(ended) => ended.map(|_| ()).map_err(DevError::Process),
-            Err(_) => self.process.kill().await.map_err(DevError::Process),
+        match timeout(STOP_MAX, self.process.wait()).await {
+            Ok(exited) => exited.map(|_| ()).map_err(DevError::Process),
+            Err(_) => self.kill().await,
         }
+    }
+
+    /// Sends SIGKILL and reaps the process.
+    pub(super) async fn kill(mut self) -> Result<(), DevError> {
+        self.process.kill().await.map_err(DevError::Process)
     }
 }
 
+/// Creates the directory of a node and writes its configuration file.
+pub(super) fn write_settings(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> Result<(), DevError> {
+    create_directory(&place.dir)?;
+    write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
+}
+
 fn settings_text(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> String {
-    // A JSON string is also a TOML string, unless it has control characters that only one of the two can write.
+    // A JSON string is also a TOML string, except for a few control characters.
     let text = |path: &Path| serde_json::Value::from(path.to_string_lossy().into_owned()).to_string();
     let mut settings = String::new();
     let mut set = |key: &str, value: String| {

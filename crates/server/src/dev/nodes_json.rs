@@ -1,4 +1,4 @@
-//! `nodes.json`: where the nodes are, for other tools.
+//! `nodes.json`: the process ids and addresses of the nodes, for other tools.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,17 +15,17 @@ use crate::admin::Status;
 pub struct Line {
     /// The number of the node.
     pub node: usize,
-    /// The id of its process.
+    /// The id of the last process that served as this node.
     pub pid: u32,
-    /// Where clients connect, with STARTTLS or in the clear.
+    /// The address for clients, with STARTTLS or in plaintext.
     pub c2s: Option<SocketAddr>,
-    /// Where clients connect with TLS from the first byte.
+    /// The address for clients with direct TLS.
     pub c2s_tls: Option<SocketAddr>,
-    /// Where metrics and health are.
+    /// The address for metrics and health checks.
     pub http: Option<SocketAddr>,
-    /// The URL for clients with WebSocket. The same port takes `wss`.
+    /// The URL for WebSocket clients. The same port accepts `wss`.
     pub websocket: Option<String>,
-    /// Where other nodes reach it.
+    /// The address for other nodes.
     pub peer: Option<SocketAddr>,
 }
 
@@ -44,7 +44,7 @@ impl Line {
     }
 }
 
-/// Writes the file in one step, so that a program never finds a part of it.
+/// Replaces the file atomically, so that a reader never sees a partial one.
 pub(super) fn write(dir: &Path, nodes: &[Line]) -> Result<(), DevError> {
     let (path, new) = (path(dir), dir.join("nodes.json.new"));
     let failed = |cause| DevError::File(path.clone(), cause);
@@ -54,7 +54,7 @@ pub(super) fn write(dir: &Path, nodes: &[Line]) -> Result<(), DevError> {
     std::fs::rename(&new, &path).map_err(failed)
 }
 
-/// Removes the file, if there is one.
+/// Removes the file, if it exists.
 pub(super) fn remove(dir: &Path) -> Result<(), DevError> {
     match std::fs::remove_file(path(dir)) {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(DevError::File(path(dir), cause)),

@@ -1,4 +1,4 @@
-//! Whether the ports of all nodes are free, before any of them starts.
+//! Checks that the ports of all nodes are free before any node starts.
 
 use std::fmt;
 use std::io;
@@ -7,10 +7,10 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use super::DevError;
 use super::members::Place;
 
-/// The purpose of the ports at which the nodes find each other.
+/// The purpose of a peer port, as the error names it.
 const PEERS: &str = "the other nodes";
 
-/// A port that cannot be used.
+/// A port that cannot be bound.
 #[derive(Debug)]
 pub struct Refused {
     address: SocketAddr,
@@ -19,8 +19,8 @@ pub struct Refused {
     cause: io::Error,
 }
 
-/// Tries all ports, so that the error names all that are taken. `has_run` says that the nodes know each other's addresses from an
-/// earlier start.
+/// Tries all ports, so that the error lists every one that is in use. `has_run` says that an earlier start has fixed the peer
+/// addresses.
 pub(super) fn check(places: &[Place], has_run: bool) -> Result<(), DevError> {
     let here = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let refused: Vec<Refused> = places
@@ -43,17 +43,17 @@ pub(super) fn check(places: &[Place], has_run: bool) -> Result<(), DevError> {
     if refused.is_empty() { Ok(()) } else { Err(DevError::Ports { refused, has_run }) }
 }
 
-/// Names the ports, and says what to do.
+/// Lists the ports and what the user can do.
 pub(super) fn explain(refused: &[Refused], has_run: bool, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    f.write_str("nothing was started, because these ports cannot be used:")?;
+    f.write_str("no node was started, because these ports cannot be bound:")?;
     for Refused { address, node, purpose, cause } in refused {
         write!(f, "\n  {address}, node {node} for {purpose}: {cause}")?;
     }
     f.write_str(
-        "\nEnd the programs that use them (`ss -ltnp` names them), or choose others: --port 6222, or --port 0 for free ones",
+        "\nStop the programs that use them (`ss -ltnp` lists them), or choose other ports: --port 6222, or --port 0 for free ones",
     )?;
     if has_run && refused.iter().any(|refused| refused.purpose == PEERS) {
-        f.write_str("; the nodes of this directory look for each other at their old ports, so add --dir with a new directory")?;
+        f.write_str("; an existing cluster keeps its peer ports, so also pass --dir with a new directory")?;
     }
     Ok(())
 }

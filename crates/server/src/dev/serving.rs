@@ -1,4 +1,4 @@
-//! Waits until a cluster has everything that a client may count on.
+//! Creates the accounts of a new cluster, and waits until the cluster is fully available.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -12,35 +12,27 @@ use crate::admin::cluster::ClusterStatus;
 use crate::admin::{Answer, Ask, Reason, Status};
 use crate::args::Dev;
 
-/// How long a cluster may take until it is complete.
+/// The timeout for a cluster to become fully available.
 pub(super) const COMPLETE_MAX: Duration = Duration::from_secs(30);
 
-/// The pause between two looks.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+/// How often the cluster is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long a node may take to say that it is ready.
+/// The timeout for `/readyz`.
 const READINESS_MAX: Duration = Duration::from_secs(2);
 
-/// How many replicas a shard has, if there are as many nodes.
+/// How many replicas a shard has, given enough nodes.
 const REPLICAS: usize = 3;
 
-/// Runs blocking calls to nodes on a thread of their own.
-pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+/// Runs blocking calls to nodes on a separate thread.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
         Ok(done) => done,
         Err(panicked) => std::panic::resume_unwind(panicked.into_panic()),
     }
 }
 
-/// Asks a node where it listens.
-pub(super) fn status(dir: &Path) -> Result<Status, DevError> {
-    match ask(dir, &Ask::Status)? {
-        Answer::Status(status) => Ok(status),
-        other => Err(DevError::Account(format!("the node answers {other:?}"))),
-    }
-}
-
-/// Makes the accounts that do not exist yet, through the first node.
+/// Creates the accounts that do not exist yet, through the first node.
 pub(super) async fn prepare_accounts(places: &[Place], dev: &Dev) -> Result<(), DevError> {
     let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(()) };
     let usual = ACCOUNTS.iter().map(|name| ((*name).to_owned(), PASSWORD.to_owned()));
@@ -49,15 +41,14 @@ pub(super) async fn prepare_accounts(places: &[Place], dev: &Dev) -> Result<(), 
     blocking(move || accounts.into_iter().try_for_each(|(name, password)| add(&dir, &name, &password, until))).await
 }
 
-/// Makes an account. A cluster that has just begun may have no leader yet, or lose its first one on a busy machine. Then this
-/// tries again until there is one.
+/// Creates an account. Retries while there is no leader: a new cluster may not have elected one yet, or lose it on a busy machine.
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
     loop {
         match ask(dir, &Ask::UserAdd { name: name.to_owned(), password: password.to_owned() })? {
             Answer::Done { .. } | Answer::Refused { reason: Reason::Exists, .. } => return Ok(()),
-            Answer::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => std::thread::sleep(LOOK_AGAIN),
+            Answer::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => std::thread::sleep(POLL_INTERVAL),
             Answer::Refused { text, .. } => return Err(DevError::Account(text)),
-            other => return Err(DevError::Account(format!("the node answers {other:?}"))),
+            other => return Err(DevError::Account(format!("unexpected response {other:?}"))),
         }
     }
 }
@@ -73,13 +64,13 @@ pub(super) async fn complete(places: &[Place], statuses: &[Status]) -> Result<()
             if start.elapsed() > COMPLETE_MAX {
                 return Err(DevError::Incomplete(missing));
             }
-            std::thread::sleep(LOOK_AGAIN);
+            std::thread::sleep(POLL_INTERVAL);
         }
     })
     .await
 }
 
-/// The first thing that is missing, in words.
+/// Describes the first condition that does not hold yet.
 fn missing(nodes: &[(Place, Option<SocketAddr>)]) -> Result<Option<String>, DevError> {
     let Some((first, _)) = nodes.first() else { return Ok(None) };
     let accounts = accounts(&first.dir)?;
@@ -88,21 +79,21 @@ fn missing(nodes: &[(Place, Option<SocketAddr>)]) -> Result<Option<String>, DevE
             return Ok(Some(format!("node {} is not ready: {reason}", place.number)));
         }
         if self::accounts(&place.dir)? != accounts {
-            return Ok(Some(format!("node {} does not know all accounts", place.number)));
+            return Ok(Some(format!("node {} has not replicated all accounts", place.number)));
         }
     }
     if nodes.len() == 1 {
-        // The node has said that it is ready, and needs no other.
+        // A single node that is ready has no replicas to wait for.
         return Ok(None);
     }
     match ask(&first.dir, &Ask::ClusterStatus)? {
         Answer::Cluster(status) => Ok(lacking(&status, nodes.len())),
         Answer::Refused { text, .. } => Ok(Some(text)),
-        other => Ok(Some(format!("node 1 answers {other:?}"))),
+        other => Ok(Some(format!("unexpected response from node 1: {other:?}"))),
     }
 }
 
-/// What a group lacks, in words.
+/// Describes the first Raft group that lacks a leader or a replica.
 fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
     let replicas = nodes.min(REPLICAS);
     let group = status.groups.iter().find(|group| group.leader.is_none() || group.voters.len() != replicas)?;
@@ -113,11 +104,11 @@ fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
     })
 }
 
-/// The first page of the accounts. It is enough for `conclave dev`.
+/// The first page of the account list, which is enough to compare nodes.
 fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
     match ask(dir, &Ask::UserList { behind: None })? {
         Answer::Accounts { accounts, .. } => Ok(accounts),
-        other => Err(DevError::Account(format!("the node answers {other:?}"))),
+        other => Err(DevError::Account(format!("unexpected response {other:?}"))),
     }
 }
 
@@ -125,8 +116,8 @@ fn ask(dir: &Path, ask: &Ask) -> Result<Answer, DevError> {
     Client::connect(dir).and_then(|mut client| client.ask(ask)).map_err(DevError::Admin)
 }
 
-/// Fails with the text of `/readyz`, unless it says that all is well. A node is ready for clients even if a few homes are
-/// missing, but then the cluster is not complete.
+/// Fails with the body of `/readyz` unless that is "ok". The status code is not enough: it is 200 even while a few shards have
+/// no home.
 fn readiness(http: SocketAddr) -> Result<(), String> {
     let said = exchange(http).map_err(|cause| cause.to_string())?;
     let (head, words) = said.split_once("\r\n\r\n").unwrap_or(("", &said));

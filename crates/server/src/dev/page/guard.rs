@@ -1,0 +1,40 @@
+//! Keeps other web sites and other users of the machine away from the buttons.
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use conclave_node::seed;
+use hyper::HeaderMap;
+use hyper::header::{AUTHORIZATION, HOST};
+use subtle::ConstantTimeEq;
+
+/// 144 random bits, which are 24 characters of base64.
+const SECRET_BYTES: usize = 18;
+
+pub(super) struct Guard {
+    port: u16,
+    secret: String,
+}
+
+impl Guard {
+    /// Creates a new secret for the listener on this port.
+    pub(super) fn new(port: u16) -> Guard {
+        Guard { port, secret: BASE64_URL_SAFE_NO_PAD.encode(&seed::fresh()[..SECRET_BYTES]) }
+    }
+
+    /// The secret is in the fragment, which a browser never sends in a request line or a `Referer`.
+    pub(super) fn url(&self) -> String {
+        format!("http://127.0.0.1:{}/#{}", self.port, self.secret)
+    }
+
+    /// Rejects DNS rebinding, in which another site points its own name at 127.0.0.1.
+    pub(super) fn accepts_host(&self, headers: &HeaderMap) -> bool {
+        let host = headers.get(HOST).and_then(|host| host.to_str().ok()?.rsplit_once(':'));
+        host.is_some_and(|(name, port)| {
+            (name == "127.0.0.1" || name.eq_ignore_ascii_case("localhost")) && port.parse() == Ok(self.port)
+        })
+    }
+
+    pub(super) fn accepts_secret(&self, headers: &HeaderMap) -> bool {
+        let given = headers.get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
+        given.is_some_and(|given| given.ct_eq(self.secret.as_bytes()).into())
+    }
+}

@@ -1,0 +1,64 @@
+//! Finds the home of the page's room.
+//!
+//! A lookup occupies one of a node's few admin connections, for seconds if the room has no home. So all tabs share one lookup at
+//! a time, and there is none while no page is open.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Notify, watch};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::dev::supervisor::{NodeView, State};
+use crate::dev::{ROOM, probe};
+
+/// How long a request waits for a lookup before it reports that the room has no home.
+const WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// The timeout of a lookup. A node gives up on the home earlier, so only a frozen node reaches it.
+const LOOKUP_MAX: Duration = Duration::from_secs(6);
+
+/// The least time between two lookups.
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
+
+pub(super) struct Home {
+    wanted: Arc<Notify>,
+    found: watch::Receiver<Option<usize>>,
+}
+
+impl Home {
+    /// Spawns the task that does the lookups.
+    pub(super) fn watch(views: watch::Receiver<Vec<NodeView>>, shutdown: CancellationToken) -> Home {
+        let (wanted, (results, found)) = (Arc::new(Notify::new()), watch::channel(None));
+        tokio::spawn(shutdown.run_until_cancelled_owned(look_up(views, wanted.clone(), results)));
+        Home { wanted, found }
+    }
+
+    /// The result of the next lookup.
+    pub(super) async fn latest(&self) -> Option<usize> {
+        let mut found = self.found.clone();
+        found.mark_unchanged();
+        self.wanted.notify_one();
+        timeout(WAIT_MAX, found.changed()).await.ok()?.ok()?;
+        *found.borrow()
+    }
+}
+
+async fn look_up(views: watch::Receiver<Vec<NodeView>>, wanted: Arc<Notify>, results: watch::Sender<Option<usize>>) {
+    let mut failures = 0;
+    loop {
+        wanted.notified().await;
+        // Stay with one node while it finds the home, and try the next one when it does not.
+        let dir = views.borrow().iter().filter(|view| view.state == State::Up).cycle().nth(failures).map(|view| view.dir.clone());
+        let home = match dir {
+            Some(dir) => timeout(LOOKUP_MAX, probe::home(&dir, ROOM)).await.ok().flatten(),
+            None => None,
+        };
+        if home.is_none() {
+            failures = (failures + 1) % views.borrow().len();
+        }
+        results.send_replace(home);
+        sleep(LOOKUP_INTERVAL).await;
+    }
+}

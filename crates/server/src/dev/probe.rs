@@ -1,0 +1,33 @@
+//! Read-only requests to a node's admin socket. Unlike the blocking client they can be cancelled, so a frozen node holds no thread.
+
+use std::io;
+use std::path::Path;
+
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+
+use crate::admin::{ANSWER_BYTES_MAX, Answer, Ask, Status, socket};
+
+/// The process id and addresses of the node that uses this directory.
+pub(super) async fn status(dir: &Path) -> io::Result<Status> {
+    match ask(dir, &Ask::Status).await? {
+        Answer::Status(status) => Ok(status),
+        _ => Err(io::ErrorKind::InvalidData.into()),
+    }
+}
+
+/// The home of a room, if it responds. Takes several seconds while the room has no home.
+pub(super) async fn home(dir: &Path, room: &str) -> Option<usize> {
+    match ask(dir, &Ask::RoomShow { room: room.to_owned() }).await {
+        Ok(Answer::Room(shown)) if shown.home_answered => shown.home?.try_into().ok(),
+        _ => None,
+    }
+}
+
+async fn ask(dir: &Path, ask: &Ask) -> io::Result<Answer> {
+    let mut stream = UnixStream::connect(socket(dir)).await?;
+    stream.write_all((serde_json::to_string(ask)? + "\n").as_bytes()).await?;
+    let mut line = String::new();
+    BufReader::new(stream.take(ANSWER_BYTES_MAX as u64)).read_line(&mut line).await?;
+    Ok(serde_json::from_str(&line)?)
+}

@@ -1,0 +1,240 @@
+//! Tracks which nodes run, kills and restarts them for the page, and keeps `nodes.json` current.
+//!
+//! The exit of a child process is seen at once. Everything else is found by polling admin sockets: a restarted child that has
+//! become ready, and a node that the user runs from a terminal.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rustix::process::{Pid, Signal, kill_process};
+use serde::Serialize;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use super::{DevError, Line, Nodes, greeting, nodes_json, probe};
+use crate::admin::Status;
+use crate::complaint::complain;
+
+/// How often the nodes that are not ready children are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The timeout of a poll. Commands wait for it, and a node that misses it keeps its state.
+const POLL_MAX: Duration = Duration::from_millis(500);
+
+/// How many commands may be queued. Further senders wait.
+const COMMANDS_MAX: usize = 8;
+
+/// What the page can do to a node.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Action {
+    Kill,
+    Start,
+}
+
+/// Why an action was not carried out.
+#[derive(Debug)]
+pub(super) enum Refusal {
+    UnknownNode,
+    AlreadyRunning,
+    NotRunning,
+    Failed(DevError),
+    ShuttingDown,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Debug)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum State {
+    Up,
+    /// The process runs but does not respond yet. There is no timeout, because it may be waiting for a majority.
+    Starting,
+    Down,
+}
+
+/// A node as the page shows it.
+#[derive(Clone, Serialize, Debug)]
+pub(super) struct NodeView {
+    pub node: usize,
+    pub state: State,
+    /// The process id, or how the node exited.
+    detail: String,
+    websocket: Option<String>,
+    #[serde(skip)]
+    pub dir: PathBuf,
+}
+
+/// The page's handle to the supervisor.
+pub(super) struct Control {
+    pub views: watch::Receiver<Vec<NodeView>>,
+    commands: mpsc::Sender<Command>,
+}
+
+pub(super) struct Supervisor {
+    /// In the order of [`Nodes::places`] and [`Nodes::lines`]: node N has the index N - 1.
+    views: watch::Sender<Vec<NodeView>>,
+    commands: mpsc::Receiver<Command>,
+}
+
+struct Command {
+    node: usize,
+    action: Action,
+    done: oneshot::Sender<Result<(), Refusal>>,
+}
+
+impl Control {
+    /// Returns when the process has been killed or spawned.
+    pub(super) async fn act(&self, node: usize, action: Action) -> Result<(), Refusal> {
+        let (done, result) = oneshot::channel();
+        self.commands.send(Command { node, action, done }).await.map_err(|_| Refusal::ShuttingDown)?;
+        result.await.map_err(|_| Refusal::ShuttingDown)?
+    }
+}
+
+impl Supervisor {
+    /// All of `nodes` must be up.
+    pub(super) fn new(nodes: &Nodes) -> (Supervisor, Control) {
+        let views = nodes.lines.iter().zip(&nodes.places).map(|(line, place)| NodeView::up(line, place.dir.clone()));
+        let (views, watched) = watch::channel(views.collect());
+        let (sender, commands) = mpsc::channel(COMMANDS_MAX);
+        (Supervisor { views, commands }, Control { views: watched, commands: sender })
+    }
+
+    /// Runs until the last node exits without the page having killed it. Returns that exit.
+    pub(super) async fn run(mut self, nodes: &mut Nodes) -> DevError {
+        let mut polls = interval(POLL_INTERVAL);
+        polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let exits = tokio::select! {
+                exit = nodes.next_exit() => vec![exit],
+                _ = polls.tick() => self.poll(nodes).await,
+                Some(command) = self.commands.recv() => {
+                    // The page may have been closed meanwhile.
+                    let _ = command.done.send(self.act(nodes, command.node, command.action).await);
+                    continue;
+                }
+            };
+            for (node, exit) in exits {
+                // A failed restart is not fatal: the user can fix the cause and press the button again.
+                let was_up = self.state(node) == Some(State::Up);
+                self.set(node, State::Down, exit_detail(&exit));
+                if was_up && self.running() == 0 {
+                    return exit;
+                }
+                complain(&format_args!("{exit}; {}", self.what_is_left()));
+                complain(&greeting::to_restart(node, &nodes.launcher.program, &nodes.places[node - 1].settings()));
+            }
+        }
+    }
+
+    async fn act(&self, nodes: &mut Nodes, node: usize, action: Action) -> Result<(), Refusal> {
+        match (action, self.state(node).ok_or(Refusal::UnknownNode)?) {
+            (Action::Kill, State::Down) => return Err(Refusal::NotRunning),
+            (Action::Kill, State::Up | State::Starting) => {
+                kill(nodes, node).await.map_err(Refusal::Failed)?;
+                self.set(node, State::Down, "killed".to_owned());
+                complain(&format_args!("node {node} was killed from the page; {}", self.what_is_left()));
+            }
+            (Action::Start, State::Up | State::Starting) => return Err(Refusal::AlreadyRunning),
+            (Action::Start, State::Down) => {
+                let child = nodes.launcher.spawn(&nodes.places[node - 1]).map_err(Refusal::Failed)?;
+                self.set(node, State::Starting, format!("pid {}", child.pid().unwrap_or_default()));
+                nodes.running.push(child);
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the nodes that have come up. Returns the exits of those that are not children.
+    async fn poll(&self, nodes: &mut Nodes) -> Vec<(usize, DevError)> {
+        let polled = nodes.places.iter().filter(|place| {
+            self.state(place.number) != Some(State::Up) || nodes.running.iter().all(|child| child.number != place.number)
+        });
+        let results = join_all(polled.map(|place| async { (place.number, status(&place.dir).await) })).await;
+        let mut exits = Vec::new();
+        for (node, result) in results {
+            let is_up = self.state(node) == Some(State::Up);
+            let child = nodes.running.iter().find(|child| child.number == node);
+            match result {
+                // Another process owns the directory, so the child is about to fail.
+                Ok(status) if child.is_some_and(|child| child.pid() != Some(status.pid)) => {}
+                Ok(status) if !is_up || status.pid != nodes.lines[node - 1].pid => self.came_up(nodes, node, &status),
+                Err(cause) if is_up && matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => {
+                    exits.push((node, DevError::Gone(node)));
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+        exits
+    }
+
+    fn came_up(&self, nodes: &mut Nodes, node: usize, status: &Status) {
+        let place = &nodes.places[node - 1];
+        // With `--port 0` the client ports have changed too.
+        let line = Line::of(place, status);
+        let view = NodeView::up(&line, place.dir.clone());
+        let clients = line.c2s.map(|address| format!(", clients on {address}")).unwrap_or_default();
+        nodes.lines[node - 1] = line;
+        if let Err(cause) = nodes_json::write(&nodes.dir, &nodes.lines) {
+            complain(&cause);
+        }
+        complain(&format_args!("node {node} has restarted: pid {}{clients}", status.pid));
+        self.views.send_modify(|views| views[node - 1] = view);
+    }
+
+    fn state(&self, node: usize) -> Option<State> {
+        self.views.borrow().iter().find(|view| view.node == node).map(|view| view.state)
+    }
+
+    fn set(&self, node: usize, state: State, detail: String) {
+        self.views.send_modify(|views| {
+            let view = &mut views[node - 1];
+            (view.state, view.detail, view.websocket) = (state, detail, None);
+        });
+    }
+
+    fn running(&self) -> usize {
+        self.views.borrow().iter().filter(|view| view.state != State::Down).count()
+    }
+
+    fn what_is_left(&self) -> String {
+        let all = self.views.borrow().len();
+        greeting::what_is_left(self.running(), all)
+    }
+}
+
+impl NodeView {
+    fn up(line: &Line, dir: PathBuf) -> NodeView {
+        NodeView {
+            node: line.node,
+            state: State::Up,
+            detail: format!("pid {}", line.pid),
+            websocket: line.websocket.clone(),
+            dir,
+        }
+    }
+}
+
+async fn kill(nodes: &mut Nodes, node: usize) -> Result<(), DevError> {
+    if let Some(at) = nodes.running.iter().position(|child| child.number == node) {
+        return nodes.running.remove(at).kill().await;
+    }
+    // The stored pid of a process that is not a child may have been reused, so ask the node again.
+    let pid = status(&nodes.places[node - 1].dir).await.map_err(DevError::Process)?.pid;
+    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(DevError::Process(ErrorKind::InvalidData.into()))?;
+    kill_process(pid, Signal::KILL).map_err(|cause| DevError::Process(cause.into()))
+}
+
+async fn status(dir: &Path) -> io::Result<Status> {
+    timeout(POLL_MAX, probe::status(dir)).await?
+}
+
+fn exit_detail(exit: &DevError) -> String {
+    match exit {
+        DevError::Ended(_, status) if status.code().is_none() => "killed",
+        DevError::Ended(_, status) if status.success() => "stopped",
+        DevError::Gone(_) => "exited",
+        _ => "failed: see the terminal",
+    }
+    .to_owned()
+}
