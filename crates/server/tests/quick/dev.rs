@@ -1,19 +1,11 @@
 //! `conclave dev` and `conclave user` as people start them: processes, signals, files.
 
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::net::TcpListener;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
 use serde_json::Value;
 
-/// The limit for steps that should be quick.
-const LIMIT: Duration = Duration::from_secs(40);
-
-/// How long `conclave dev` may take to start. Starting has no promised time, and many of its steps wait for a disk.
-const START_LIMIT: Duration = Duration::from_secs(90);
+use crate::dev_process::{Dev, LIMIT, conclave, is_gone, pid, within};
 
 #[test]
 fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
@@ -99,7 +91,7 @@ fn three_nodes_are_one_cluster_and_one_of_them_may_die() {
         (status["health"] == "degraded" && leaders.into_iter().all(|leader| leader.is_some_and(|leader| leader != 2)))
             .then_some(())
     });
-    let word = "conclave: node 2 was killed (signal: 9 (SIGKILL)); the others go on\n";
+    let word = "conclave: node 2 was killed (signal: 9 (SIGKILL)); the other nodes keep serving\n";
     within(LIMIT, "the word of its end", || dev.said().contains(word).then_some(()));
     let others = [dev.process_of(0), dev.process_of(2)];
     assert!(dev.end(Signal::TERM).status.success());
@@ -139,7 +131,7 @@ fn ports_that_are_taken_are_named_together() {
     for words in [
         format!("\n  127.0.0.1:{port}, node 1 for clients, STARTTLS: Address already in use"),
         format!("\n  127.0.0.1:{}, node 2 for metrics and health: Address already in use", port + 201),
-        "or choose others: --port 6222".to_owned(),
+        "or choose other ports: --port 6222".to_owned(),
     ] {
         assert!(said.contains(&words), "{words}: {said}");
     }
@@ -154,146 +146,6 @@ fn a_newcomer_is_told_where_to_log_in_and_no_more() {
     assert!(dev.end(Signal::TERM).status.success());
     let dev = Dev::start(&["--log", "info"]);
     assert!(dev.said().contains("listening for clients on "), "{}", dev.said());
-}
-
-/// A running `conclave dev`. It is killed when this is dropped.
-struct Dev {
-    process: Option<Child>,
-    dir: tempfile::TempDir,
-}
-
-/// A `conclave dev` that has ended.
-struct Ended {
-    status: ExitStatus,
-    /// The process id that its first node had.
-    node: u32,
-    dir: tempfile::TempDir,
-}
-
-impl Dev {
-    fn start(more: &[&str]) -> Dev {
-        Dev::start_in(tempfile::tempdir().unwrap(), more)
-    }
-
-    /// Returns when the nodes serve.
-    fn start_in(dir: tempfile::TempDir, more: &[&str]) -> Dev {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-        let one = if more.contains(&"--nodes") { &[][..] } else { &["--nodes", "1"] };
-        command.args(["dev", "--port", "0", "--dir"]).arg(dir.path()).args(one).args(more);
-        let said = std::fs::File::create(dir.path().join("stderr")).unwrap();
-        let process = command.stdout(Stdio::null()).stderr(said).spawn().unwrap();
-        let mut dev = Dev { process: Some(process), dir };
-        let nodes = dev.dir.path().join("nodes.json");
-        within(START_LIMIT, "nodes.json", || {
-            let ended = dev.process.as_mut().and_then(|process| process.try_wait().unwrap());
-            assert!(ended.is_none(), "`conclave dev` did not start: {}", dev.said());
-            nodes.exists().then_some(())
-        });
-        dev
-    }
-
-    fn nodes(&self) -> Value {
-        serde_json::from_slice(&std::fs::read(self.dir.path().join("nodes.json")).unwrap()).unwrap()
-    }
-
-    fn node(&self) -> u32 {
-        self.process_of(0)
-    }
-
-    fn process_of(&self, node: usize) -> u32 {
-        self.nodes()[node]["pid"].as_u64().unwrap().try_into().unwrap()
-    }
-
-    /// Sends a request to the HTTP port of a node, counted from 0.
-    fn watched(&self, node: usize, path: &str) -> String {
-        let address = self.nodes()[node]["http"].as_str().unwrap().to_owned();
-        let mut stream = TcpStream::connect(address).unwrap();
-        stream.set_read_timeout(Some(LIMIT)).unwrap();
-        write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-        let mut said = String::new();
-        stream.read_to_string(&mut said).unwrap();
-        said
-    }
-
-    /// Runs a command against a node, counted from 1. Returns its output.
-    fn on(&self, node: usize, words: &[&str]) -> String {
-        let output = conclave(&[words, &["--dir"]].concat(), &self.dir.path().join(format!("node{node}")));
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    /// The status of the cluster from a node, even if the command fails because some groups are not served.
-    fn status(&self, node: usize) -> Option<Value> {
-        let output = conclave(&["cluster", "status", "--json", "--dir"], &self.dir.path().join(format!("node{node}")));
-        serde_json::from_slice(&output.stdout).ok()
-    }
-
-    /// Everything that `conclave dev` and its nodes have logged so far.
-    fn said(&self) -> String {
-        std::fs::read_to_string(self.dir.path().join("stderr")).unwrap()
-    }
-
-    fn user(&self, words: &[&str]) -> String {
-        self.on(1, &[&["user"], words].concat())
-    }
-
-    fn end(mut self, signal: Signal) -> Ended {
-        let node = self.node();
-        let mut process = self.process.take().unwrap();
-        kill_process(pid(process.id()), signal).unwrap();
-        let status = ended(&mut process);
-        Ended { status, node, dir: std::mem::replace(&mut self.dir, tempfile::tempdir().unwrap()) }
-    }
-
-    /// Waits until the process ends by itself. Returns its status and its log.
-    fn wait(mut self) -> (ExitStatus, String) {
-        let mut process = self.process.take().unwrap();
-        (ended(&mut process), self.said())
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            // The nodes end with it. Errors do not matter here, because the test is over.
-            let _ = process.kill();
-            let _ = process.wait();
-        }
-    }
-}
-
-/// Runs the program to its end, with a directory as the last argument.
-fn conclave(words: &[&str], dir: &Path) -> Output {
-    let dir: PathBuf = dir.to_owned();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    command.args(words).arg(dir).env("CONCLAVE_PASSWORD", "secret").stdin(Stdio::null()).output().unwrap()
-}
-
-fn ended(process: &mut Child) -> ExitStatus {
-    within(LIMIT, "the end of a process", || process.try_wait().unwrap())
-}
-
-fn pid(number: u32) -> Pid {
-    Pid::from_raw(number.try_into().unwrap()).unwrap()
-}
-
-/// Whether a process has ended. That includes a process whose status its parent has not read yet.
-fn is_gone(process: u32) -> bool {
-    match std::fs::read_to_string(format!("/proc/{process}/stat")) {
-        Ok(stat) => stat.rsplit(") ").next().is_some_and(|state| state.starts_with('Z')),
-        Err(_) => true,
-    }
-}
-
-fn within<T>(limit: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(start.elapsed() < limit, "{what} did not come in {limit:?}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }
 
 fn kind_of(value: &Value) -> &'static str {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
+#[path = "../common/dev_process.rs"]
+mod dev_process;
 #[path = "../common/running.rs"]
 mod running;
 #[path = "../common/serving.rs"]
@@ -12,6 +14,7 @@ mod api;
 mod demo;
 mod destroying;
 mod dev;
+mod dev_page;
 mod ending;
 mod monitoring;
 mod proxy_protocol;

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
+#[path = "../common/dev_process.rs"]
+mod dev_process;
 #[path = "../common/running.rs"]
 mod running;
 #[path = "../common/serving.rs"]
@@ -11,7 +13,9 @@ mod accounts;
 mod archive;
 mod backup;
 mod certificate;
+mod chromium;
 mod hostile;
+mod page;
 mod released;
 mod rolling;
 mod watching;

@@ -1,0 +1,155 @@
+//! A headless Chromium with one tab, driven over the DevTools protocol.
+
+use std::fs::File;
+use std::net::TcpStream;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, geteuid, kill_process_group};
+use serde_json::{Value, json};
+use tungstenite::{Message, WebSocket};
+
+use crate::dev_process::within;
+
+/// The timeout for the browser's start, for a command, and for a condition in the page.
+const LIMIT: Duration = Duration::from_secs(90);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+const PROGRAMS: [&str; 3] = ["chromium", "chromium-browser", "google-chrome"];
+
+const FLAGS: [&str; 8] = [
+    "--headless",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--remote-debugging-port=0",
+];
+
+pub struct Chromium {
+    socket: WebSocket<TcpStream>,
+    /// The DevTools session of the tab.
+    session: Option<String>,
+    last_id: u64,
+    /// The uncaught exceptions of the page.
+    pub exceptions: Vec<Value>,
+    _process: ProcessGroup,
+    _profile: tempfile::TempDir,
+}
+
+/// Kills the browser and its helper processes when dropped.
+struct ProcessGroup(Child);
+
+impl Chromium {
+    pub fn start() -> Chromium {
+        let (program, profile) = (program(), tempfile::tempdir().unwrap());
+        let log = profile.path().join("stderr");
+        let mut command = Command::new(&program);
+        command.args(FLAGS).arg(format!("--user-data-dir={}", profile.path().display()));
+        // Chromium refuses to run its sandbox as root.
+        command.args(geteuid().is_root().then_some("--no-sandbox")).arg("about:blank");
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&log).unwrap()).process_group(0);
+        let mut process =
+            ProcessGroup(command.spawn().unwrap_or_else(|cause| panic!("cannot run {}: {cause}", program.display())));
+        let url = within(LIMIT, "Chromium's DevTools address", || {
+            let exit = process.0.try_wait().unwrap();
+            let said = std::fs::read_to_string(&log).unwrap();
+            assert!(exit.is_none(), "{} exited: {said}", program.display());
+            Some(said.split_once("DevTools listening on ")?.1.split_once('\n')?.0.to_owned())
+        });
+        let stream = TcpStream::connect(url.split('/').nth(2).unwrap()).unwrap();
+        stream.set_read_timeout(Some(LIMIT)).unwrap();
+        let socket = tungstenite::client(url, stream).unwrap().0;
+        let mut browser =
+            Chromium { socket, session: None, last_id: 0, exceptions: Vec::new(), _process: process, _profile: profile };
+        let tab = browser.call("Target.createTarget", json!({ "url": "about:blank" }));
+        let attached = browser.call("Target.attachToTarget", json!({ "targetId": tab["targetId"], "flatten": true }));
+        browser.session = attached["sessionId"].as_str().map(str::to_owned);
+        browser.call("Page.enable", json!({}));
+        browser.call("Runtime.enable", json!({}));
+        browser
+    }
+
+    /// Loads a page. `script` runs before the page's own.
+    pub fn open(&mut self, url: &str, script: &str) {
+        self.call("Page.addScriptToEvaluateOnNewDocument", json!({ "source": script }));
+        self.call("Page.navigate", json!({ "url": url }));
+    }
+
+    #[track_caller]
+    pub fn eval(&mut self, expression: &str) -> Value {
+        let mut outcome = self.call("Runtime.evaluate", json!({ "expression": expression, "returnByValue": true }));
+        assert!(outcome["exceptionDetails"].is_null(), "{expression}: {outcome}");
+        outcome["result"]["value"].take()
+    }
+
+    /// Waits until an expression is true. An exception counts as false, because the elements may not exist yet.
+    #[track_caller]
+    pub fn until(&mut self, condition: &str) {
+        let start = Instant::now();
+        while self.eval(&format!("try {{ Boolean({condition}) }} catch {{ false }}")) != true {
+            if start.elapsed() > LIMIT {
+                let text = self.eval("document.body.innerText");
+                panic!("timed out waiting for {condition}\nexceptions: {:?}\n{}", self.exceptions, text.as_str().unwrap());
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// Focuses an element, types into it and presses Enter.
+    #[track_caller]
+    pub fn enter(&mut self, selector: &str, text: &str) {
+        self.eval(&format!("document.querySelector({selector:?}).focus()"));
+        if !text.is_empty() {
+            self.call("Input.insertText", json!({ "text": text }));
+        }
+        self.call(
+            "Input.dispatchKeyEvent",
+            json!({ "type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r" }),
+        );
+        self.call("Input.dispatchKeyEvent", json!({ "type": "keyUp", "key": "Enter", "windowsVirtualKeyCode": 13 }));
+    }
+
+    fn call(&mut self, method: &str, params: Value) -> Value {
+        self.last_id += 1;
+        let mut command = json!({ "id": self.last_id, "method": method, "params": params });
+        if let Some(session) = &self.session {
+            command["sessionId"] = json!(session);
+        }
+        self.socket.send(Message::text(command.to_string())).unwrap();
+        loop {
+            let Message::Text(text) = self.socket.read().unwrap() else { continue };
+            let mut message: Value = serde_json::from_str(&text).unwrap();
+            if message["id"] == self.last_id {
+                assert!(message["error"].is_null(), "{method}: {message}");
+                return message["result"].take();
+            }
+            if message["method"] == "Runtime.exceptionThrown" {
+                self.exceptions.push(message["params"].take());
+            }
+        }
+    }
+}
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        // The group may have exited already.
+        let _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
+        let _ = self.0.wait();
+    }
+}
+
+fn program() -> PathBuf {
+    let on_path = || {
+        let path = std::env::var_os("PATH")?;
+        std::env::split_paths(&path).flat_map(|dir| PROGRAMS.map(|name| dir.join(name))).find(|file| file.is_file())
+    };
+    std::env::var_os("CONCLAVE_CHROMIUM").map(PathBuf::from).or_else(on_path).unwrap_or_else(|| {
+        panic!("this test needs Chromium, and PATH has none of {PROGRAMS:?}; install it, or set CONCLAVE_CHROMIUM to its path")
+    })
+}
