@@ -47,7 +47,7 @@ const PASSWORD: &str = "password";
 /// on one machine.
 const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,conclave_server::cluster=error,conclave_server::open_files=error";
 
-/// The log filter for [`Dev::quiet`].
+/// The log filter for [`Dev::quiet`], and for nodes that are stopping.
 const LOG_QUIET: &str = "error";
 
 /// The nodes of a local cluster. Dropping this kills their processes.
@@ -136,6 +136,10 @@ impl Nodes {
     /// Stops all child processes.
     pub async fn end(self) -> Result<(), DevError> {
         nodes_json::remove(&self.dir)?;
+        if self.launcher.log.as_deref() == Some(LOG) {
+            // When all nodes stop at once, each would warn that no other takes over its sessions.
+            join_all(self.running.iter().map(Node::silence)).await;
+        }
         join_all(self.running.into_iter().map(Node::stop)).await.into_iter().collect()
     }
 }

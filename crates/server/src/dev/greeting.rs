@@ -34,12 +34,15 @@ pub(super) fn of(nodes: &[Line], page: &str) -> String {
     text
 }
 
-/// Says whether the nodes that still run are a majority.
+/// Says what the nodes that still run can serve.
 pub(super) fn what_is_left(running: usize, all: usize) -> String {
-    if running * 2 > all {
-        return "the other nodes keep serving".to_owned();
+    if running * 2 <= all {
+        format!("the cluster has no majority ({running} of {all} nodes running) and is unavailable until you restart nodes")
+    } else if running + 1 < all {
+        "the other nodes keep serving, except rooms that have lost two of their three replicas".to_owned()
+    } else {
+        "the other nodes keep serving".to_owned()
     }
-    format!("the cluster has no majority ({running} of {all} nodes running) and is unavailable until you restart nodes")
 }
 
 /// Says how to restart a node. `program` is a path, because it may have been run by cargo and not be installed.
@@ -101,8 +104,9 @@ mod tests {
     #[test]
     fn only_a_majority_keeps_serving() {
         for (running, all, serves) in [(2, 3, true), (1, 3, false), (1, 2, false), (3, 5, true), (2, 5, false)] {
-            assert_eq!(what_is_left(running, all) == "the other nodes keep serving", serves, "{running} of {all}");
+            assert_eq!(what_is_left(running, all).starts_with("the other nodes keep serving"), serves, "{running} of {all}");
         }
         assert!(what_is_left(1, 3).contains("(1 of 3 nodes running)"));
+        assert!(what_is_left(3, 5).contains("except rooms") && !what_is_left(4, 5).contains("except"));
     }
 }

@@ -10,7 +10,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
 use super::members::Place;
-use super::{ADMIN, DOMAIN, DevError, SERVICE_DOMAIN, create_directory, probe, write_file};
+use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory, probe, write_file};
 use crate::admin::Status;
 use crate::args::Dev;
 
@@ -20,6 +20,9 @@ pub(super) const READY_MAX: Duration = Duration::from_secs(30);
 /// How long a node may take to stop before it is killed. It first transfers its leaderships and closes its streams.
 const STOP_MAX: Duration = Duration::from_secs(8);
 
+/// The timeout for changing a node's log filter.
+const SILENCE_MAX: Duration = Duration::from_millis(500);
+
 /// How often a starting node is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -27,7 +30,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct Launcher {
     /// Resolved once: after a rebuild, Linux reports the path of the running executable as deleted.
     pub program: PathBuf,
-    log: Option<String>,
+    /// The log filter. Without one, the nodes inherit `CONCLAVE_LOG`.
+    pub log: Option<String>,
 }
 
 /// A node and its process.
@@ -114,6 +118,11 @@ impl Node {
             Ok(status) => DevError::Ended(self.number, status),
             Err(cause) => DevError::Process(cause),
         }
+    }
+
+    /// Lets the node log only errors from now on. A failure only means more log lines, and is ignored.
+    pub(super) async fn silence(&self) {
+        let _ = timeout(SILENCE_MAX, probe::set_log(&self.dir, LOG_QUIET)).await;
     }
 
     /// Stops the node gracefully, and kills it after a timeout.

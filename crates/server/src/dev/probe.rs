@@ -1,4 +1,4 @@
-//! Read-only requests to a node's admin socket. Unlike the blocking client they can be cancelled, so a frozen node holds no thread.
+//! Requests to a node's admin socket. Unlike the blocking client they can be cancelled, so a frozen node holds no thread.
 
 use std::io;
 use std::path::Path;
@@ -22,6 +22,11 @@ pub(super) async fn home(dir: &Path, room: &str) -> Option<usize> {
         Ok(Answer::Room(shown)) if shown.home_answered => shown.home?.try_into().ok(),
         _ => None,
     }
+}
+
+/// Changes the log filter of a node until it restarts.
+pub(super) async fn set_log(dir: &Path, filter: &str) -> io::Result<()> {
+    ask(dir, &Ask::Log { level: filter.to_owned(), seconds: None }).await.map(drop)
 }
 
 async fn ask(dir: &Path, ask: &Ask) -> io::Result<Answer> {

@@ -38,8 +38,12 @@ fn the_page_survives_a_kill_of_the_home_and_counts_what_really_arrives() {
     page.until("text('#left') === '3'");
 
     lose_all_nodes(&mut page);
+    flood(&mut page);
     assert_eq!(page.exceptions, [] as [serde_json::Value; 0]);
-    assert!(dev.end(Signal::TERM).status.success());
+    let logged = dev.said().len();
+    let ended = dev.end(Signal::TERM);
+    let while_stopping = std::fs::read_to_string(ended.dir.path().join("stderr")).unwrap().split_off(logged);
+    assert!(ended.status.success() && !while_stopping.contains("could not migrate"), "{while_stopping}");
     page.until("text('#status').includes('does not respond')");
 }
 
@@ -73,6 +77,16 @@ fn lose_all_nodes(page: &mut Chromium) {
     page.until("all('.where').every((where) => where.textContent.startsWith('on node'))");
     page.until("copies('typed during the outage') === 3");
     assert_eq!(page.eval("received.filter((frame) => frame.startsWith('<enabled')).length >= 6"), true);
+}
+
+/// The logs drop their oldest lines, and keep showing the newest.
+fn flood(page: &mut Chromium) {
+    for batch in 0..5 {
+        page.eval("for (let i = 0; i < 40; i++) { all('form input')[0].value = `line ${i}`; all('form')[0].requestSubmit() }");
+        settle(page, &format!("end of batch {batch}"));
+    }
+    assert_eq!(page.eval("all('.log').map((log) => log.childElementCount)"), json!([150, 150, 150]));
+    page.until("all('.log').every((log) => log.scrollHeight - log.scrollTop - log.clientHeight < 2)");
 }
 
 fn say(page: &mut Chromium, person: usize, text: &str) {
