@@ -1,4 +1,4 @@
-# Alerts for Prometheus. `severity: page` wakes somebody, `severity: ticket` can wait for the morning.
+# Alerts for Prometheus. `severity: page` needs action now; `severity: ticket` can wait for working hours.
 # The scrape job's name has "conclave" in it, and each cluster has a job or a namespace of its own.
 # promtool check rules alerts.yaml && promtool test rules alerts-test.yaml alerts-days-test.yaml
 groups:
@@ -19,9 +19,9 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer; with one more node gone, rooms are not served"
+          summary: "{{ $labels.instance }} is down; if one more node fails, rooms become unavailable"
           description: >-
-            Look at the node's log and start it again. If it will not come back, `conclave cluster remove NODE --wait` on another
+            Check the node's log and restart it. If it is lost permanently, `conclave cluster remove NODE --wait` on another
             node moves its replicas, and a new node can take its place.
 
       - alert: ConclaveDeliverySlow
@@ -29,17 +29,17 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "one message in a hundred takes longer than {{ $value | humanizeDuration }} to its readers"
+          summary: "p99 delivery latency is {{ $value | humanizeDuration }}"
           description: >-
-            Compare the clocks of the nodes first, because the time is taken by two of them. Then look at the processors, and at
-            the commits: if they are slow as well, it is the disks or the network between the nodes.
+            Compare the clocks of the nodes first, because two clocks measure this latency. Then check CPU usage and
+            commit latency: if commits are slow too, the cause is the disks or the network between the nodes.
 
       - alert: ConclaveDiskFull
         expr: conclave_disk_free_bytes / conclave_disk_size_bytes < 0.15
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left; a write that fails ends the node"
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left; a failed write stops the node"
           description: >-
             Make the volume larger, or remove what does not belong to the node. Delete nothing in its data directory: if
             `conclave_log_disk_bytes` is the larger part, a smaller `log_entries_kept` shrinks it.
@@ -50,19 +50,19 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "the nodes of {{ $labels.job }} belong to {{ $value }} clusters, or began a new one within the last hour"
+          summary: "the nodes of {{ $labels.job }} belong to {{ $value }} clusters, or created a new one within the last hour"
           description: >-
-            If nobody made a new cluster on purpose, the nodes have lost their data directories. Stop them, look for the old
-            volumes, and restore a backup if they are gone. The setting `cluster` keeps nodes from founding another one.
+            Unless you created a new cluster on purpose, the nodes have lost their data directories. Stop them, look for the old
+            volumes, and restore a backup if they are gone. The setting `cluster` keeps nodes from creating another one.
 
       - alert: ConclaveFewReplicas
         expr: count by (namespace, job, shard) (conclave_shard_applied_index) < 3
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "shard {{ $labels.shard }} has only {{ $value }} replicas that answer"
+          summary: "shard {{ $labels.shard }} has only {{ $value }} reachable replicas"
           description: >-
-            The cluster makes new replicas by itself as long as it has three nodes. Start those that are down, or add one. A
+            The cluster creates new replicas automatically as long as it has three nodes. Start those that are down, or add one. A
             cluster of one or two nodes on purpose does not need this alert.
 
       - alert: ConclaveReplicaBehind
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind in shard {{ $labels.shard }}"
           description: >-
-            Do not stop another node now: `conclave cluster can-stop NODE` tells. If the number does not fall, the node's disk or
+            Do not stop another node now: check with `conclave cluster can-stop NODE`. If the lag does not fall, the node's disk or
             its network is too slow.
 
       - alert: ConclaveCommitSlow
@@ -82,7 +82,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "one commit in a hundred takes longer than {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          summary: "p99 commit latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           description: >-
             Each commit is synced to the disks of a majority. Look for other programs that use these disks, and measure the
             network between the nodes.
@@ -94,8 +94,8 @@ groups:
         annotations:
           summary: "each home has moved {{ $value }} times in 15 minutes, on average; an upgrade of all nodes moves it twice"
           description: >-
-            `conclave cluster events` says why each of them moved. Nodes that fall silent again and again have too little
-            processor time or a bad network.
+            `conclave cluster events` says why each of them moved. Nodes that time out repeatedly have too little
+            CPU or an unreliable network.
 
       - alert: ConclaveRefusesWork
         expr: sum by (namespace, job, why) (rate(conclave_refused_total[5m])) > 1
@@ -113,10 +113,10 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} turns {{ $value }} connections a second away: {{ $labels.why }}"
+          summary: "{{ $labels.instance }} rejects {{ $value }} connections a second: {{ $labels.why }}"
           description: >-
             connections_max and connections_per_address_max: the setting of that name is reached, and the log names an address. A
-            balancer has to send the PROXY protocol, and `proxy_protocol_from` has to name it. tls: clients refuse the
+            load balancer has to send the PROXY protocol, and `proxy_protocol_from` has to name it. tls: clients refuse the
             certificate, or offer only old versions. too_slow: clients connect and do not log in.
 
       - alert: ConclaveCertificateExpires
@@ -124,9 +124,9 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "the certificate that clients see ends in {{ $value | humanizeDuration }}"
+          summary: "the certificate that clients see expires in {{ $value | humanizeDuration }}"
           description: >-
-            Renew it, and put it where the setting `certificate` says. Nodes take it by themselves; `conclave reload` says at
+            Renew it, and put it where the setting `certificate` says. Nodes reload it automatically; `conclave reload` says at
             once whether it can be used.
 
       - alert: ConclaveBackupOld
@@ -143,6 +143,6 @@ groups:
         for: 7d
         labels: {severity: ticket}
         annotations:
-          summary: "all nodes run a newer version for a week, and the cluster still keeps to what the old one knows"
+          summary: "all nodes have run a newer version for a week, but the feature level has not been raised"
           description: >-
-            `conclave cluster upgrade` brings the new features. After it, nodes of the old version cannot come back.
+            `conclave cluster upgrade` enables the new features. After that, nodes cannot be downgraded.

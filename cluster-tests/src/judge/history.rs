@@ -271,7 +271,7 @@ impl fmt::Display for History {
 
 impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {} is none of a history: {}", self.number, self.cause)
+        write!(f, "line {} is not a valid history line: {}", self.number, self.cause)
     }
 }
 
@@ -296,6 +296,6 @@ mod tests {
     fn a_line_that_is_none_is_named() {
         let error =
             History::parse("{\"at\":0,\"session\":\"A\",\"node\":1,\"room\":\"r\",\"event\":\"joined\"}\n{}").expect_err("two");
-        assert!(error.to_string().starts_with("line 2 is none of a history: missing field"), "{error}");
+        assert!(error.to_string().starts_with("line 2 is not a valid history line: missing field"), "{error}");
     }
 }

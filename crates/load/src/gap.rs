@@ -52,7 +52,7 @@ struct Round {
     lost: usize,
     doubled: usize,
     disordered: usize,
-    /// How many occupants were shown leaving.
+    /// How many occupants were seen leaving.
     left: usize,
 }
 
@@ -72,7 +72,7 @@ pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Resu
     println!("  before the fault:          {}", millis(|round| round.before));
     let sum = |which: fn(&Round) -> usize| all.iter().map(which).sum::<usize>();
     println!(
-        "  of {} messages: refused {}, lost {}, duplicated {}, out of order {}; shown leaving: {}",
+        "  of {} messages: refused {}, lost {}, duplicated {}, out of order {}; seen leaving: {}",
         sum(|round| round.messages),
         sum(|round| round.refused),
         sum(|round| round.lost),
@@ -181,7 +181,7 @@ fn tell_faults(heard: &Heard, once: &BTreeSet<u32>, refused: &BTreeSet<u32>, mes
         println!("    a survivor's stream closed {} ms after the fault", behind(at));
     }
     if let Some((stanza, at)) = heard.left.first() {
-        println!("    {} shown leaving, the first {} ms after the fault: {stanza}", heard.left.len(), behind(*at));
+        println!("    {} seen leaving, the first {} ms after the fault: {stanza}", heard.left.len(), behind(*at));
     }
     !(lost.is_empty() && heard.ended.is_none() && heard.left.is_empty())
 }
@@ -215,6 +215,6 @@ impl fmt::Display for Round {
         write!(f, "gap {gap:.0} ms, which began {began:.0} ms after the fault; {before:.0} ms before; ")?;
         let Round { survivors, messages, refused, lost, doubled, disordered, left, .. } = self;
         write!(f, "{survivors} survivors, {messages} messages: refused {refused}, lost {lost}, duplicated {doubled}, ")?;
-        write!(f, "out of order {disordered}; shown leaving {left}")
+        write!(f, "out of order {disordered}; seen leaving {left}")
     }
 }

@@ -38,7 +38,7 @@ pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Resu
         println!("  round {round}: {longest:.0} ms");
         all.push(longest);
     }
-    println!("  longest silence of any client: {}", Figures::new(all, "ms"));
+    println!("  longest pause of any client: {}", Figures::new(all, "ms"));
     Ok(())
 }
 

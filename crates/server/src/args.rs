@@ -106,8 +106,9 @@ const DEV_HELP: &str =
     "The domain is localhost, and rooms are at conference.localhost. The accounts are user, user2, user3 and admin (a service \
 admin), all with the password \"password\". When the cluster is ready, DIR/nodes.json lists its addresses.
 
-The command prints the address of a trial page (on PORT + 500, loopback only), where you can chat, kill nodes and restart them \
-without an XMPP client.
+The command prints the address of a trial page, where you can chat, kill nodes and restart them without an XMPP client. The page \
+listens on 127.0.0.1 at PORT + 500, or on a free port if that is taken. Its address contains a secret that changes at every \
+start. No node restarts automatically.
 
 Add an account:          conclave user --dir DIR/node1 add NAME
 Show the cluster status: conclave cluster --dir DIR/node1 status

@@ -58,10 +58,10 @@ impl listener::Routes for Answers {
 impl Answers {
     async fn to(&self, method: &Method, path: &str, format: Format) -> Response<Full<Bytes>> {
         if !PATHS.contains(&path) {
-            return text(StatusCode::NOT_FOUND, format!("there are {}\n", PATHS.join(", ")));
+            return text(StatusCode::NOT_FOUND, format!("unknown path; valid paths are {}\n", PATHS.join(", ")));
         }
         if ![Method::GET, Method::HEAD].contains(method) {
-            let mut refused = text(StatusCode::METHOD_NOT_ALLOWED, "it can be read only: GET\n".to_owned());
+            let mut refused = text(StatusCode::METHOD_NOT_ALLOWED, "method not allowed; use GET or HEAD\n".to_owned());
             refused.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
             return refused;
         }

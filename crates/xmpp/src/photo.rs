@@ -115,7 +115,7 @@ impl fmt::Display for PhotoError {
         match self {
             PhotoError::Elsewhere => f.write_str("PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)"),
             PhotoError::NotBase64 => f.write_str("the BINVAL of PHOTO is not base64"),
-            PhotoError::UnknownFormat => f.write_str("the picture in PHOTO is none of PNG, JPEG, GIF and WebP"),
+            PhotoError::UnknownFormat => f.write_str("the picture in PHOTO must be PNG, JPEG, GIF or WebP"),
             PhotoError::OtherFormat { written, is } => {
                 write!(f, "the TYPE of PHOTO is \"{written}\", but the picture is {is}")
             }

@@ -99,10 +99,10 @@ fn rights(names: &[String]) -> Result<BTreeSet<ApiRight>, String> {
     let all = || ApiRight::ALL.map(|(name, _)| name).join(", ");
     let right = |name: &String| {
         let known = ApiRight::ALL.iter().find(|(known, _)| known == name);
-        known.map(|(_, right)| *right).ok_or_else(|| format!("unknown right {name:?}; valid rights are {}", all()))
+        known.map(|(_, right)| *right).ok_or_else(|| format!("unknown permission {name:?}; valid permissions are {}", all()))
     };
     let rights = names.iter().map(right).collect::<Result<BTreeSet<_>, _>>()?;
-    if rights.is_empty() { Err(format!("a token needs at least one of these rights: {}", all())) } else { Ok(rights) }
+    if rights.is_empty() { Err(format!("a token needs at least one of these permissions: {}", all())) } else { Ok(rights) }
 }
 
 impl Meta {
@@ -222,8 +222,11 @@ mod tests {
             let may: Vec<String> = may.iter().map(|name| (*name).to_owned()).collect();
             ApiToken::new("one", &may, days, NOW).unwrap_err()
         };
-        assert_eq!(new(&["rooms", "all"], 1), "unknown right \"all\"; valid rights are rooms, messages, accounts, cluster");
-        assert_eq!(new(&[], 1), "a token needs at least one of these rights: rooms, messages, accounts, cluster");
+        assert_eq!(
+            new(&["rooms", "all"], 1),
+            "unknown permission \"all\"; valid permissions are rooms, messages, accounts, cluster"
+        );
+        assert_eq!(new(&[], 1), "a token needs at least one of these permissions: rooms, messages, accounts, cluster");
         assert_eq!(new(&["rooms"], 0), "a token must be valid for 1 to 3650 days, not 0");
         assert_eq!(new(&["rooms"], 3_651), "a token must be valid for 1 to 3650 days, not 3651");
         for name in ["a", "billing-2", "7.x_y", &"a".repeat(64)] {

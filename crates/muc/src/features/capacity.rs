@@ -23,7 +23,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
             numbers.push(config.max_users);
         }
         let field = numbers.iter().fold(field, |field, number| field.option(&number.to_string(), &number.to_string()));
-        field.option("As many as the service allows", "none")
+        field.option("Service maximum", "none")
     },
     set: |config, field, service| {
         config.max_users = match field.value()? {

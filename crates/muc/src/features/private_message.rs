@@ -82,7 +82,7 @@ pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, reques
 
 /// The error for the sender of a private message if the receiver's connection broke and nobody knows whether the message arrived.
 pub fn private_undelivered(room: &BareJid, private: &Private) -> Encoded {
-    let error = StanzaError::wait("the receiver's connection has just broken; whether it saw this is not known");
+    let error = StanzaError::wait("the recipient has just disconnected; whether the stanza was delivered is not known");
     error_from(room, &private.to, private.id.as_deref(), &error.to_element())
 }
 

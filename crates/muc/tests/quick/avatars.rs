@@ -130,7 +130,7 @@ fn a_picture_that_the_room_does_not_take_is_named() {
         ann < <iq from='r@c' id='v' type='error'><error type='auth'><forbidden/><text>only owners may change the room's vCard</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the BINVAL of PHOTO is not base64</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the TYPE of PHOTO is "image/png", but the picture is image/gif</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the picture in PHOTO is none of PNG, JPEG, GIF and WebP</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the picture in PHOTO must be PNG, JPEG, GIF or WebP</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 2100006 bytes; the maximum is 131072. Send a smaller one</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 131073 bytes; the maximum is 131072. Send a smaller one</text></error></iq>

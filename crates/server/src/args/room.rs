@@ -94,7 +94,7 @@ pub enum RoomCommand {
         #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
         seconds: Option<u32>,
     },
-    /// Show the audit log of a room: its last 200 role and affiliation changes
+    /// Show the moderation log of a room: its last 200 role and affiliation changes
     Audit {
         /// garden or garden@conference.example.org
         room: String,

@@ -26,7 +26,7 @@ pub struct Verdict {
     pub gap: Duration,
     /// The speakers whose connections broke.
     pub broken: Vec<&'static str>,
-    /// The nicks that were shown leaving to a speaker who stayed.
+    /// The nicks that were seen leaving to a speaker who stayed.
     pub left: BTreeSet<String>,
     /// Messages that a speaker who stayed must have heard, and has not.
     pub lost: BTreeSet<String>,

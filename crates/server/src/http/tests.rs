@@ -178,7 +178,7 @@ async fn anything_else_is_refused() {
                 connection: close
                 content-length: 66
 
-                there are /, /status.json, /can-stop, /metrics, /healthz, /readyz
+                unknown path; valid paths are /, /status.json, /can-stop, /metrics, /healthz, /readyz
             "#]],
         )
         .await;
@@ -193,7 +193,7 @@ async fn anything_else_is_refused() {
         connection: close
         content-length: 25
 
-        it can be read only: GET
+        method not allowed; use GET or HEAD
     "#]],
         )
         .await;

@@ -68,7 +68,7 @@ pub(super) fn moderations(room: &str, node: &WhichNode, form: &AsJson) -> Result
         _ => None,
     };
     let all = listing::all(node, ask, take, |line: &ModerationLine| &line.id)?;
-    listing::print(&all, form, "the audit log of this room is empty", |line| {
+    listing::print(&all, form, "the moderation log of this room is empty", |line| {
         let given = match (&line.role, &line.affiliation) {
             (Some(role), _) if role == "none" => "was kicked".to_owned(),
             (Some(given), _) | (None, Some(given)) => format!("is {given}{} now", until(line.until)),

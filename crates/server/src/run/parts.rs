@@ -109,7 +109,7 @@ pub(super) async fn start(
         metrics.clone(),
         (letters, bounces, bounced),
     );
-    vital::spawn("the delivery of room letters", letters::deliver(Arc::downgrade(&hub), letters_sent));
+    vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
     health::count(&metrics, &cluster, &replicas);
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, metrics })
 }

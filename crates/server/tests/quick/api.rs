@@ -212,7 +212,7 @@ fn a_token_is_listed_and_refused_once_it_is_deleted() {
     let complaint = |arguments: &[&str]| conclave(dir, arguments).unwrap_err();
     assert!(complaint(&["add", "billing", "--may", "rooms"]).contains("a token named \"billing\" already exists"));
     assert!(complaint(&["add", "two words", "--may", "rooms"]).contains("invalid token name"));
-    assert!(complaint(&["add", "other", "--may", "all"]).contains("unknown right \"all\""));
+    assert!(complaint(&["add", "other", "--may", "all"]).contains("unknown permission \"all\""));
     assert_eq!(conclave(dir, &["del", "billing"]).unwrap(), "billing deleted\n");
     let asked = Instant::now();
     assert_eq!(api.ask("GET /v1/cluster", &[&token], b"").status, 401);

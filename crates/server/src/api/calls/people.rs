@@ -120,7 +120,7 @@ pub(super) const CALLS: &[Call] = &[
         id: "list_moderations",
         verb: Verb::Get,
         path: "/rooms/{room}/moderations",
-        summary: "List the audit log of a room: the last 200 role and affiliation changes, oldest first",
+        summary: "List the moderation log of a room: the last 200 role and affiliation changes, oldest first",
         command: "room audit",
         right: ApiRight::Rooms,
         query: PAGED,
