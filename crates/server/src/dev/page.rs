@@ -157,7 +157,12 @@ mod tests {
         let usual = taken.local_addr().unwrap();
         let fallback = bind(usual.port() - 500).await.unwrap().local_addr().unwrap();
         assert!(fallback.ip().is_loopback() && fallback != usual, "{fallback}");
-        drop(taken);
-        assert_eq!(bind(usual.port() - 500).await.unwrap().local_addr().unwrap(), usual);
+        // Another program may hold any one of these ports, but not all of them.
+        for port in 20_500..20_600 {
+            if bind(port - 500).await.unwrap().local_addr().unwrap().port() == port {
+                return;
+            }
+        }
+        panic!("the page never listens 500 above the first port");
     }
 }
