@@ -1,6 +1,6 @@
 //! The bugs that can be planted in a build for tests, and the tests that find them. They prove that the tests find such bugs.
 //!
-//! The switches are in the file `planted.rs` of each crate, under the feature `planted`, which no ordinary build has.
+//! The switches are in the file `planted.rs` of each crate, in debug builds only.
 
 mod table;
 

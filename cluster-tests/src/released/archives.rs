@@ -50,7 +50,10 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
         succeed(backup.args(["backup", "create"]).arg(dir.with_extension("backup")).arg("--dir").arg(dir.join("node1")))
     });
     let ended = end(&mut dev);
-    furnished.and(ended)
+    furnished.and(ended)?;
+    // `conclave dev` writes these at every start, with the paths of this recording.
+    let mut settings = (1..=nodes).map(|node| dir.join(format!("node{node}/conclave.toml")));
+    settings.try_for_each(|path| fs::remove_file(&path).map_err(|error| format!("{}: {error}", path.display())))
 }
 
 fn end(dev: &mut Child) -> Result<(), String> {

@@ -2,25 +2,23 @@
 //! cluster has a rolling upgrade.
 
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
 
+use crate::MACHINE;
+
 /// How long faults come and go in each run.
 const SAFETY: Duration = Duration::from_secs(8);
 
 /// How many runs play at the same time.
-const ABREAST: usize = 3;
-
-/// The upgrade is judged by how long people wait. Beside three other clusters, all of them would wait too long for a judgement.
-static TURN: Mutex<()> = Mutex::new(());
+const ABREAST: usize = 2;
 
 /// Plays the runs marked `always`. With `CONCLAVE_EVERY_RUN=1` it also plays those marked `asked`.
 #[test]
 fn what_runs_found_once_stays_mended() {
-    let _turn = TURN.lock();
+    let _turn = MACHINE.write();
     let every = std::env::var_os("CONCLAVE_EVERY_RUN").is_some();
     let all = regressions().unwrap_or_else(|error| panic!("{error}"));
     let played: Vec<_> = all.into_iter().filter(|regression| regression.always || every).collect();
@@ -37,7 +35,7 @@ fn what_runs_found_once_stays_mended() {
 /// program. Without it, they have the same one before and after.
 #[test]
 fn nobody_notices_a_rolling_upgrade() {
-    let _turn = TURN.lock();
+    let _turn = MACHINE.write();
     let tested = Path::new(env!("CARGO_BIN_EXE_conclave-under-test"));
     let released = std::env::var_os("CONCLAVE_OLD").map_or_else(|| tested.to_owned(), Into::into);
     let programs = Programs { released: Some(released), ..Programs::only(tested) };

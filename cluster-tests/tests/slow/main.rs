@@ -8,3 +8,9 @@ mod kubelet;
 #[cfg(debug_assertions)]
 mod planted;
 mod processes;
+
+use std::sync::RwLock;
+
+/// The tests of `chaos` are judged by recovery times, so each takes the write lock. The tests of `faults` come next in the
+/// harness's order and take the read lock, which keeps the other threads of a small machine idle meanwhile.
+static MACHINE: RwLock<()> = RwLock::new(());

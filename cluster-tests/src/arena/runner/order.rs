@@ -77,9 +77,9 @@ impl Order {
         self.upgrades > 0 || self.faults.iter().any(|class| class.needs_two_versions())
     }
 
-    /// Whether some people resume their sessions. A cluster that a released program has founded may lack the feature level.
+    /// Whether some people break their connections and resume. An upgrade is judged by its pauses, which such breaks would spoil.
     pub fn resumes(&self) -> bool {
-        !self.needs_two_versions()
+        self.upgrades == 0
     }
 
     /// The promises that the run must put to the test. The traffic tests some of them under all faults, and a class of faults

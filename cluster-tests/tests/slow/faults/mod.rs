@@ -48,6 +48,7 @@ fn released() -> Option<String> {
 }
 
 fn run(classes: &[Class]) {
+    let _turn = crate::MACHINE.read();
     let ground = match released() {
         Some(released) => Ground::new(&released, nodes_for(classes)).and(PROGRAM),
         None => Ground::new(PROGRAM, nodes_for(classes)),
