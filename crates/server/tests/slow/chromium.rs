@@ -149,7 +149,7 @@ fn program() -> PathBuf {
         let path = std::env::var_os("PATH")?;
         std::env::split_paths(&path).flat_map(|dir| PROGRAMS.map(|name| dir.join(name))).find(|file| file.is_file())
     };
-    std::env::var_os("CONCLAVE_CHROMIUM").map(PathBuf::from).or_else(on_path).unwrap_or_else(|| {
-        panic!("this test needs Chromium, and PATH has none of {PROGRAMS:?}; install it, or set CONCLAVE_CHROMIUM to its path")
+    std::env::var_os("CHROMIUM").map(PathBuf::from).or_else(on_path).unwrap_or_else(|| {
+        panic!("this test needs Chromium, and PATH has none of {PROGRAMS:?}; install it, or set CHROMIUM to its path")
     })
 }

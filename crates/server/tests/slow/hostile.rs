@@ -242,7 +242,7 @@ fn bad_stanzas_get_the_right_stanza_error() {
     bystanders.still_chat();
 }
 
-/// Sends `at_once` messages before it reads them, again and again, until the deaf client is shown leaving.
+/// Sends `at_once` messages before it reads them, again and again, until the deaf client is seen leaving.
 fn talk_until_gone(talker: &mut Client, at_once: usize) {
     // Bytes in the system's buffers are not in the node's queue, so it takes some megabytes until the queue is full.
     let line = "x".repeat(16 * 1024);
