@@ -30,7 +30,7 @@ pub(super) fn read(
         let place = Place::Variable(name.to_owned());
         match (Key::all().find(|key| key.variable() == name), value.into_string()) {
             (None, _) if is_service_link(name) => {}
-            (None, _) => complaints.push(Complaint::new(place, unknown())),
+            (None, _) => complaints.push(Complaint::new(place, unknown(name))),
             (Some(_), Err(_)) => complaints.push(Complaint::new(place, "its value is not UTF-8")),
             (Some(key), Ok(words)) => given.push(Given { key, value: Value::Words(words), place }),
         }
@@ -48,7 +48,10 @@ fn is_service_link(name: &str) -> bool {
     name.ends_with("_SERVICE_HOST") || name.ends_with("_PORT") || name.contains("_PORT_")
 }
 
-fn unknown() -> String {
+fn unknown(variable: &str) -> String {
+    if let Some(similar) = Key::similar_to(variable.trim_start_matches("CONCLAVE_")) {
+        return format!("unknown setting; did you mean {}?", similar.variable());
+    }
     let names: Vec<String> = Key::all().map(Key::variable).collect();
     format!("unknown setting; valid variables: {}", names.join(", "))
 }

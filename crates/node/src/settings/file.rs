@@ -90,6 +90,10 @@ fn unknown(table: Option<&str>, name: &str) -> String {
             None => format!("`{name}` belongs at the top of the file, before any table header"),
         };
     }
+    if let Some(similar) = Key::similar_to(name) {
+        let table = similar.table.map(|table| format!(" in [{table}]")).unwrap_or_default();
+        return format!("unknown key `{name}`; did you mean `{}`{table}?", similar.name);
+    }
     match table {
         None if TABLES.contains(&name) => format!("`{name}` is a table; put its keys below a [{name}] header"),
         Some(table) => format!("unknown key `{name}` in [{table}]; valid keys: {}", Key::names(Some(table))),

@@ -32,6 +32,15 @@ pub(super) enum Takes {
 }
 
 impl Key {
+    /// The key of which `name` may be a misspelling: the closest one within two edits.
+    pub(super) fn similar_to(name: &str) -> Option<&'static Key> {
+        let name = name.to_lowercase();
+        let distances = Key::all().map(|key| (strsim::osa_distance(&name, key.name), key));
+        // Two edits turn any short name into any other.
+        let close = distances.filter(|(distance, _)| *distance <= 2.min(name.len() / 4));
+        close.min_by_key(|(distance, _)| *distance).map(|(_, key)| key)
+    }
+
     /// All keys, in the order in which people should read them.
     pub(super) fn all() -> impl Iterator<Item = &'static Key> {
         keys::KEYS.iter().chain(limits::LIMITS)

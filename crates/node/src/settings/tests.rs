@@ -139,7 +139,7 @@ fn an_unknown_key_is_named_with_its_place_and_what_there_is() {
         &format!("{MINIMAL}\n  domian = \"x\"\n"),
         expect![[r#"
             the settings cannot be used
-              conclave.toml:5:3: unknown key `domian`; valid keys: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, password_iterations, log, log_format, and the table [limits]"#]],
+              conclave.toml:5:3: unknown key `domian`; did you mean `domain`?"#]],
     );
     check_file(
         &format!("{MINIMAL}\n[limits]\nrooms = 3\n"),
@@ -399,7 +399,7 @@ fn everything_that_is_wrong_is_said_at_once_and_each_source_names_itself() {
           conclave.toml:4:14: `log_format` cannot be 1; it takes "human" or "json"
           conclave.toml:6:13: `depth_max` cannot be 1; it takes a number from 16 to 512 (elements)
           CONCLAVE_C2S: `c2s` cannot be "5222" ("5222" is not an IP address with a port); it takes a list of IP addresses with ports, such as "[::]:5222" (which includes IPv4) or "127.0.0.1:5222"
-          CONCLAVE_DOMIAN: unknown setting; valid variables: CONCLAVE_DOMAIN, CONCLAVE_SERVICE_DOMAIN, CONCLAVE_DIR, CONCLAVE_C2S, CONCLAVE_C2S_TLS, CONCLAVE_WEBSOCKET, CONCLAVE_WEBSOCKET_URL, CONCLAVE_WEBSOCKET_ORIGINS, CONCLAVE_WEBSOCKET_BEHIND_PROXY, CONCLAVE_HTTP, CONCLAVE_API, CONCLAVE_PROXY_PROTOCOL_FROM, CONCLAVE_PEER_LISTEN, CONCLAVE_PEER_ADVERTISE, CONCLAVE_SEEDS, CONCLAVE_CLUSTER_SECRET_FILE, CONCLAVE_ENTER_LISTEN, CONCLAVE_CLUSTER, CONCLAVE_ENTER, CONCLAVE_INITIAL_NODES, CONCLAVE_SHARDS, CONCLAVE_DETACH_GRACE_MS, CONCLAVE_NODE_SILENT_MS, CONCLAVE_ELECT_ON_DEATH, CONCLAVE_CERTIFICATE, CONCLAVE_KEY, CONCLAVE_PLAIN_WITHOUT_TLS, CONCLAVE_ADMINS, CONCLAVE_ADMINS_IN_ROOMS, CONCLAVE_ROOM_CREATION, CONCLAVE_CONTACTS, CONCLAVE_WEB_CHAT, CONCLAVE_PERSISTENT_ROOMS, CONCLAVE_PUBLIC_ROOMS, CONCLAVE_PASSWORD_ITERATIONS, CONCLAVE_LOG, CONCLAVE_LOG_FORMAT, CONCLAVE_STANZA_BYTES_MAX, CONCLAVE_GROUPCHAT_BYTES_MAX, CONCLAVE_UNAUTHENTICATED_BYTES_MAX, CONCLAVE_UNAUTHENTICATED_SECONDS_MAX, CONCLAVE_DEPTH_MAX, CONCLAVE_ATTRIBUTES_MAX, CONCLAVE_CONNECTIONS_MAX, CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX, CONCLAVE_SESSIONS_PER_ACCOUNT_MAX, CONCLAVE_ROOMS_PER_SESSION_MAX, CONCLAVE_PING_AFTER_SECONDS, CONCLAVE_PING_ANSWER_SECONDS_MAX, CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX, CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX, CONCLAVE_SESSION_STANZAS_PER_SECOND, CONCLAVE_SESSION_STANZAS_BURST, CONCLAVE_ROOM_MESSAGES_PER_SECOND, CONCLAVE_ROOMS_MAX, CONCLAVE_OCCUPANTS_PER_ROOM_MAX, CONCLAVE_HISTORY_MAX, CONCLAVE_ARCHIVE_DAYS, CONCLAVE_LOG_ENTRIES_KEPT, CONCLAVE_RESUME_SECONDS_MAX, CONCLAVE_ROOM_LOCK_SECONDS_MAX
+          CONCLAVE_DOMIAN: unknown setting; did you mean CONCLAVE_DOMAIN?
           CONCLAVE_ROOMS_MAX: `rooms_max` cannot be "many"; it takes a number from 1 to 10000000 (rooms)
           --admins: `admins` cannot be "a@example.org,b" ("b" has no @); it takes a list of accounts, such as "admin@example.org"
           --history-max: `history_max` cannot be "x"; it takes a number from 0 to 10000 (messages; 0 for none)"#]].assert_eq(&complaints);

@@ -126,6 +126,7 @@ fn not_caught_up(status: &ClusterStatus, number: Option<u32>) -> String {
     match status.lag_of(number) {
         _ if !status.nodes.iter().any(|line| line.node == number) => format!("there is no node {number}"),
         0 => format!("node {number} is not serving yet"),
+        1 => format!("node {number} is 1 entry behind"),
         lag => format!("node {number} is {lag} entries behind"),
     }
 }
