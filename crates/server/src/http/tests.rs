@@ -176,7 +176,7 @@ async fn anything_else_is_refused() {
                 content-type: text/plain; charset=utf-8
                 cache-control: no-store
                 connection: close
-                content-length: 66
+                content-length: 86
 
                 unknown path; valid paths are /, /status.json, /can-stop, /metrics, /healthz, /readyz
             "#]],
@@ -191,7 +191,7 @@ async fn anything_else_is_refused() {
         cache-control: no-store
         allow: GET, HEAD
         connection: close
-        content-length: 25
+        content-length: 36
 
         method not allowed; use GET or HEAD
     "#]],
