@@ -113,7 +113,7 @@ async fn a_node_that_lost_its_state_and_was_removed_meanwhile_does_not_start() {
 async fn a_node_whose_invitation_ran_out_before_it_registered_may_enter_again() {
     let mut trial = Trial::new();
     trial.start_alone().await;
-    let token = trial.node(1).invite("127.0.0.1:1".to_owned()).await.unwrap();
+    let token = trial.node(1).invite(trial.free_address().to_string()).await.unwrap();
     trial.node(1).ask(MetaRequest::Remove { node: 2 }).await.unwrap();
     trial.everywhere(|meta| !meta.nodes().contains_key(&2)).await;
     for entered_by_itself in [false, true] {

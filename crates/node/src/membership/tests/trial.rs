@@ -99,7 +99,7 @@ impl Trial {
     }
 
     /// An address with a port that is free now, known before the node starts.
-    fn free_address(&self) -> SocketAddr {
+    pub(super) fn free_address(&self) -> SocketAddr {
         free_port(self.host).unwrap().local_addr().unwrap()
     }
 
