@@ -1,0 +1,1 @@
+//! Clients that ask for much at once and read slowly.

@@ -1,0 +1,1 @@
+//! What the server offers and accepts at a login.

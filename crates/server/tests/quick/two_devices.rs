@@ -1,0 +1,1 @@
+//! Accounts with several sessions, of which one loses its connection.
