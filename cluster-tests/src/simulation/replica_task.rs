@@ -137,6 +137,10 @@ impl ReplicaTask {
                     let stanzas = self.store.read(&reading.query);
                     self.driver.was_read(reading, Ok(stanzas), self.at(net));
                 }
+                Output::LookUp(asked) => {
+                    let revisions = self.store.look_up(&asked.lookup);
+                    self.driver.looked_up(&asked, revisions, self.at(net));
+                }
                 // The simulation has no accounts.
                 Output::Letter(_) | Output::Cleared(..) => {}
             }

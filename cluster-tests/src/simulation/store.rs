@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_cluster::Replica;
 use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
-use conclave_muc::archive::{InMemory, Kept, Query, answer};
+use conclave_muc::archive::{InMemory, Kept, Lookup, Query, Revision, answer, look_up};
 use conclave_xmpp::Encoded;
 
 #[derive(Clone, Debug, Default)]
@@ -49,8 +49,18 @@ impl Store {
 
     /// Answers a question to an archive.
     pub fn read(&self, query: &Query) -> Vec<Encoded> {
-        let Ok(answer) = answer(query, &InMemory(self.archives.get(&query.archive).map_or(&[], Vec::as_slice)));
+        let Ok(answer) = answer(query, &self.source(query.archive));
         answer
+    }
+
+    /// Finds the revisions of a message.
+    pub fn look_up(&self, lookup: &Lookup) -> Vec<Revision> {
+        let Ok(revisions) = look_up(lookup, &self.source(lookup.archive));
+        revisions
+    }
+
+    fn source(&self, archive: u64) -> InMemory<'_> {
+        InMemory(self.archives.get(&archive).map_or(&[], Vec::as_slice))
     }
 
     /// The records as a replica reads them.

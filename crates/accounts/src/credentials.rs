@@ -13,7 +13,17 @@ use sha2::{Digest, Sha256};
 #[derive(Clone, Debug, Default)]
 pub struct Accounts {
     secret: Option<Secret>,
-    credentials: RedBlackTreeMapSync<BareJid, Arc<Credentials>>,
+    accounts: RedBlackTreeMapSync<BareJid, Account>,
+}
+
+/// One account.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Account {
+    /// What proves who logs in.
+    pub credentials: Arc<Credentials>,
+    /// Tells it from the deleted accounts of the same name, which had lower numbers. Sessions carry it. It is 0 for accounts from
+    /// before feature level 6.
+    pub generation: u64,
 }
 
 /// A request of an administrator. The caller has checked the JID: it has a localpart, and the domain is the service's.
@@ -32,8 +42,8 @@ pub enum AccountRequest {
 pub enum AccountChange {
     /// The service begins. This change comes once, before any account.
     Begin(Secret),
-    /// The account has these credentials from now on, whether or not it existed.
-    Put(BareJid, Credentials),
+    /// The account is like this from now on, whether or not it existed.
+    Put(BareJid, Account),
     /// The account is gone.
     Delete(BareJid),
 }
@@ -54,20 +64,22 @@ pub enum AccountRefusal {
 pub struct Secret(pub [u8; 32]);
 
 impl Accounts {
-    /// Judges a request.
-    pub fn decide(&self, request: &AccountRequest) -> Result<AccountChange, AccountRefusal> {
+    /// Judges a request. A new account gets the generation `next`.
+    pub fn decide(&self, request: &AccountRequest, next: u64) -> Result<AccountChange, AccountRefusal> {
         let (AccountRequest::Add(jid, _) | AccountRequest::SetPassword(jid, _) | AccountRequest::Delete(jid)) = request;
-        match (request, self.credentials.contains_key(jid)) {
+        let put = |credentials: &Credentials, generation| {
+            Ok(AccountChange::Put(jid.clone(), Account { credentials: Arc::new(credentials.clone()), generation }))
+        };
+        match (request, self.accounts.get(jid)) {
+            (AccountRequest::Add(_, credentials), None) => put(credentials, next),
             // The salt is the same, so this is a repeat: the account was added, but the answer was lost.
-            (AccountRequest::Add(jid, credentials), true) if self.credentials[jid].as_ref() == credentials => {
-                Ok(AccountChange::Put(jid.clone(), credentials.clone()))
+            (AccountRequest::Add(_, credentials), Some(account)) if *account.credentials == *credentials => {
+                put(credentials, account.generation)
             }
-            (AccountRequest::Add(..), true) => Err(AccountRefusal::Exists(jid.clone())),
-            (AccountRequest::SetPassword(..) | AccountRequest::Delete(_), false) => Err(AccountRefusal::Absent(jid.clone())),
-            (AccountRequest::Add(jid, credentials) | AccountRequest::SetPassword(jid, credentials), _) => {
-                Ok(AccountChange::Put(jid.clone(), credentials.clone()))
-            }
-            (AccountRequest::Delete(jid), true) => Ok(AccountChange::Delete(jid.clone())),
+            (AccountRequest::Add(..), Some(_)) => Err(AccountRefusal::Exists(jid.clone())),
+            (AccountRequest::SetPassword(..) | AccountRequest::Delete(_), None) => Err(AccountRefusal::Absent(jid.clone())),
+            (AccountRequest::SetPassword(_, credentials), Some(account)) => put(credentials, account.generation),
+            (AccountRequest::Delete(_), Some(_)) => Ok(AccountChange::Delete(jid.clone())),
         }
     }
 
@@ -75,31 +87,39 @@ impl Accounts {
     pub fn apply(&mut self, change: &AccountChange) {
         match change {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
-            AccountChange::Put(jid, credentials) => {
-                self.credentials.insert_mut(jid.clone(), Arc::new(credentials.clone()));
-            }
+            AccountChange::Put(jid, account) => self.accounts.insert_mut(jid.clone(), account.clone()),
             AccountChange::Delete(jid) => {
-                self.credentials.remove_mut(jid);
+                self.accounts.remove_mut(jid);
             }
         }
     }
 
     /// The credentials of an account, if it exists.
     pub fn credentials(&self, account: &BareJid) -> Option<Arc<Credentials>> {
-        self.credentials.get(account).cloned()
+        self.get(account).map(|account| account.credentials.clone())
+    }
+
+    /// An account, if it exists.
+    pub fn get(&self, account: &BareJid) -> Option<&Account> {
+        self.accounts.get(account)
+    }
+
+    /// Puts all accounts into a generation that is above all present ones. No session may exist.
+    pub fn raise_generations(&mut self, generation: u64) {
+        self.accounts =
+            self.accounts.iter().map(|(jid, account)| (jid.clone(), Account { generation, ..account.clone() })).collect();
     }
 
     /// The accounts after this one in the order of addresses; all accounts if it is `None`.
     pub fn behind(&self, account: Option<&BareJid>) -> impl Iterator<Item = &BareJid> {
         let start = account.cloned().map_or(Bound::Unbounded, Bound::Excluded);
-        self.credentials.range::<BareJid, _>((start, Bound::Unbounded)).map(|(jid, _)| jid)
+        self.accounts.range::<BareJid, _>((start, Bound::Unbounded)).map(|(jid, _)| jid)
     }
 
     /// The changes that build these accounts from an empty state.
     pub fn changes(&self) -> impl Iterator<Item = AccountChange> {
-        let put =
-            |(jid, credentials): (&BareJid, &Arc<Credentials>)| AccountChange::Put(jid.clone(), Credentials::clone(credentials));
-        self.beginning().into_iter().chain(self.credentials.iter().map(put))
+        let put = |(jid, account): (&BareJid, &Account)| AccountChange::Put(jid.clone(), account.clone());
+        self.beginning().into_iter().chain(self.accounts.iter().map(put))
     }
 
     /// The change with which these accounts began.
@@ -159,10 +179,14 @@ mod tests {
         Credentials::derive(text, b"salt", ITERATIONS_MIN).unwrap()
     }
 
+    fn account(text: &str, generation: u64) -> Account {
+        Account { credentials: password(text).into(), generation }
+    }
+
     fn with(accounts: &[&str]) -> Accounts {
         let mut all = Accounts::default();
-        for account in accounts {
-            all.apply(&AccountChange::Put(jid(account), password("old")));
+        for name in accounts {
+            all.apply(&AccountChange::Put(jid(name), account("old", 3)));
         }
         all
     }
@@ -171,24 +195,24 @@ mod tests {
     fn only_what_is_absent_is_added_and_only_what_exists_is_changed() {
         let (here, new) = (jid("here@localhost"), jid("new@localhost"));
         let accounts = with(&["here@localhost"]);
-        let put = |account: &BareJid| Ok(AccountChange::Put(account.clone(), password("new")));
+        let put = |jid: &BareJid, generation| Ok(AccountChange::Put(jid.clone(), account("new", generation)));
         for (request, expected) in [
-            (AccountRequest::Add(new.clone(), password("new")), put(&new)),
+            (AccountRequest::Add(new.clone(), password("new")), put(&new, 7)),
             (AccountRequest::Add(here.clone(), password("new")), Err(AccountRefusal::Exists(here.clone()))),
-            (AccountRequest::Add(here.clone(), password("old")), Ok(AccountChange::Put(here.clone(), password("old")))),
-            (AccountRequest::SetPassword(here.clone(), password("new")), put(&here)),
+            (AccountRequest::Add(here.clone(), password("old")), Ok(AccountChange::Put(here.clone(), account("old", 3)))),
+            (AccountRequest::SetPassword(here.clone(), password("new")), put(&here, 3)),
             (AccountRequest::SetPassword(new.clone(), password("new")), Err(AccountRefusal::Absent(new.clone()))),
             (AccountRequest::Delete(here.clone()), Ok(AccountChange::Delete(here.clone()))),
             (AccountRequest::Delete(new.clone()), Err(AccountRefusal::Absent(new.clone()))),
         ] {
-            assert_eq!(accounts.decide(&request), expected, "{request:?}");
+            assert_eq!(accounts.decide(&request, 7), expected, "{request:?}");
         }
     }
 
     #[test]
     fn a_change_is_folded() {
         let mut accounts = with(&["a@localhost", "b@localhost"]);
-        accounts.apply(&AccountChange::Put(jid("a@localhost"), password("new")));
+        accounts.apply(&AccountChange::Put(jid("a@localhost"), account("new", 3)));
         accounts.apply(&AccountChange::Delete(jid("b@localhost")));
         assert!(accounts.credentials(&jid("a@localhost")).unwrap().verify_plain("new"));
         assert_eq!(accounts.credentials(&jid("b@localhost")), None);

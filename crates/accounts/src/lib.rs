@@ -13,5 +13,5 @@ pub mod rooms;
 pub mod sessions;
 pub mod vcard;
 
-pub use credentials::{AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
+pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
 pub use sessions::{BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest};

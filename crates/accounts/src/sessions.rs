@@ -27,6 +27,9 @@ pub struct BoundSessions {
     len: usize,
     /// The vCards of the same accounts. They outlive the sessions that set them.
     vcards: VCards,
+    /// For each name whose account was ever deleted, the lowest generation that may still use it. These are the names of all shards,
+    /// because any account can enter any room.
+    generations: RedBlackTreeMapSync<BareJid, u64>,
 }
 
 /// A session that holds a resource.
@@ -144,6 +147,13 @@ pub enum SessionChange {
         moves: u32,
         /// At least so many shards may know it.
         shards: u32,
+    },
+    /// An account was deleted, and no room of the shard knows it any more. Since feature level 6.
+    Deleted {
+        /// Its name.
+        account: BareJid,
+        /// The next account of that name has this generation or a higher one.
+        generation: u64,
     },
     /// An account has another vCard. Since feature level 4.
     VCard {
@@ -281,6 +291,7 @@ impl BoundSessions {
                     self.put(BoundSession { attachment: *attachment, resumption, ..bound });
                 }
             }
+            SessionChange::Deleted { account, generation } => self.generations.insert_mut(account.clone(), *generation),
             SessionChange::VCard { account, vcard: Some(vcard) } => self.vcards.insert_mut(account.clone(), vcard.clone()),
             SessionChange::VCard { account, vcard: None } => {
                 self.vcards.remove_mut(account);
@@ -296,6 +307,11 @@ impl BoundSessions {
         self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
         let replaced = held.filter(|held| held.session.id != session.id);
         replaced.map(|held| Replaced { session: held.session, attachment: held.attachment }).into_iter().collect()
+    }
+
+    /// For each name whose account was ever deleted, the lowest generation that may still use it.
+    pub fn generations(&self) -> &RedBlackTreeMapSync<BareJid, u64> {
+        &self.generations
     }
 
     /// The vCards of the accounts.

@@ -13,9 +13,11 @@ mod deleted_accounts;
 mod detached_sessions;
 mod endings;
 mod grace;
+mod histories;
 mod late_repeats;
 mod letters;
 mod lives;
+mod lookups;
 mod proposing;
 mod questions;
 mod reading;
@@ -27,6 +29,7 @@ mod vcards;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use conclave_muc::archive::Revision;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
 use conclave_muc::{Change, ClockTime, Context, Effect, Letter, Room};
@@ -54,6 +57,8 @@ use detached_sessions::DetachedSession;
 use endings::Endings;
 use grace::Grace;
 
+pub use lookups::LookingUp;
+use lookups::Lookups;
 pub use reading::Reading;
 pub use refused::Refused;
 
@@ -83,6 +88,8 @@ pub enum Output {
     Cleared(BareJid, u64),
     /// Answer a question from the files of an archive, and say so by [`Home::was_read`].
     Read(Reading),
+    /// Find the revisions of a message in the files of an archive, and say so by [`Home::looked_up`].
+    LookUp(LookingUp),
 }
 
 /// The settings of the service that the home needs.
@@ -111,6 +118,9 @@ pub struct Home {
     questions: RelayedIqs,
     /// Questions to archives that are not answered yet: the id of the session, and the number of its request.
     reading: BTreeSet<(u64, u64)>,
+    lookups: Lookups,
+    /// When the home next searches for expired histories, by its own clock.
+    next_trim: u64,
     grace: Grace,
     /// Bound sessions whose node has ended, in the order in which their graces began.
     detached_sessions: VecDeque<DetachedSession>,
@@ -161,6 +171,8 @@ impl Home {
             voice_pace: VoicePace::default(),
             questions: RelayedIqs::default(),
             reading: BTreeSet::new(),
+            lookups: Lookups::default(),
+            next_trim: 0,
             grace: Grace::default(),
             detached_sessions: VecDeque::new(),
             moving: BTreeMap::new(),
@@ -209,10 +221,23 @@ impl Home {
 
     /// Judges a request of a session, which came by way of an edge. The home ignores edges whose incarnation does not live.
     pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<Output>) {
+        if !self.holds_back(shard, from, request, context, out) {
+            self.judge(shard, from, (request, None), context, out);
+        }
+    }
+
+    fn judge(
+        &mut self,
+        shard: &Shard,
+        from: Incarnation,
+        (request, revisions): (&Request, Option<Vec<Revision>>),
+        context: &Context,
+        out: &mut Vec<Output>,
+    ) {
         if self.epoch.is_none() || !self.living.contains(from) {
             return;
         }
-        if self.declines_deleted(from, request, out) {
+        if self.declines_deleted(shard, from, request, out) {
             return;
         }
         let asking = Asking { request, at: from.attachment() };
@@ -241,7 +266,7 @@ impl Home {
         match &request.ask {
             Ask::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
                 Some(account) => self.tell(asking, Verdict::AskAccount(account), out),
-                None => self.ask_room(shard, room, stanza, asking, context, out),
+                None => self.ask_room(shard, (room, stanza), revisions, asking, context, out),
             },
             Ask::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
             Ask::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
@@ -382,7 +407,7 @@ impl Home {
     /// The room with everything in flight folded in. The rules judge this one.
     fn judged(&self, shard: &Shard, room: &BareJid) -> Room {
         let ahead = self.ahead.room(room).filter(|_| !planted::is(Bug::JudgedByCommitted));
-        ahead.cloned().unwrap_or_else(|| shard.at(room))
+        ahead.map_or_else(|| shard.at(room), |ahead| ahead.clone().knowing(shard.sessions.generations()))
     }
 
     fn push_soft(
@@ -432,6 +457,7 @@ impl Home {
         while let Some(mut soft) = self.barrier.pop(self.ahead.committed()) {
             out.extend(soft.cleared.take().map(|(account, number)| Output::Cleared(account, number)));
             out.extend(soft.reading.take().map(|reading| Output::Read(reading.of_committed(shard))));
+            out.extend(soft.looking_up.take().map(|asked| Output::LookUp(asked.of_committed(shard))));
             out.extend(std::mem::take(&mut soft.letters).into_iter().map(Box::new).map(Output::Letter));
             if let (Some((session, after)), Some((answer, _))) = (soft.catching_up.take(), soft.answers.first_mut()) {
                 answer.verdict = resuming::caught_up(shard, &session, after);

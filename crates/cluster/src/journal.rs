@@ -63,6 +63,8 @@ pub struct Parcel {
 /// What seldom changes in a session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Cover {
+    /// The generation of its account.
+    pub generation: u64,
     /// Its full JID.
     pub jid: FullJid,
     /// How often it has gone to another node.
@@ -170,7 +172,7 @@ mod tests {
 
     fn cover() -> Cover {
         let (jid, shards) = (FullJid::parse("a@h/r").unwrap(), [(1, None), (2, Some(7))].into());
-        Cover { jid, moves: 3, seconds: 300, priority: Some(-1), shards, moves_level: Timestamp(9) }
+        Cover { jid, generation: 2, moves: 3, seconds: 300, priority: Some(-1), shards, moves_level: Timestamp(9) }
     }
 
     fn page(cover: Option<Cover>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<Page> {

@@ -6,14 +6,14 @@ pub mod gathering;
 
 use std::sync::Arc;
 
-use conclave_muc::archive::Archived;
-use conclave_muc::{Context, Listing};
+use conclave_muc::archive::{Archived, Revision};
+use conclave_muc::{Context, Listing, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use crate::delivery::answer::RoomLine;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
-use crate::home::{Home, HomeSettings, Output, Reading, Refused};
+use crate::home::{Home, HomeSettings, LookingUp, Output, Reading, Refused};
 use crate::incarnation::Incarnation;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
@@ -304,6 +304,20 @@ impl Replica {
         if let Some(home) = &mut self.home {
             let stanzas = reading.check_not_ended(&self.shard).and(stanzas);
             home.was_read(reading, stanzas, out);
+        }
+    }
+
+    /// The revisions of a message were looked up in the files of its archive.
+    pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<Output>) {
+        if let Some(home) = &mut self.home {
+            home.looked_up(&self.shard, asked, revisions, out);
+        }
+    }
+
+    /// See [`Home::trim_histories`].
+    pub fn trim_histories(&mut self, service: &Service, now: u64, out: &mut Vec<Output>) {
+        if let Some(home) = &mut self.home {
+            home.trim_histories(&self.shard, service, now, out);
         }
     }
 

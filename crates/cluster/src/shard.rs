@@ -9,7 +9,7 @@ pub mod ring;
 mod seen;
 pub mod stored;
 pub mod stored_room;
-mod stored_sessions;
+pub(crate) mod stored_sessions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -97,7 +97,7 @@ impl Shard {
     pub(crate) fn at(&self, jid: &BareJid) -> Room {
         // This is cheap: a clone shares all memory.
         let known = self.rooms.get(jid).or_else(|| self.graves.get(jid));
-        known.cloned().unwrap_or_else(|| Room::absent(jid.clone()))
+        known.cloned().unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations())
     }
 
     /// How many rooms there are.
@@ -219,7 +219,7 @@ impl Shard {
 
     fn fold_room(&mut self, jid: &BareJid, entry: &Entry, frame: &mut Frame, folded: &mut Folded) {
         let known = self.rooms.remove(jid).or_else(|| self.graves.take(jid));
-        let mut room = known.unwrap_or_else(|| Room::absent(jid.clone()));
+        let mut room = known.unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations());
         self.dirty.room(jid, &room);
         let occupants = room.occupant_count();
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));

@@ -3,7 +3,7 @@
 use std::hint::black_box;
 
 use clap::ValueEnum;
-use conclave_accounts::AccountChange;
+use conclave_accounts::{Account, AccountChange};
 use conclave_cluster::meta::{Meta, MetaChange, StoredMeta};
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
@@ -67,7 +67,10 @@ fn accounts() -> Result<()> {
     let credentials = |salt: &[u8]| Credentials::derive("password", salt, ITERATIONS_MIN);
     let (old, new) = (credentials(b"old")?, credentials(b"new")?);
     let put = |number: usize, credentials: &Credentials| {
-        Result::Ok(MetaChange::Account(AccountChange::Put(BareJid::parse(&format!("u{number}@localhost"))?, credentials.clone())))
+        Result::Ok(MetaChange::Account(AccountChange::Put(
+            BareJid::parse(&format!("u{number}@localhost"))?,
+            Account { credentials: credentials.clone().into(), generation: 0 },
+        )))
     };
     for size in [10_000, 1_000_000] {
         let mut meta = Meta::default();

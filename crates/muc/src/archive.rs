@@ -2,19 +2,22 @@
 //! lie is no business of this crate: it reads them from a [`Source`].
 
 mod kept;
+mod revisions;
 mod source;
 
+use std::sync::Arc;
+
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, Fragment, FullJid, Iq, Jid, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp,
-    ns,
+    BareJid, Condition, Element, Encoded, Fragment, Iq, Jid, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns,
 };
 
 pub use crate::features::archive::SINCE_LEVEL;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
 pub use kept::{Archived, Kept, Sender, Tombstone};
-use source::Retained;
+pub use revisions::{Lookup, Revision, look_up};
 pub use source::{Extent, InMemory, Page, Retention, Source, Wanted};
+use source::{Retained, SCANNED_AT_ONCE, scan};
 
 /// Bytes of the messages of one page together. A page with more ends early, so that one answer never fills a client's queue.
 const PAGE_BYTES_MAX: usize = 256 * 1024;
@@ -31,10 +34,12 @@ pub struct Query {
     pub archive: u64,
     /// The IQ that asks, without its content.
     pub iq: Iq,
-    /// Who asks.
-    pub asker: FullJid,
+    /// The occupant id of the asker. Unlike its JID, no former account of the same name had it.
+    pub asker: Arc<str>,
     /// Whether the asker sees who sent what.
     pub sees_jids: bool,
+    /// Whether the room now shows real JIDs to everybody.
+    pub is_non_anonymous: bool,
     /// Which messages the archive still shows.
     pub retention: Retention,
     /// What is asked.
@@ -63,6 +68,8 @@ pub struct Selection {
     pub after_id: Option<String>,
     /// Only those in front of the message with this id.
     pub before_id: Option<String>,
+    /// Those bounds that are stanza ids of this room, whether it has archived their messages or not.
+    pub issued: Vec<String>,
     /// Only these.
     pub ids: Vec<String>,
     /// Only those of this sender: an occupant's address, or an account.
@@ -80,6 +87,11 @@ impl Selection {
     fn takes_all(&self) -> bool {
         let bounds = self.since.is_some() || self.until.is_some() || self.after_id.is_some() || self.before_id.is_some();
         !bounds && self.ids.is_empty() && self.with.is_none()
+    }
+
+    /// §4.1.1: the bare JID of the room matches every occupant's address, so it filters nothing.
+    fn is_by_sender(&self, room: &BareJid) -> bool {
+        self.with.as_ref().is_some_and(|with| with.as_str() != room.as_str())
     }
 }
 
@@ -107,7 +119,7 @@ pub fn answer<S: Source>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Dama
         Asked::Metadata => return metadata(query, source).map(|answer| vec![answer]),
         Asked::Messages(selection) => selection,
     };
-    let found = match find(query, selection, source)? {
+    let Found { page: found, count } = match find(query, selection, source)? {
         Ok(found) => found,
         Err(error) => return Ok(Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect()),
     };
@@ -115,7 +127,7 @@ pub fn answer<S: Source>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Dama
     if selection.flipped {
         answer.reverse();
     }
-    answer.push(query.iq.result(Some(&fin(&found, source.extent.count.filter(|_| selection.takes_all())))));
+    answer.push(query.iq.result(Some(&fin(&found, count))));
     Ok(answer)
 }
 
@@ -131,69 +143,103 @@ fn metadata<S: Source>(query: &Query, source: &Retained<S>) -> Result<Encoded, S
     Ok(query.iq.result(Some(&Element::new("metadata", ns::MAM).with_children(ends))))
 }
 
-type Found<S> = Result<Result<Page, StanzaError>, <S as Source>::Damage>;
+/// A page, and the number of messages on all pages if that is known.
+struct Found {
+    page: Page,
+    count: Option<u64>,
+}
 
-fn find<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -> Found<S> {
-    // Every id that a client names must be there, or its next page would not follow the one before.
-    let mut missing = None;
-    let mut place = |id: &str| -> Result<Option<Kept>, S::Damage> {
-        let kept = place_of(id).map(|index| source.at(index)).transpose()?.flatten();
-        let kept = kept.filter(|kept| kept.message.stanza_id == id);
-        if kept.is_none() && missing.is_none() {
-            missing = Some(id.to_owned());
-        }
-        Ok(kept)
-    };
-    let mut named = Vec::new();
-    for id in &selection.ids {
-        named.extend(place(id)?);
-    }
-    let mut bound = |id: Option<&String>| -> Result<Option<u64>, S::Damage> {
-        let kept = id.map(|id| place(id)).transpose()?.flatten();
-        Ok(kept.map(|kept| kept.index))
-    };
-    let (after_id, before_id) = (bound(selection.after_id.as_ref())?, bound(selection.before_id.as_ref())?);
-    let (after, before, newest) = match &selection.page {
-        Place::First => (None, None, false),
-        Place::After(id) => (bound(Some(id))?, None, false),
-        Place::Before(id) => (None, bound(Some(id))?, true),
-        Place::Last => (None, None, true),
-    };
-    if let Some(id) = missing {
-        return Ok(Err(StanzaError::new(Condition::ItemNotFound).text(format!("there is no message {id:?} in this archive"))));
-    }
-    let wanted = Wanted {
-        after: after.max(after_id),
-        before: [before, before_id].into_iter().flatten().min(),
-        since: selection.since,
-        until: selection.until,
-        newest,
-        max: selection.max,
+/// The result of a search, or the error for the client, or that of the source.
+type Searched<T, S> = Result<Result<T, StanzaError>, <S as Source>::Damage>;
+
+fn find<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Found, S> {
+    let wanted = match wanted(query, selection, source)? {
+        Ok(wanted) => wanted,
+        Err(error) => return Ok(Err(error)),
     };
     if !selection.ids.is_empty() {
-        named.sort_by_key(|kept| kept.index);
-        named.dedup_by_key(|kept| kept.index);
-        named.retain(|kept| wanted.takes(kept) && is_of(query, selection, kept));
-        return Ok(Ok(cut(Page { messages: named, complete: true }, newest, selection.max)));
+        return by_ids(query, selection, &wanted, source);
     }
-    if selection.with.is_none() {
-        return Ok(Ok(cut(source.page(&wanted)?, newest, selection.max)));
+    // XEP-0059 §2.7: a client that wants no message asks for their number.
+    if selection.max == 0 && !selection.takes_all() {
+        let mut count = 0;
+        let is_all =
+            scan(wanted, LOOKED_AT_MAX, |wanted| source.page(wanted), |kept| count += u64::from(is_of(query, selection, kept)))?;
+        let page = Page { messages: Vec::new(), complete: is_all && count == 0 };
+        return Ok(Ok(Found { page, count: is_all.then_some(count) }));
     }
-    of_one_sender(query, selection, wanted, source)
+    let page = match selection.is_by_sender(&query.room) {
+        true => of_one_sender(query, selection, wanted, source)?,
+        false => Ok(cut(source.page(&wanted)?, wanted.newest, selection.max)),
+    };
+    Ok(page.map(|page| Found { page, count: source.extent.count.filter(|_| selection.takes_all()) }))
+}
+
+/// The bounds of the page. Every id that a client names must be known, or its next page would not follow the one before.
+fn wanted<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
+    let (after, before, newest) = match &selection.page {
+        Place::First => (None, None, false),
+        Place::After(id) => (Some(id), None, false),
+        Place::Before(id) => (None, Some(id), true),
+        Place::Last => (None, None, true),
+    };
+    let mut places = [None; 4];
+    for (place, id) in places.iter_mut().zip([selection.after_id.as_ref(), after, selection.before_id.as_ref(), before]) {
+        let Some(id) = id else { continue };
+        *place = bound(query, selection, id, source)?;
+        if place.is_none() {
+            return Ok(Err(unknown(id)));
+        }
+    }
+    let [after_id, after, before_id, before] = places;
+    let (after, before) = (after.max(after_id), [before, before_id].into_iter().flatten().min());
+    Ok(Ok(Wanted { after, before, since: selection.since, until: selection.until, newest, max: selection.max }))
+}
+
+/// The place in the log that a bound names. Clients catch up from the last id that they saw, also if the room did not archive that
+/// message. Such an id is a place as long as no later message has expired: otherwise the client has to learn of the gap.
+fn bound<S: Source>(query: &Query, selection: &Selection, id: &str, source: &Retained<S>) -> Result<Option<u64>, S::Damage> {
+    let Some(place) = place_of(id) else { return Ok(None) };
+    if !selection.issued.iter().any(|issued| issued == id) {
+        return Ok(named(id, source)?.map(|kept| kept.index));
+    }
+    // The number of an archive is the place of its first message.
+    let before = Some(place.max(query.archive).saturating_add(1));
+    let is_whole =
+        query.archive == 0 || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty();
+    Ok(is_whole.then_some(place))
+}
+
+fn named<S: Source>(id: &str, source: &Retained<S>) -> Result<Option<Kept>, S::Damage> {
+    let kept = place_of(id).map(|index| source.at(index)).transpose()?.flatten();
+    Ok(kept.filter(|kept| kept.message.stanza_id == id))
+}
+
+fn unknown(id: &str) -> StanzaError {
+    StanzaError::new(Condition::ItemNotFound).text(format!("there is no message {id:?} in this archive"))
+}
+
+fn by_ids<S: Source>(query: &Query, selection: &Selection, wanted: &Wanted, source: &Retained<S>) -> Searched<Found, S> {
+    let mut messages = Vec::new();
+    for id in &selection.ids {
+        let Some(kept) = named(id, source)? else { return Ok(Err(unknown(id))) };
+        messages.push(kept);
+    }
+    messages.sort_by_key(|kept| kept.index);
+    messages.dedup_by_key(|kept| kept.index);
+    messages.retain(|kept| wanted.takes(kept) && is_of(query, selection, kept));
+    let count = (selection.max == 0).then_some(messages.len() as u64);
+    Ok(Ok(Found { page: cut(Page { messages, complete: true }, wanted.newest, selection.max), count }))
 }
 
 /// Looks through the archive page by page, because it is not sorted by senders.
-fn of_one_sender<S: Source>(query: &Query, selection: &Selection, mut wanted: Wanted, source: &Retained<S>) -> Found<S> {
+fn of_one_sender<S: Source>(query: &Query, selection: &Selection, mut wanted: Wanted, source: &Retained<S>) -> Searched<Page, S> {
     let (mut found, mut looked_at) = (Vec::new(), 0);
-    wanted.max = selection.max.max(100);
+    wanted.max = selection.max.max(SCANNED_AT_ONCE);
     loop {
         let Page { messages, complete } = source.page(&wanted)?;
         looked_at += messages.len();
-        if wanted.newest {
-            wanted.before = messages.first().map(|kept| kept.index).or(wanted.before);
-        } else {
-            wanted.after = messages.last().map(|kept| kept.index).or(wanted.after);
-        }
+        wanted.pass(&messages);
         let here = messages.into_iter().filter(|kept| is_of(query, selection, kept));
         if wanted.newest {
             found.splice(0..0, here);
@@ -234,18 +280,22 @@ fn cut(mut page: Page, newest: bool, max: usize) -> Page {
     page
 }
 
-/// An address of the room means the nick. Any other one means the account, and counts only where the asker sees it.
+/// An occupant's address means the nick. Any other one means the account or its session, and counts only where the asker sees it.
 fn is_of(query: &Query, selection: &Selection, kept: &Kept) -> bool {
-    let Some(with) = &selection.with else { return true };
+    let Some(with) = selection.with.as_ref().filter(|_| selection.is_by_sender(&query.room)) else { return true };
     if with.to_bare() == query.room {
-        let nick = kept.message.nick.as_ref().map(|nick| query.room.with_nick(nick).to_string());
-        return nick.unwrap_or_else(|| query.room.to_string()) == with.to_string();
+        return kept.message.nick.as_ref().is_some_and(|nick| query.room.with_nick(nick).as_str() == with.as_str());
     }
-    shown(query, kept).is_some_and(|sender| sender.jid == with.to_bare())
+    shown(query, kept).is_some_and(|sender| match with.to_full().zip(sender.session.as_ref()) {
+        Some((with, session)) => with == *session,
+        None => sender.jid == with.to_bare(),
+    })
 }
 
+/// §6.1.2: everybody sees the sender only if the room showed it then, and shows real JIDs now.
 fn shown<'a>(query: &Query, kept: &'a Kept) -> Option<&'a Sender> {
-    kept.sender.as_ref().filter(|sender| sender.shown || query.sees_jids || sender.jid == query.asker.to_bare())
+    let is_own = kept.message.occupant_id.as_ref() == Some(&query.asker);
+    kept.sender.as_ref().filter(|sender| (sender.shown && query.is_non_anonymous) || query.sees_jids || is_own)
 }
 
 /// One message of the answer.
@@ -290,7 +340,7 @@ impl Sender {
     fn to_element(&self) -> Element {
         let item = Element::new("item", ns::MUC_USER)
             .with("affiliation", self.affiliation.as_str())
-            .with("jid", self.jid.as_str())
+            .with("jid", self.session.as_ref().map_or(self.jid.as_str(), |session| session.as_str()))
             .with("role", self.role.as_str());
         Element::new("x", ns::MUC_USER).with_child(item)
     }

@@ -87,6 +87,8 @@ pub enum Change {
     Announce(Announcement),
     /// XEP-0425: a moderator retracts a message. Since feature level 4.
     Retract(Retraction),
+    /// The history loses its messages from before this time, which the service no longer keeps. Since feature level 6.
+    TrimHistory(Timestamp),
     /// §8.1: an occupant sets the subject.
     Subject {
         /// The message that sets it.
@@ -235,7 +237,7 @@ pub struct Said {
     pub lang: Option<CompactString>,
     /// The content, without elements that only a room may send.
     pub content: Fragment,
-    /// Whether the room shows the message to newcomers later.
+    /// Whether the room keeps the message, in its archive and for newcomers.
     pub historic: bool,
     /// Whether the content says when the message was written (§7.9). The room then adds no time of its own.
     pub dated: bool,
@@ -246,6 +248,12 @@ pub struct Said {
     pub slowed: Option<ClockTime>,
     /// The stanza id of the message that the sender retracts by this one (XEP-0424). Since feature level 4.
     pub retracts: Option<CompactString>,
+    /// That message and its other revisions, as far as the home has found them. Since feature level 6.
+    pub revisions: Vec<Retracted>,
+    /// Whether the message is only archived, and takes no place in the history. Since feature level 6.
+    pub skips_history: bool,
+    /// Whether the archive notes the sender's full JID. Since feature level 6.
+    pub names_session: bool,
 }
 
 /// A moderator retracts a message.
@@ -257,6 +265,21 @@ pub struct Retraction {
     pub by: Nick,
     /// The reason that the moderator gave.
     pub reason: Option<String>,
+    /// The message and its other revisions, as far as the home has found them. Since feature level 6.
+    pub revisions: Vec<Retracted>,
+}
+
+/// What a tombstone keeps of a message.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Retracted {
+    /// The room's id for it.
+    pub stanza_id: CompactString,
+    /// The nick that its sender had then; `None` for the room itself, or if nobody knows.
+    pub nick: Option<Nick>,
+    /// The occupant id of that sender.
+    pub occupant_id: Option<Arc<str>>,
+    /// The sender's id for it.
+    pub id: Option<CompactString>,
 }
 
 /// A new configuration (§10.2).

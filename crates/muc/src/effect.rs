@@ -98,6 +98,8 @@ pub enum What {
         room: BareJid,
         /// The affiliate.
         jid: BareJid,
+        /// Its occupant id (XEP-0421).
+        id: Arc<str>,
         /// Its affiliation.
         affiliation: Affiliation,
         /// Its reserved nick.

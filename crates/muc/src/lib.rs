@@ -69,7 +69,7 @@ pub use refusal::Refusal;
 pub use render::{removed_by_shutdown, removed_untold};
 pub use request::{Asked, Context, Request, Service};
 pub use role::Role;
-pub use room::{Outcome, Room};
+pub use room::{Generations, Outcome, Room};
 pub use seated::Seated;
 pub use seats::Seats;
 pub use state::{RoomState, Subject};

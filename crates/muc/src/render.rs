@@ -13,6 +13,9 @@ use crate::features::versions::Named;
 use crate::role::Role;
 use crate::status::Status;
 
+/// Hats as they were before XEP-0317 had its present namespace. Older web clients still show them.
+const HATS_OLD: &str = "xmpp:prosody.im/protocol/hats:1";
+
 impl What {
     /// Whether the stanza differs between views.
     pub fn differs_by_view(&self) -> bool {
@@ -37,7 +40,7 @@ impl What {
         match self {
             What::Versioned(what, versions) => what.encode_with(*versions, view),
             What::Presence(shown) => presence(shown, versions, view),
-            What::Absent { room, jid, affiliation, nick } => {
+            What::Absent { room, jid, id, affiliation, nick } => {
                 let from = nick.as_ref().map_or_else(|| room.to_string(), |nick| room.with_nick(nick).to_string());
                 let item = Element::new("item", ns::MUC_USER)
                     .with("affiliation", affiliation.as_str())
@@ -45,7 +48,11 @@ impl What {
                     .with_some("nick", nick.as_ref().map(|nick| nick.as_str()))
                     .with_some("jid", (view != View::Plain).then(|| jid.as_str()));
                 let x = user().with_children(versions.elements(view)).with_child(item);
-                writer(StanzaName::Presence, &from).attribute("type", "unavailable").element(&x).finish()
+                writer(StanzaName::Presence, &from)
+                    .attribute("type", "unavailable")
+                    .element(&x)
+                    .element(&occupant_id(id))
+                    .finish()
             }
             What::Message { message, delayed } => groupchat(message, *delayed),
             What::Subject { room, set: None } => {
@@ -238,11 +245,11 @@ fn is_the_rooms_word(payload: &Element) -> bool {
         | ns::MUC_ADMIN
         | ns::MUC_OWNER
         | ns::OCCUPANT_ID
-        | ns::HATS
+        | HATS_OLD
         | ns::ADDRESS
         | ns::DELAY
         | ns::DELAY_OLD => true,
         ns::CLIENT => payload.name() == "error",
-        namespace => namespace.starts_with("urn:xmpp:mam:") || namespace.starts_with("urn:xmpp:carbons:"),
+        namespace => ["urn:xmpp:mam:", "urn:xmpp:carbons:", "urn:xmpp:hats:"].iter().any(|family| namespace.starts_with(family)),
     }
 }

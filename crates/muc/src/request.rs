@@ -2,6 +2,7 @@
 
 use conclave_xmpp::{Attachment, Condition, Element, Session, Stanza, Timestamp};
 
+use crate::archive::Revision;
 use crate::clock::ClockTime;
 use crate::refusal::Refusal;
 
@@ -18,6 +19,8 @@ pub struct Request {
     pub floor: u64,
     /// The request itself.
     pub what: Asked,
+    /// What the archive has answered to [`crate::Outcome::LookUp`]; `None` before that.
+    pub revisions: Option<Vec<Revision>>,
 }
 
 /// The two kinds of requests.

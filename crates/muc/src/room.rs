@@ -12,7 +12,7 @@ use rpds::{QueueSync, RedBlackTreeMapSync};
 
 use crate::affiliates::AffiliateIndex;
 use crate::affiliation::{Affiliate, Affiliation, covers};
-use crate::archive::Query;
+use crate::archive::{Lookup, Query};
 use crate::change::{Change, Entry, InviteToken};
 use crate::config::RoomConfig;
 use crate::effect::{Effect, Message, What};
@@ -40,7 +40,11 @@ pub struct Room {
     pub(crate) existing: Option<Box<Existing>>,
     /// What is left of a room that was destroyed here. An address with a room has none.
     pub(crate) grave: Option<Arc<Grave>>,
+    pub(crate) generations: Generations,
 }
+
+/// The generation of each name whose account was ever deleted. Every other name is in generation 0.
+pub type Generations = RedBlackTreeMapSync<BareJid, u64>;
 
 /// A room that exists.
 #[derive(Clone, Debug)]
@@ -82,6 +86,8 @@ pub(crate) struct Existing {
     pub moderated: QueueSync<Arc<Moderated>>,
     /// The versions of affiliations and presences; `None` until a client asks for them.
     pub versions: Option<Arc<Versions>>,
+    /// Those of the [`Room`]. They are not part of its state.
+    pub generations: Generations,
 }
 
 /// The result of a request that no rule refuses.
@@ -121,6 +127,9 @@ pub enum Outcome {
     },
     /// Read the archive, and send the session what [`crate::archive::answer`] makes of it.
     Archive(Box<Query>),
+    /// Find the revisions of a message by [`crate::archive::look_up`], and ask again with them. The later requests of the session
+    /// have to wait for that.
+    LookUp(Box<Lookup>),
     /// Do nothing.
     Nothing,
 }
@@ -128,7 +137,25 @@ pub enum Outcome {
 impl Room {
     /// The address `jid`, without a room.
     pub fn absent(jid: BareJid) -> Room {
-        Room { jid, existing: None, grave: None }
+        Room { jid, existing: None, grave: None, generations: Generations::default() }
+    }
+
+    /// Takes the present generations of accounts, from which the room makes occupant ids. Its owner keeps them for all rooms, and
+    /// passes them in before `decide` and `apply`.
+    pub fn learn(&mut self, generations: &Generations) {
+        if !self.generations.ptr_eq(generations) {
+            self.generations = generations.clone();
+        }
+        if let Some(existing) = self.existing.as_deref_mut().filter(|existing| !existing.generations.ptr_eq(generations)) {
+            existing.generations = generations.clone();
+        }
+    }
+
+    /// The room after [`Room::learn`].
+    #[must_use]
+    pub fn knowing(mut self, generations: &Generations) -> Room {
+        self.learn(generations);
+        self
     }
 
     /// The room's address.
@@ -236,7 +263,7 @@ impl Room {
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
             existing.note_archive(entry);
-            if entry.notes_use {
+            if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_)) {
                 existing.note_use(entry.time);
             }
         }
@@ -253,6 +280,7 @@ impl Room {
             Change::Rename(rename) => nickname::apply(self, rename, entry),
             Change::Message(said) => message::apply(self, said, entry),
             Change::Retract(retraction) => retraction::apply(self, retraction, entry),
+            Change::TrimHistory(before) => history::apply_trim(self, *before),
             Change::Announce(announcement) => announcement::apply(self, announcement, entry),
             Change::Subject { said, text } => subject::apply(self, said, text, entry),
             Change::Private(private) => private_message::apply(self, private),
@@ -472,8 +500,12 @@ impl Existing {
     }
 
     /// The occupant id (XEP-0421): a one-way hash that stays the same for an account in this room for as long as the room exists.
+    /// The next account of the same name has another one.
     pub fn occupant_id(&self, jid: &BareJid) -> Arc<str> {
-        let hash = keyed_hash(&self.occupant_key, jid.as_str());
+        let hash = match self.generations.get(jid) {
+            Some(generation) => keyed_hash(&self.occupant_key, &format!("{jid} {generation}")),
+            None => keyed_hash(&self.occupant_key, jid.as_str()),
+        };
         hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect::<String>().into()
     }
 }

@@ -113,6 +113,7 @@ impl From<RoomState> for Room {
         state.affiliates.iter().for_each(|(jid, affiliate)| index.add(jid, affiliate));
         let existing = Existing {
             index,
+            generations: Default::default(),
             reserved: reserved.collect(),
             sessions: seats.collect(),
             history_bytes: state.history.iter().map(|message| message.content.as_str().len()).sum(),

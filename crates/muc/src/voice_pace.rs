@@ -5,6 +5,10 @@ use std::sync::Arc;
 
 use conclave_xmpp::{StanzaError, Timestamp};
 
+use crate::change::Change;
+use crate::role::Role;
+use crate::room::Room;
+
 /// Milliseconds between two requests of one person in one room.
 const INTERVAL_MS: u64 = 30 * 60_000;
 
@@ -30,6 +34,16 @@ impl VoicePace {
         }
         self.0.insert(by.clone(), now);
         Ok(())
+    }
+
+    /// Forgets the requests that a change has granted. Their senders may ask again if they lose their voice. `room` has the change.
+    pub fn settle(&mut self, room: &Room, change: &Change) {
+        let may_give_voice =
+            matches!(change, Change::Moderate(_) | Change::Configure(_) | Change::Unmute(_) | Change::Register { .. });
+        let Some(existing) = room.existing.as_deref().filter(|_| may_give_voice && !self.0.is_empty()) else { return };
+        for occupant in existing.occupants.values().filter(|occupant| occupant.role >= Role::Participant) {
+            self.0.remove(&occupant.id);
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_accounts::{AccountRefusal, AccountRequest};
+use conclave_accounts::{Account, AccountRefusal, AccountRequest};
 use conclave_cluster::meta::{Meta, MetaRefusal, MetaRequest};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
 use conclave_xmpp::{BareJid, Credentials, CredentialsError};
@@ -54,6 +54,11 @@ impl Accounts {
     /// The stored credentials of an account, if it exists.
     pub fn credentials(&self, account: &BareJid) -> Option<Arc<Credentials>> {
         self.meta.borrow().accounts().credentials(account)
+    }
+
+    /// An account, if it exists.
+    pub fn get(&self, account: &BareJid) -> Option<Account> {
+        self.meta.borrow().accounts().get(account).cloned()
     }
 
     /// Lets a login with an unknown name look like one with a known name. The decoys stay the same when the node restarts.

@@ -20,7 +20,7 @@ use std::thread::{self, Thread};
 use std::time::Duration;
 
 use conclave_archive::{Reader, Record};
-use conclave_muc::archive::{Archived, Query, answer};
+use conclave_muc::archive::{Archived, Lookup, Query, Revision, answer, look_up};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tracing::error;
@@ -30,7 +30,7 @@ pub use copying::{Copied, Copying};
 pub use fetching::ArchivesServer;
 use files::Files;
 pub(crate) use records::{Wipe, is_message, records_of};
-use source::Room;
+use source::{Room, Unreadable};
 pub(crate) use wiping::repeat_wipes;
 
 /// The directory of all archives, in that of a node.
@@ -141,11 +141,24 @@ impl Archives {
 
     /// Answers a question. An error says why nothing can be read.
     pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
+        self.read(shard, move |reader| answer(&query, &Room { reader, room: &query.room, archive: query.archive })).await
+    }
+
+    /// Finds the revisions of a message. Damage yields none, so that a retraction still wipes the message that it names.
+    pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
+        let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
+        self.read(shard, read).await.unwrap_or_default()
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        shard: u16,
+        read: impl FnOnce(Reader) -> Result<T, Unreadable> + Send + 'static,
+    ) -> Result<T, StanzaError> {
         let ends = || StanzaError::wait("this node is shutting down");
         let _turn = self.reading.acquire().await.map_err(|_| ends())?;
         let reader = self.ask(|reader| Job::Read { shard, reader }).await.ok_or_else(ends)?;
-        let read = move || answer(&query, &Room { reader, room: &query.room, archive: query.archive });
-        let read = tokio::task::spawn_blocking(read).await.map_err(|_| ends())?;
+        let read = tokio::task::spawn_blocking(move || read(reader)).await.map_err(|_| ends())?;
         read.map_err(|damage| {
             error!(name: "archive_damaged", shard, "an archive cannot be read: {damage}");
             StanzaError::new(Condition::InternalServerError).kind(ErrorKind::Wait).text(

@@ -60,7 +60,7 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         let shard = hub.shard_of(&sender.to_bare());
         // In the session's name, but with a number of the node's: the session's own are the connection's to give.
         let session = Session { jid: session.jid, id: hub.own.id };
-        let request = Request { session, number, floor: number, ask: Ask::User(Jid::from(sender), error) };
+        let request = Request { session, generation: 0, number, floor: number, ask: Ask::User(Jid::from(sender), error) };
         hub.put(shard, PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
     }
 }

@@ -114,6 +114,11 @@ impl Hub {
         self.map.shard_of(jid)
     }
 
+    /// The present generation of an account; 0 for any other address.
+    pub(crate) fn generation_of(&self, jid: &BareJid) -> u64 {
+        self.peers.meta.borrow().accounts().get(jid).map_or(0, |account| account.generation)
+    }
+
     /// Shards that have had no home for at least the given time, as far as this node knows.
     pub fn homeless_for(&self, least: Duration) -> Vec<u16> {
         self.homes.missing_for(least)
@@ -141,7 +146,7 @@ impl Hub {
             let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
             Numbered { number, floor: number }
         });
-        let request = Request { session: handle.session.clone(), number, floor, ask };
+        let request = Request { session: handle.session.clone(), generation: handle.generation, number, floor, ask };
         let (done, answer) = oneshot::channel();
         self.put(shard, PendingRequest { request, turn, done: Some(done) });
         answer
@@ -269,7 +274,7 @@ impl Hub {
     pub(crate) fn ask_own(&self, shard: u16, ask: Ask) -> oneshot::Receiver<Option<Verdict>> {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
-        let request = Request { session: self.own.clone(), number, floor: number, ask };
+        let request = Request { session: self.own.clone(), generation: 0, number, floor: number, ask };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
     }

@@ -66,14 +66,15 @@ impl OpenSession {
     pub async fn bind(
         hub: &Arc<Hub>,
         account: &BareJid,
+        generation: u64,
         resource: &str,
         shutdown: &CancellationToken,
     ) -> Result<OpenSession, NotBound> {
-        let mut session = OpenSession::begin(hub, account, resource, shutdown).map_err(NotBound::Resource)?;
+        let mut session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
         let mut held = binding::bind(hub, session.handle()).await;
         if let Err(NotBound::Behind(id)) = held {
             hub.sessions.begin_behind(id);
-            session = OpenSession::begin(hub, account, resource, shutdown).map_err(NotBound::Resource)?;
+            session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
             held = binding::bind(hub, session.handle()).await;
         }
         held?;
@@ -87,10 +88,11 @@ impl OpenSession {
     pub fn begin(
         hub: &Arc<Hub>,
         account: &BareJid,
+        generation: u64,
         resource: &str,
         shutdown: &CancellationToken,
     ) -> Result<OpenSession, JidError> {
-        Ok(OpenSession::of(hub, hub.sessions.begin(account, resource)?, shutdown))
+        Ok(OpenSession::of(hub, hub.sessions.begin(account, generation, resource)?, shutdown))
     }
 
     fn of(hub: &Arc<Hub>, handle: Arc<SessionHandle>, shutdown: &CancellationToken) -> OpenSession {
@@ -112,7 +114,8 @@ impl OpenSession {
         let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
         let account = hub.shard_of(&jid.to_bare());
         let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
-        let cover = Cover { jid, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() };
+        let cover =
+            Cover { jid, generation: handle.generation, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() };
         handle.keep(&hub.journal, cover, tally);
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }

@@ -15,10 +15,11 @@ use std::time::Duration;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::home::Reading;
+use conclave_cluster::home::{LookingUp, Reading};
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, Output, ReplicaDriver};
 use conclave_cluster::wire::delivery::ToHome;
+use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
@@ -51,6 +52,8 @@ pub enum ToShard {
     Left(u64),
     /// A question to an archive is answered.
     WasRead { reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError> },
+    /// The revisions of a message were looked up in its archive.
+    LookedUp { asked: LookingUp, revisions: Vec<Revision> },
 }
 
 /// A deleted account that a shard has cleared: the account, the number of its deletion, and the shard.
@@ -239,6 +242,7 @@ impl ShardTask {
                 self.streams.close(stream_id);
                 self.driver.left(stream_id);
             }
+            ToShard::LookedUp { asked, revisions } => self.driver.looked_up(&asked, revisions, self.moment()),
             ToShard::WasRead { reading, stanzas } => self.driver.was_read(reading, stanzas, self.moment()),
         }
     }
@@ -321,18 +325,33 @@ impl ShardTask {
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
                 Output::Read(reading) => self.read(reading),
+                Output::LookUp(asked) => self.look_up(asked),
             }
         }
         self.give_back();
     }
 
-    /// Has the archives answer a question. If the replica ends meanwhile, nobody hears of it, and the edge asks the next home.
     fn read(&self, reading: Reading) {
-        let (archives, replicas, shard) = (self.shared.archives.clone(), self.shared.replicas.clone(), self.shard);
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.when_done(
+            async move { ToShard::WasRead { stanzas: archives.answer(shard, (*reading.query).clone()).await, reading } },
+        );
+    }
+
+    fn look_up(&self, asked: LookingUp) {
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.when_done(
+            async move { ToShard::LookedUp { revisions: archives.look_up(shard, (*asked.lookup).clone()).await, asked } },
+        );
+    }
+
+    /// Reads the archives in another task. If the replica ends meanwhile, nobody hears of it, and the edge asks the next home.
+    fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
+        let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
         tokio::spawn(async move {
-            let stanzas = archives.answer(shard, (*reading.query).clone()).await;
+            let read = read.await;
             if let Some(inbox) = replicas.get(shard) {
-                let _ = inbox.send(ToShard::WasRead { reading, stanzas });
+                let _ = inbox.send(read);
             }
         });
     }

@@ -37,8 +37,15 @@ pub async fn end_deleted(node: Arc<Node>) {
     let mut meta = node.cluster.meta();
     loop {
         let sessions = &node.sessions;
-        let deleted = sessions.accounts().into_iter().filter(|account| node.accounts.credentials(account).is_none());
-        deleted.flat_map(|account| sessions.of(&account)).for_each(|handle| handle.end(End::AccountDeleted));
+        for account in sessions.accounts() {
+            // A node that was stalled learns of a deletion together with the next account of that name. The sessions come first here,
+            // so that none of them is newer than the account.
+            let (handles, generation) = (sessions.of(&account), node.accounts.get(&account).map(|account| account.generation));
+            handles
+                .iter()
+                .filter(|handle| Some(handle.generation) != generation)
+                .for_each(|handle| handle.end(End::AccountDeleted));
+        }
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },
             () = node.shutdown.cancelled() => return,
@@ -100,7 +107,7 @@ pub fn terms(
         pings: (limits.ping_after_seconds > 0).then(|| if is_web { pings.over_web() } else { pings }),
         rooms_max: limits.rooms_per_session_max,
         pace: Pace::of(limits),
-        look_up: Arc::new(move |account| accounts.credentials(account)),
+        look_up: Arc::new(move |account| accounts.get(account)),
         parking,
         hub: node.hub.clone(),
         shutdown: node.shutdown.clone(),

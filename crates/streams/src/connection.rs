@@ -69,6 +69,7 @@ async fn served(tcp: TcpStream, terms: Arc<Terms>) -> io::Result<()> {
         stream,
         terms,
         account: None,
+        generation: 0,
         session: None,
         managed: None,
         meter,
@@ -91,6 +92,8 @@ struct Connection {
     terms: Arc<Terms>,
     /// The account that has logged in.
     account: Option<BareJid>,
+    /// The generation of the account whose password the client has shown.
+    generation: u64,
     session: Option<OpenSession>,
     /// Only with stream management.
     managed: Option<Box<Managed>>,
@@ -250,8 +253,11 @@ impl Connection {
                 Action::StartTls => return Ok(ControlFlow::Break(Stop::Done(Done::StartTls))),
                 Action::LookUp { account } => {
                     let found = (self.terms.look_up)(&account);
+                    self.generation = found.as_ref().map_or(0, |found| found.generation);
                     // Checking a PLAIN password derives keys, which takes milliseconds.
-                    self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_deref(), out)));
+                    self.answer(|stream, out| {
+                        block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out))
+                    });
                 }
                 Action::Authenticated { account } => self.account = Some(account),
                 Action::Bind { resource } => Box::pin(self.bind(&resource)).await,

@@ -6,8 +6,8 @@ use crate::{Element, Message};
 /// §5.1.
 const CHAT_STATES: [&str; 5] = ["active", "composing", "gone", "inactive", "paused"];
 
-/// Bytes of a thread's id that may go with a chat state, at most (RFC 6121 §5.2.5 recommends a UUID).
-const THREAD_BYTES_MAX: usize = 128;
+/// Bytes of a thread's id or an origin id that may go with a chat state, at most (RFC 6121 §5.2.5 recommends a UUID).
+const ID_BYTES_MAX: usize = 128;
 
 impl Message {
     /// Whether it says who is typing and nothing else: that is no part of the talk, and may be passed on and forgotten. Anything that could carry
@@ -22,8 +22,13 @@ fn is_harmless(payload: &Element) -> bool {
     let is_empty = payload.nodes().is_empty() && payload.attributes().is_empty();
     match payload.namespace() {
         ns::CHAT_STATES => CHAT_STATES.contains(&payload.name()) && is_empty,
-        ns::HINTS => is_empty,
-        _ => payload.is("thread", ns::CLIENT) && payload.children().next().is_none() && payload.text().len() <= THREAD_BYTES_MAX,
+        // Some libraries add these to every message: a hint, a request for a receipt or a marker, and an origin id.
+        ns::HINTS | ns::RECEIPTS | ns::CHAT_MARKERS => is_empty,
+        ns::STANZA_ID => {
+            let is_short = payload.attribute("id").is_some_and(|id| id.len() <= ID_BYTES_MAX);
+            payload.name() == "origin-id" && is_short && payload.attributes().len() == 1 && payload.nodes().is_empty()
+        }
+        _ => payload.is("thread", ns::CLIENT) && payload.children().next().is_none() && payload.text().len() <= ID_BYTES_MAX,
     }
 }
 
@@ -38,9 +43,12 @@ mod tests {
         let cases = [
             (state.to_owned(), true),
             (format!("{state}<no-store xmlns='urn:xmpp:hints'/><thread>t</thread>"), true),
+            (format!("{state}<origin-id xmlns='urn:xmpp:sid:0' id='1'/><request xmlns='urn:xmpp:receipts'/>"), true),
+            (format!("{state}<origin-id xmlns='urn:xmpp:sid:0' id='1'>hi</origin-id>"), false),
+            (format!("{state}<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>"), false),
             (format!("{state}<body>hi</body>"), false),
             (format!("{state}{state}"), false),
-            (format!("{state}<thread>{}</thread>", "t".repeat(THREAD_BYTES_MAX + 1)), false),
+            (format!("{state}<thread>{}</thread>", "t".repeat(ID_BYTES_MAX + 1)), false),
             ("<composing xmlns='http://jabber.org/protocol/chatstates'>hi</composing>".to_owned(), false),
             ("<shouting xmlns='http://jabber.org/protocol/chatstates'/>".to_owned(), false),
             (String::new(), false),

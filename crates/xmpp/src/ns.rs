@@ -125,6 +125,8 @@ namespaces! {
     CORRECT = "urn:xmpp:message-correct:0";
     /// XEP-0333 displayed markers.
     CHAT_MARKERS = "urn:xmpp:chat-markers:0";
+    /// XEP-0184: delivery receipts.
+    RECEIPTS = "urn:xmpp:receipts";
     /// XEP-0334 processing hints.
     HINTS = "urn:xmpp:hints";
     /// XEP-0359 stanza ids.

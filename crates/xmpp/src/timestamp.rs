@@ -2,15 +2,27 @@
 
 use std::fmt;
 
+use jiff::fmt::temporal::Pieces;
+
+const NANOSECONDS_PER_MS: i128 = 1_000_000;
+
 /// Milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Hash)]
 pub struct Timestamp(pub u64);
 
 impl Timestamp {
-    /// The profile of XEP-0082 §3.2, to the second or finer.
+    /// The profile of XEP-0082 §3.2, rounded down to a millisecond. A time before 1970 counts as the start of 1970.
     pub fn parse(text: &str) -> Option<Timestamp> {
-        let moment: jiff::Timestamp = text.parse().ok()?;
-        u64::try_from(moment.as_millisecond()).ok().map(Timestamp)
+        Timestamp::of_nanoseconds(nanoseconds(text)?)
+    }
+
+    /// The same, rounded up: for a lower bound, which nothing earlier may pass.
+    pub fn parse_lower_bound(text: &str) -> Option<Timestamp> {
+        Timestamp::of_nanoseconds(nanoseconds(text)? + NANOSECONDS_PER_MS - 1)
+    }
+
+    fn of_nanoseconds(nanoseconds: i128) -> Option<Timestamp> {
+        u64::try_from(nanoseconds.max(0) / NANOSECONDS_PER_MS).ok().map(Timestamp)
     }
 
     /// Some milliseconds after this moment.
@@ -22,6 +34,13 @@ impl Timestamp {
     pub fn minus(self, milliseconds: u64) -> Timestamp {
         Timestamp(self.0.saturating_sub(milliseconds))
     }
+}
+
+/// Nanoseconds since 1970. `jiff::Timestamp` ends a day before the year 9999 does, and clients send its last second for "for ever".
+fn nanoseconds(text: &str) -> Option<i128> {
+    let pieces = Pieces::parse(text).ok()?;
+    let local = pieces.date().to_datetime(pieces.time()?).duration_since(jiff::civil::date(1970, 1, 1).into());
+    Some(local.as_nanos() - i128::from(pieces.to_numeric_offset()?.seconds()) * 1000 * NANOSECONDS_PER_MS)
 }
 
 /// As XEP-0082 §3.2 wants it, in UTC.
@@ -47,5 +66,25 @@ mod tests {
         assert_eq!(Timestamp::parse("2026-10-29T02:00:00Z"), Some(Timestamp(1_793_239_200_000)));
         assert_eq!(Timestamp::parse("2026-10-29T03:00:00+01:00"), Timestamp::parse("2026-10-29T02:00:00Z"));
         assert_eq!(Timestamp::parse("yesterday"), None);
+    }
+
+    #[test]
+    fn every_year_and_every_precision_is_a_bound() {
+        for (text, down, up) in [
+            ("0001-01-01T00:00:00Z", Some(0), Some(0)),
+            ("1970-01-01T00:00:00+01:00", Some(0), Some(0)),
+            ("1970-01-01T00:00:00-01:00", Some(3_600_000), Some(3_600_000)),
+            ("1970-01-01T00:00:01.002000Z", Some(1002), Some(1002)),
+            ("1970-01-01T00:00:01.002001Z", Some(1002), Some(1003)),
+            ("9999-12-31T23:59:59Z", Some(253_402_300_799_000), Some(253_402_300_799_000)),
+            ("2026-10-29T02:00:00", None, None),
+            ("2026-10-29", None, None),
+        ] {
+            assert_eq!(
+                (Timestamp::parse(text), Timestamp::parse_lower_bound(text)),
+                (down.map(Timestamp), up.map(Timestamp)),
+                "{text}"
+            );
+        }
     }
 }

@@ -137,6 +137,8 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         // Programs make these through the API, and no traffic of the runs does.
         Change::Announce(_) => other("announce"),
         Change::Create(_) => other("create"),
+        // No run lasts for days.
+        Change::TrimHistory(_) => other("trim"),
         Change::Retract(retraction) => Deed::Retract {
             stanza_id: stanza_id.to_owned(),
             send: iq.map(str::to_owned),

@@ -2,6 +2,7 @@
 
 use cluster_tests::Client;
 use cluster_tests::traffic::client::{SERVICE, codes, is_presence_of, is_unavailable};
+use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::ns;
 
 use super::three;
@@ -31,4 +32,20 @@ async fn a_new_account_gets_nothing_of_a_deleted_one_though_the_home_dies_half_w
     let own = newer.until("its own presence", |stanza| codes(stanza).contains(&"110")).await;
     let item = own.child("x", ns::MUC_USER).and_then(|x| x.child("item", ns::MUC_USER)).unwrap();
     assert_eq!((item.attribute("affiliation"), item.attribute("role")), (Some("none"), Some("participant")), "{own}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_ends_though_its_node_learns_of_the_deletion_and_the_next_account_at_once() {
+    let cluster = three(&[]);
+    let mut former = Client::must_open(&cluster.door(3), "user2", "former").await;
+    cluster.freeze(3);
+    cluster.await_status(1, "node 3 to be taken for dead", |status| {
+        status.nodes.iter().any(|line| line.node == 3 && line.stands == NodeStands::Down)
+    });
+    cluster.delete_account(1, "user2");
+    cluster.add_account(1, "user2");
+    cluster.thaw(3);
+    former.until_ended_by("not-authorized").await;
+    cluster.await_whole();
+    Client::must_open(&cluster.door(3), "user2", "newer").await.enter(ROOM, "Newer").await;
 }

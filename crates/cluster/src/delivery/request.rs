@@ -9,6 +9,8 @@ use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, Presence
 pub struct Request {
     /// The session that asks.
     pub session: Session,
+    /// The generation of the account that logged in. Homes refuse that of a deleted account.
+    pub generation: u64,
     /// A later stanza of the client has a higher number: see [`crate::journal::numbers`].
     pub number: u64,
     /// No request of the session with a lower number will be repeated to this shard. The edge lowers it to the first one that has
@@ -141,7 +143,7 @@ impl Request {
     /// The request in the form that a room judges.
     pub(crate) fn as_room_request(&self, attachment: conclave_xmpp::Attachment, stanza: Stanza) -> conclave_muc::Request {
         let Request { session, number, floor, .. } = self.clone();
-        conclave_muc::Request { session, attachment, number, floor, what: Asked::Stanza(stanza) }
+        conclave_muc::Request { session, attachment, number, floor, what: Asked::Stanza(stanza), revisions: None }
     }
 }
 
@@ -157,7 +159,7 @@ mod tests {
     fn request(id: u64, stanza: &str) -> Request {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id };
         let stanza = Stanza::from_text(stanza.as_bytes()).unwrap();
-        Request { session, number: 1, floor: 1, ask: Ask::Room(BareJid::parse("r@c").unwrap(), stanza) }
+        Request { session, generation: 0, number: 1, floor: 1, ask: Ask::Room(BareJid::parse("r@c").unwrap(), stanza) }
     }
 
     #[test]

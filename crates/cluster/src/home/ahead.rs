@@ -83,6 +83,8 @@ impl Ahead {
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
+        // A busy room keeps its copy for long.
+        room.learn(shard.sessions.generations());
         // The entry gets a later index if Raft logs one of its own before it. So nothing that is logged or read may take an index
         // from this copy.
         let index = shard.applied + self.in_flight.len() as u64;

@@ -1,6 +1,7 @@
 //! How the home deals with requests of sessions: it judges them, and then logs them, answers them, or passes them on.
 
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
+use conclave_muc::archive::Revision;
 use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
@@ -26,8 +27,8 @@ impl Home {
     pub(super) fn ask_room(
         &mut self,
         shard: &Shard,
-        room: &BareJid,
-        stanza: &Stanza,
+        (room, stanza): (&BareJid, &Stanza),
+        revisions: Option<Vec<Revision>>,
         asking: Asking<'_>,
         context: &Context,
         out: &mut Vec<Output>,
@@ -37,13 +38,13 @@ impl Home {
         self.time = self.time.max(context.now);
         let at_entry = Context { now: self.time, clock: self.clock, ..context.clone() };
         let judged = self.judged(shard, room);
-        match judged.decide(&request.as_room_request(at, stanza.clone()), &at_entry) {
+        match judged.decide(&conclave_muc::Request { revisions, ..request.as_room_request(at, stanza.clone()) }, &at_entry) {
             // A repeat that comes too late.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
             }
             Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
-                Ok(()) => self.carry_out(shard, (room, stanza), outcome, asking, context.now, out),
+                Ok(()) => self.carry_out(shard, (room, stanza), outcome, asking, context, out),
                 Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
             },
             Err(refusal) => {
@@ -61,13 +62,13 @@ impl Home {
         (room, stanza): (&BareJid, &Stanza),
         outcome: Outcome,
         asking: Asking<'_>,
-        now: Timestamp,
+        context: &Context,
         out: &mut Vec<Output>,
     ) {
         let Asking { request, at } = asking;
         match outcome {
             Outcome::Log(change) => self.log_room(shard, room, change, stanza, asking, out),
-            Outcome::AskModerators { by, effects } => match self.voice_pace.count(&by, now) {
+            Outcome::AskModerators { by, effects } => match self.voice_pace.count(&by, context.now) {
                 Ok(()) => self.answer(room, effects, asking, out),
                 Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
             },
@@ -87,6 +88,7 @@ impl Home {
                 self.done(asking, out);
             }
             Outcome::Archive(query) => self.read(query, asking, out),
+            Outcome::LookUp(lookup) => self.look_up(lookup, asking, context),
             Outcome::Nothing => self.done(asking, out),
         }
     }
@@ -127,7 +129,7 @@ impl Home {
         for room in rooms {
             let Request { session, number, floor, .. } = request.clone();
             let what = Asked::Gone { presence: presence.to_vec() };
-            let asked = conclave_muc::Request { session, attachment: at, number, floor, what };
+            let asked = conclave_muc::Request { session, attachment: at, number, floor, what, revisions: None };
             if let Ok(Outcome::Log(change)) = self.judged(shard, &room).decide(&asked, context) {
                 self.change_room(shard, &room, None, change, out);
             }

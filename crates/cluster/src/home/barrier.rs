@@ -10,6 +10,7 @@ use conclave_xmpp::{Attachment, BareJid, Session};
 
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::Direct;
+use crate::home::lookups::LookingUp;
 use crate::home::reading::Reading;
 use crate::planted::{self, Bug};
 
@@ -30,6 +31,8 @@ pub struct Soft {
     pub cleared: Option<(BareJid, u64)>,
     /// A question to the archive of a room.
     pub reading: Option<Reading>,
+    /// A lookup in the archive of a room.
+    pub looking_up: Option<LookingUp>,
     /// The answer is to say what this session was sent after this index, up to the moment in which the answer leaves.
     pub catching_up: Option<(Session, u64)>,
 }

@@ -1,10 +1,11 @@
-//! Deleted accounts lose their vCards, and their rights, nicks and seats in the rooms of this shard. When no room knows an account
+//! Deleted accounts lose their sessions and vCards, and their rights, nicks and seats in the rooms of this shard. When no room knows an account
 //! any more, the home tells meta. When all homes have done so, a new account may get the name.
 
 use std::collections::BTreeMap;
 
+use conclave_accounts::{SessionChange, SessionRequest};
 use conclave_muc::Room;
-use conclave_xmpp::{BareJid, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
 use super::asking::Asking;
 use super::{Home, Output};
@@ -12,8 +13,9 @@ use crate::delivery::answer::Verdict;
 use crate::delivery::request::{Ask, Request};
 use crate::home::barrier::Soft;
 use crate::incarnation::Incarnation;
-use crate::meta::DeletedAccount;
+use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
 use crate::shard::Shard;
+use crate::shard::entry::ShardChange;
 
 /// Milliseconds after which the home tells meta again that an account is cleared, because the first word may be lost.
 const TELL_AGAIN_MS: u64 = 2_000;
@@ -48,15 +50,27 @@ impl Home {
     }
 
     /// Declines a request in the name of a deleted account, and returns whether it did. The request may come from a connection
-    /// that has not heard of the deletion. It may also come from the next account of that name, if the word that the rooms are
-    /// clear is late here. Stanzas to users pass, so that errors still go back to their senders.
-    pub(super) fn declines_deleted(&mut self, from: Incarnation, request: &Request, out: &mut Vec<Output>) -> bool {
-        if !self.deleted_accounts.0.contains_key(&request.session.jid.to_bare()) || request.ask.is_repeated_until_answered() {
+    /// that has not heard of the deletion. Below feature level 6 it may also come from the next account of that name, if the word that
+    /// the rooms are clear is late here. Errors pass, so that they still go back to their senders.
+    pub(super) fn declines_deleted(
+        &mut self,
+        shard: &Shard,
+        from: Incarnation,
+        request: &Request,
+        out: &mut Vec<Output>,
+    ) -> bool {
+        let account = request.session.jid.to_bare();
+        let is_over = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| request.generation < *next);
+        if !is_over && self.deleted_accounts.0.get(&account).is_none_or(|state| request.generation >= state.number) {
             return false;
         }
         let asking = Asking { request, at: from.attachment() };
         match &request.ask {
-            Ask::User(..) => return false,
+            Ask::Session(SessionRequest::Rebind { .. }) => self.tell(asking, Verdict::Replaced, out),
+            ask if ask.is_repeated_until_answered() => return false,
+            Ask::User(_, stanza) if !is_over || is_error(stanza) => return false,
+            Ask::User(to, stanza) => self.refuse(&to.to_bare(), stanza, asking, &deleted(), out),
+            Ask::Room(room, stanza) if is_over => self.refuse(room, stanza, asking, &deleted(), out),
             Ask::Room(room, stanza) => {
                 let error = StanzaError::wait(
                     "a deleted account with your name is still being removed from the rooms; try again in a moment",
@@ -78,19 +92,23 @@ impl Home {
         let accounts: Vec<(BareJid, State)> =
             self.deleted_accounts.0.iter().filter(|(_, state)| due(state)).map(|(jid, state)| (jid.clone(), *state)).collect();
         for (account, state) in accounts {
-            if self.vcard_of(shard, &account).is_some() {
-                if !self.has_room() {
-                    continue;
-                }
+            // Once the account was cleared, all that others have given to the name since is for the next account.
+            let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
+            let is_cleared = is_logged || state.told.is_some();
+            if !is_cleared && !self.has_room() {
+                continue;
+            }
+            if !is_cleared && self.vcard_of(shard, &account).is_some() {
                 // The word to meta waits until this entry is committed.
                 self.change_vcard(shard, account.clone(), None, None, out);
             }
             let knows = |room: &&Room| room.forgetting(&account).is_some();
-            // Once the rooms were clear, do not search them again: rights that others have given to the name since are for the
-            // next account.
-            let rooms = shard.rooms.values().chain(self.ahead.rooms()).filter(|_| state.told.is_none());
+            let rooms = shard.rooms.values().chain(self.ahead.rooms()).filter(|_| !is_cleared);
             let known: Vec<BareJid> = rooms.filter(knows).map(|room| room.jid().clone()).collect();
             if known.is_empty() {
+                if !is_cleared {
+                    self.end_generation(shard, &account, state.number, out);
+                }
                 self.deleted_accounts.0.insert(account.clone(), State { told: Some(now), ..state });
                 // This waits for a barrier. A home that was deposed and does not know it may lack rooms.
                 let soft = Soft { cleared: Some((account, state.number)), ..Soft::default() };
@@ -107,4 +125,25 @@ impl Home {
             }
         }
     }
+
+    /// Unbinds the sessions of a deleted account, whose nodes may be stalled, and refuses its requests from here on.
+    fn end_generation(&mut self, shard: &Shard, account: &BareJid, next: u64, out: &mut Vec<Output>) {
+        let sessions = self.ahead.sessions(shard).of(account);
+        let mut changes: Vec<_> = sessions.map(|bound| SessionChange::Unbound { session: bound.session.clone() }).collect();
+        if self.settings.feature_level >= GENERATIONS_SINCE_LEVEL {
+            changes.push(SessionChange::Deleted { account: account.clone(), generation: next });
+        }
+        for change in changes {
+            self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
+            self.ahead.change_sessions(shard, &change);
+        }
+    }
+}
+
+fn deleted() -> StanzaError {
+    StanzaError::new(Condition::NotAuthorized).text("your account was deleted")
+}
+
+fn is_error(stanza: &Stanza) -> bool {
+    matches!(stanza, Stanza::Message(Message { kind: MessageKind::Error, .. }) | Stanza::Iq(Iq { kind: IqKind::Error, .. }))
 }

@@ -27,6 +27,7 @@ impl Home {
         let proposed = self.propose(ShardChange::Room { room: room.clone(), origin, change: change.clone() }, request, out);
         if proposed {
             self.ahead.change_room(shard, room, &change, self.time);
+            self.ahead.room(room).inspect(|changed| self.voice_pace.settle(changed, &change));
         }
         proposed
     }

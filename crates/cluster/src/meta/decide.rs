@@ -40,7 +40,7 @@ impl Meta {
             }
             MetaRequest::Account(request) => {
                 self.check_deleted(request)?;
-                let change = self.accounts.decide(request).map_err(MetaRefusal::Account)?;
+                let change = self.accounts.decide(request, self.next_generation()).map_err(MetaRefusal::Account)?;
                 let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {
                     return Ok((vec![MetaChange::Account(change)], MetaDone::Done));
                 };

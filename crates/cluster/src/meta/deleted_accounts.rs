@@ -9,6 +9,9 @@ use super::{Meta, MetaChange, MetaRefusal};
 /// Since this feature level, shards hear of deleted accounts.
 const SINCE_LEVEL: u32 = 2;
 
+/// Since this feature level, accounts have generations.
+pub(crate) const GENERATIONS_SINCE_LEVEL: u32 = 6;
+
 /// The setting that names the administrators' accounts.
 const ADMINS: &str = "admins";
 
@@ -46,6 +49,11 @@ impl Meta {
     /// Whether an account was deleted, and rooms may still know it.
     pub fn is_being_deleted(&self, account: &BareJid) -> bool {
         self.deleted_accounts.contains_key(account)
+    }
+
+    /// The generation of an account that is added now. Shards refuse generations below the number of a name's last deletion.
+    pub(super) fn next_generation(&self) -> u64 {
+        if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
     }
 
     pub(super) fn check_deleted(&self, request: &AccountRequest) -> Result<(), MetaRefusal> {

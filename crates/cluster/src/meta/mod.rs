@@ -38,6 +38,7 @@ use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
+pub(crate) use deleted_accounts::GENERATIONS_SINCE_LEVEL;
 pub use deleted_accounts::{DeletedAccount, Deletion};
 pub use draining::StopWishes;
 pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
@@ -48,7 +49,7 @@ pub use liveness::{Limits, Liveness, Silence};
 pub use placement::REPLICAS;
 pub use register::{NodeEntry, NodeState};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
-pub use restored::{NewCluster, archived_in, for_backup, is_account, is_room, last_change, node_in, with_archive};
+pub use restored::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
 

@@ -7,6 +7,7 @@ use conclave_xmpp::{Attachment, Timestamp};
 use super::{Authority, Meta, MetaRefusal, NodeEntry, Placement, api_tokens};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
+use crate::shard::stored_sessions::GENERATION_PREFIX;
 use crate::wire::{self, Undecodable, room, sessions};
 
 /// The record of meta that has the authority.
@@ -25,6 +26,8 @@ pub struct NewCluster {
     pub shards: BTreeSet<u16>,
     /// The highest node that any restored record names. Meta may not have known it yet.
     pub last_node: u32,
+    /// The highest generation that any restored record names. Meta may not have known that deletion yet.
+    pub last_generation: u64,
     /// When the backup was made, in seconds since 1970.
     pub backed_up: u64,
 }
@@ -42,7 +45,7 @@ impl Meta {
         let here = Placement { target: vec![node], voters: vec![node], maker: None };
         // Programs of earlier levels cannot read the time of a backup.
         let backed_up = if self.feature_level() >= api_tokens::SINCE_LEVEL { new.backed_up } else { 0 };
-        let meta = Meta {
+        let mut meta = Meta {
             cluster: new.name,
             // The node places the remaining shards when it registers.
             wait_for: 1,
@@ -54,6 +57,11 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
+        // An account that was deleted while the backup ran is back, and the shards must not refuse it.
+        if new.last_generation > meta.deletions {
+            meta.deletions = new.last_generation;
+            meta.accounts.raise_generations(new.last_generation);
+        }
         Ok((meta, node))
     }
 }
@@ -100,6 +108,11 @@ pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     Ok(attachments.into_iter().map(|attachment| Incarnation::of(attachment).node).max().unwrap_or_default())
 }
 
+/// The generation that a record of a shard's state names; 0 if it names none.
+pub fn generation_in(key: &[u8], value: &[u8]) -> Result<u64, Undecodable> {
+    Ok(if key.starts_with(GENERATION_PREFIX) { sessions::decode_generation(value)?.1 } else { 0 })
+}
+
 /// Whether a record of a shard's state is the one that each room has once.
 pub fn is_room(key: &[u8]) -> bool {
     key.starts_with(b"room/") && key.ends_with(b"\0head")
@@ -137,6 +150,7 @@ mod tests {
             peer: "h:1".to_owned(),
             shards: shards.iter().copied().collect(),
             last_node,
+            last_generation: 0,
             backed_up: 77,
         }
     }
@@ -170,6 +184,19 @@ mod tests {
         let lost = Placement { voters: vec![], maker: Some(node), ..here };
         assert_eq!(meta.placement(old.shards() - 1), Some(&lost), "what is lost begins empty");
         assert_eq!(Meta::read(&meta.records()).unwrap().nodes(), meta.nodes());
+    }
+
+    #[test]
+    fn an_account_whose_deletion_only_the_shards_have_can_be_used() {
+        let (mut old, ann) = (cluster_of(1), conclave_xmpp::BareJid::parse("ann@h").unwrap());
+        let credentials = conclave_xmpp::Credentials::derive("secret", b"salt", 4096).unwrap();
+        let add = MetaRequest::Account(conclave_accounts::AccountRequest::Add(ann.clone(), credentials));
+        old.decide(&add).unwrap().0.iter().for_each(|change| old.apply(change));
+        let mut shard = Shard::default();
+        shard.sessions.apply(&conclave_accounts::SessionChange::Deleted { account: ann.clone(), generation: 2 });
+        let last_generation = shard.freeze().map(|(key, value)| generation_in(&key, &value).unwrap()).max().unwrap();
+        let (meta, _) = old.restored(NewCluster { last_generation, ..new_cluster(&[], 0) }).unwrap();
+        assert_eq!((meta.accounts().get(&ann).unwrap().generation, meta.deletions), (2, 2));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::AccountChange;
-use conclave_xmpp::{BareJid, Credentials};
+use conclave_xmpp::BareJid;
 
 use super::{ApiToken, Deletion, Meta, MetaChange};
 use crate::shard::stored::{Record, RecordChange};
@@ -109,8 +109,7 @@ impl StoredMeta {
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
         let records = |meta: &Meta| -> BTreeMap<_, _> {
-            let put =
-                |jid: &BareJid| Some(AccountChange::Put(jid.clone(), Credentials::clone(&*meta.accounts.credentials(jid)?)));
+            let put = |jid: &BareJid| Some(AccountChange::Put(jid.clone(), meta.accounts.get(jid)?.clone()));
             accounts.iter().filter_map(put).map(|put| account_record(&put)).chain(meta.records_but_accounts()).collect()
         };
         let (before, after) = (records(&stored), records(&self.meta));

@@ -10,14 +10,14 @@ mod requests;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use conclave_muc::archive::Archived;
+use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{Letter, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use super::Replica;
 use crate::delivery::request::Request;
 use crate::edge::Bounce;
-use crate::home::{self, HomeSettings, Reading};
+use crate::home::{self, HomeSettings, LookingUp, Reading};
 use crate::incarnation::Incarnation;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
@@ -64,6 +64,8 @@ pub enum Output<O> {
     Cleared(BareJid, u64),
     /// Answer a question from the files of an archive, and say so by [`ReplicaDriver::was_read`].
     Read(Reading),
+    /// Find the revisions of a message in the files of an archive, and say so by [`ReplicaDriver::looked_up`].
+    LookUp(LookingUp),
 }
 
 /// The leader of the log, as this replica knows it.
@@ -178,6 +180,12 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
+    /// The revisions of a message that the files of its archive have; none if they cannot be read.
+    pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, at: Moment) {
+        self.replica.looked_up(asked, revisions, &mut self.decided);
+        self.work(at);
+    }
+
     /// The log has committed its next entry; `None` if the entry is the log's own.
     pub fn committed(&mut self, index: u64, entry: Option<&[u8]>, at: Moment) -> Result<(), Undecodable> {
         self.progress = at.now;
@@ -283,6 +291,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Time passes.
     pub fn tick(&mut self, at: Moment) {
         self.replica.tick(at.now, at.time, &mut self.decided);
+        self.replica.trim_histories(&self.service, at.now, &mut self.decided);
         self.say_positions();
         if self.is_stuck(at.now) {
             self.resign();
@@ -348,6 +357,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 (home::Output::Bounce(bounce), _) => self.out.push_back(Output::Bounce(bounce)),
                 (home::Output::Letter(letter), _) => self.out.push_back(Output::Letter(letter)),
                 (home::Output::Cleared(account, number), _) => self.out.push_back(Output::Cleared(account, number)),
+                (home::Output::LookUp(asked), _) => self.out.push_back(Output::LookUp(asked)),
                 (home::Output::Read(reading), _) => self.out.push_back(Output::Read(reading)),
             }
         }

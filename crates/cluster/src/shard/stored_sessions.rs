@@ -1,8 +1,8 @@
-//! Bound sessions and vCards as records of the state store. Their keys have a hash of the JID, because the JID itself may be
+//! Bound sessions, vCards and generations as records of the state store. Their keys have a hash of the JID, because the JID itself may be
 //! longer than a key.
 
 use conclave_accounts::vcard::VCards;
-use conclave_accounts::{BoundSession, BoundSessions};
+use conclave_accounts::{BoundSession, BoundSessions, SessionChange};
 use conclave_xmpp::{BareJid, Fragment, FullJid};
 use sha2::{Digest, Sha256};
 
@@ -14,12 +14,23 @@ const PREFIX: &[u8] = b"session/";
 /// The same for vCards.
 const VCARD_PREFIX: &[u8] = b"vcard/";
 
+/// The same for the generations of names whose accounts were deleted.
+pub(crate) const GENERATION_PREFIX: &[u8] = b"generation/";
+
 /// All records. Each one is encoded when the caller takes it.
 pub fn records(all: &BoundSessions) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + Send + use<> {
     let vcards: Vec<_> = all.vcards().iter().map(|(account, vcard)| (account.clone(), vcard.clone())).collect();
     let vcards = vcards.into_iter().map(|(account, vcard)| (vcard_key(&account), sessions::encode_vcard(&account, &vcard)));
+    let generations: Vec<_> = all.generations().iter().map(generation_record).collect();
     let all: Vec<BoundSession> = all.iter().cloned().collect();
-    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(vcards)
+    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(vcards).chain(generations)
+}
+
+fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u8>) {
+    (
+        [GENERATION_PREFIX, &Sha256::digest(account.as_str().as_bytes())].concat(),
+        sessions::encode_generation(account, *generation),
+    )
 }
 
 /// The records that differ between two states; `None` means that a record is gone. Accounts that both states share in memory are
@@ -29,7 +40,11 @@ pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, O
     let gone = gone.map(|bound| (key(&bound.session.jid), None));
     let put = after.unlike(before).filter(|bound| before.holder(&bound.session.jid) != Some(bound));
     let put = put.map(|bound| (key(&bound.session.jid), Some(sessions::encode_bound(bound))));
-    gone.chain(put).chain(vcard_changes(before.vcards(), after.vcards())).collect()
+    let (had, has) = (before.generations(), after.generations());
+    let raised =
+        (!had.ptr_eq(has)).then(|| has.iter()).into_iter().flatten().filter(|(account, new)| had.get(*account) != Some(new));
+    let raised = raised.map(generation_record).map(|(key, value)| (key, Some(value)));
+    gone.chain(put).chain(vcard_changes(before.vcards(), after.vcards())).chain(raised).collect()
 }
 
 fn vcard_changes(before: &VCards, after: &VCards) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
@@ -51,6 +66,9 @@ pub fn read<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Resu
             all.put(sessions::decode_bound(value)?);
         } else if key.starts_with(VCARD_PREFIX) {
             all.apply(&sessions::decode_vcard(value)?);
+        } else if key.starts_with(GENERATION_PREFIX) {
+            let (account, generation) = sessions::decode_generation(value)?;
+            all.apply(&SessionChange::Deleted { account, generation });
         }
     }
     Ok(all)
@@ -66,7 +84,7 @@ fn vcard_key(account: &BareJid) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use conclave_accounts::{SessionChange, SessionRequest};
+    use conclave_accounts::SessionRequest;
     use conclave_xmpp::{Attachment, Session};
     use proptest::prelude::*;
 
@@ -101,6 +119,7 @@ mod tests {
             }),
             2 => (session(), priority).prop_map(|(session, priority)| Step::Asked(SessionRequest::Presence { session, priority })),
             2 => session().prop_map(|session| Step::Asked(SessionRequest::Unbind { session })),
+            1 => (any_jid(), 1..9_u64).prop_map(|(jid, generation)| Step::Logged(SessionChange::Deleted { account: jid.to_bare(), generation })),
             1 => attachment().prop_map(|attachment| Step::Logged(SessionChange::Ended { attachment })),
             1 => (session(), attachment()).prop_map(|(session, attachment)| Step::Logged(SessionChange::Moved { session, attachment })),
         ]
@@ -146,7 +165,7 @@ mod tests {
                 prop_assert_eq!(sessions.len(), sessions.iter().count());
                 let attached: usize = sessions.attachments().into_iter().map(|at| sessions.of_attachment(at).len()).sum();
                 prop_assert_eq!(sessions.len(), attached);
-                prop_assert!(store.keys().all(|key| key.len() == b"session/".len() + 32));
+                prop_assert!(store.keys().all(|key| [PREFIX, GENERATION_PREFIX].iter().any(|prefix| key.len() == prefix.len() + 32)));
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use conclave_accounts::{AccountChange, Secret};
+use conclave_accounts::{Account, AccountChange, Secret};
 use conclave_xmpp::{BareJid, Credentials, ScramKeys};
 use prost::Message;
 
@@ -41,9 +41,11 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
         AccountChange::Begin(secret) => To::Begin(proto::Begin { secret: secret.0.to_vec() }),
-        AccountChange::Put(jid, credentials) => {
-            To::Put(proto::Account { jid: jid.to_string(), credentials: Some(from_credentials(credentials)) })
-        }
+        AccountChange::Put(jid, Account { credentials, generation }) => To::Put(proto::Account {
+            jid: jid.to_string(),
+            credentials: Some(from_credentials(credentials)),
+            generation: *generation,
+        }),
         AccountChange::Delete(jid) => To::Delete(jid.to_string()),
     };
     proto::Change { change: Some(change) }.encode_to_vec()
@@ -55,7 +57,11 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
-        From::Put(account) => AccountChange::Put(BareJid::from_stored(&account.jid), to_credentials(account.credentials)?),
+        From::Put(proto::Account { jid, credentials, generation }) => AccountChange::Put(
+            BareJid::from_stored(&jid),
+            Account { credentials: to_credentials(credentials)?.into(), generation },
+        ),
+
         From::Delete(jid) => AccountChange::Delete(BareJid::from_stored(&jid)),
     })
 }
@@ -107,12 +113,16 @@ mod tests {
         Credentials::derive("password", b"0123456789abcdef", ITERATIONS_MIN).unwrap()
     }
 
+    fn first(credentials: Credentials) -> Account {
+        Account { credentials: credentials.into(), generation: 0 }
+    }
+
     #[test]
     fn every_change_comes_back_as_it_was() {
         let jid = BareJid::parse("user@localhost").unwrap();
         for change in [
             AccountChange::Begin(Secret([3; 32])),
-            AccountChange::Put(jid.clone(), credentials()),
+            AccountChange::Put(jid.clone(), Account { generation: 4, ..first(credentials()) }),
             AccountChange::Delete(jid.clone()),
         ] {
             assert_eq!(decode_change(&encode_change(&change)), Ok(change));
@@ -121,7 +131,7 @@ mod tests {
 
     #[test]
     fn what_is_on_disk_keeps_its_form() {
-        let put = encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), credentials()));
+        let put = encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), first(credentials())));
         let hex: String = put.iter().map(|byte| format!("{byte:02x}")).collect();
         expect!["1291010a036140621289010a10303132333435363738396162636465661080201a2c0a14460a53747a9e90fec4e8d8d0db9ebefb5df378231214551d05227c9c5d22ae57fefe41a33fea248c6d6922440a20c231822a80887045a23f1486eedff09dbfd820230416bd4964d65228d8ded7681220e8d1bfbe4cce8cada8ca5d75a9e34405e2ae398dd04386adb305d86c804eefd4"].assert_eq(&hex);
     }
@@ -136,8 +146,8 @@ mod tests {
         let cases = [
             decode_change(b"").unwrap_err(),
             decode_change(b"\x0a").unwrap_err(),
-            decode_change(&encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), short))).unwrap_err(),
-            decode_change(&encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), unsalted))).unwrap_err(),
+            decode_change(&encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), first(short)))).unwrap_err(),
+            decode_change(&encode_change(&AccountChange::Put(BareJid::from_stored("a@b"), first(unsalted)))).unwrap_err(),
             decode_change(&begin).unwrap_err(),
         ];
         let texts: Vec<String> = cases.iter().map(ToString::to_string).collect();

@@ -2,7 +2,7 @@
 
 use conclave_muc::archive::{Kept, Sender};
 use conclave_muc::{Affiliation, Role};
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, FullJid};
 use prost::Message;
 
 use crate::wire::{Decoded, Undecodable, room};
@@ -16,6 +16,7 @@ mod proto {
 pub fn encode(kept: &Kept) -> Vec<u8> {
     let sender = kept.sender.as_ref().map(|sender| proto::Sender {
         jid: sender.jid.to_string(),
+        session: sender.session.as_ref().map(ToString::to_string),
         affiliation: match sender.affiliation {
             Affiliation::Outcast | Affiliation::None => proto::Affiliation::Unspecified,
             Affiliation::Member => proto::Affiliation::Member,
@@ -43,6 +44,7 @@ pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded
     }
     let sender = kept.sender.map(|sender| Sender {
         jid: BareJid::from_stored(&sender.jid),
+        session: sender.session.as_deref().and_then(FullJid::from_stored),
         affiliation: match sender.affiliation() {
             proto::Affiliation::Unspecified => Affiliation::None,
             proto::Affiliation::Member => Affiliation::Member,

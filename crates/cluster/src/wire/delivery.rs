@@ -281,7 +281,13 @@ fn encode_request(request: &Request) -> proto::Request {
         }),
         Ask::EndSessions(all) => To::EndSessions(proto::Sessions { sessions: all.iter().map(session).collect() }),
     };
-    proto::Request { session: Some(session(&request.session)), number: request.number, floor: request.floor, ask: Some(ask) }
+    proto::Request {
+        session: Some(session(&request.session)),
+        number: request.number,
+        floor: request.floor,
+        generation: request.generation,
+        ask: Some(ask),
+    }
 }
 
 /// A request that cannot be read becomes [`Ask::Unreadable`], and gets an answer. If it ended the stream instead, the edge would
@@ -289,7 +295,7 @@ fn encode_request(request: &Request) -> proto::Request {
 fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
     let ask = request.ask.and_then(|ask| decode_ask(ask, &session).ok()).unwrap_or(Ask::Unreadable);
-    Ok(Request { session, number: request.number, floor: request.floor, ask })
+    Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, ask })
 }
 
 /// Edges do not send attachments. The home knows from the connection how the session is attached.

@@ -105,6 +105,7 @@ fn encode_cover(cover: &Cover) -> Box<proto::Cover> {
     Box::new(proto::Cover {
         jid: cover.jid.to_string(),
         moves: cover.moves,
+        generation: cover.generation,
         seconds: cover.seconds,
         priority: cover.priority.map(i32::from),
         shards: cover.shards.iter().map(|(shard, after)| ((*shard).into(), after.unwrap_or(0))).collect(),
@@ -116,6 +117,7 @@ fn decode_cover(cover: proto::Cover) -> Decoded<Cover> {
     Ok(Cover {
         jid: FullJid::from_stored(&cover.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?,
         moves: cover.moves,
+        generation: cover.generation,
         seconds: cover.seconds,
         priority: sessions::to_priority(cover.priority)?,
         shards: by_shard(cover.shards, |after| Some(after).filter(|after| *after > 0))?,

@@ -1,6 +1,6 @@
 //! Entries, requests and outcomes of the meta group as bytes (`proto/meta.proto`). The generated types never leave this file.
 
-use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest, Secret};
+use conclave_accounts::{Account, AccountChange, AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 use prost::Message;
 
@@ -358,7 +358,8 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
 fn encode_account(request: &AccountRequest) -> proto::AccountRequest {
     let change = match request {
         AccountRequest::Add(jid, credentials) | AccountRequest::SetPassword(jid, credentials) => {
-            AccountChange::Put(jid.clone(), credentials.clone())
+            // The leader chooses the generation.
+            AccountChange::Put(jid.clone(), Account { credentials: credentials.clone().into(), generation: 0 })
         }
         AccountRequest::Delete(jid) => AccountChange::Delete(jid.clone()),
     };
@@ -368,8 +369,8 @@ fn encode_account(request: &AccountRequest) -> proto::AccountRequest {
 
 fn decode_account(request: &proto::AccountRequest) -> Decoded<AccountRequest> {
     Ok(match (accounts::decode_change(&request.change).map_err(Undecodable::garbled)?, request.add) {
-        (AccountChange::Put(jid, credentials), true) => AccountRequest::Add(jid, credentials),
-        (AccountChange::Put(jid, credentials), false) => AccountRequest::SetPassword(jid, credentials),
+        (AccountChange::Put(jid, account), true) => AccountRequest::Add(jid, (*account.credentials).clone()),
+        (AccountChange::Put(jid, account), false) => AccountRequest::SetPassword(jid, (*account.credentials).clone()),
         (AccountChange::Delete(jid), _) => AccountRequest::Delete(jid),
         (AccountChange::Begin(_), _) => return Err(Undecodable::lacks("an account request")),
     })

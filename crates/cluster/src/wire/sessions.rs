@@ -34,6 +34,9 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
         SessionChange::Moved { session, attachment } => {
             To::Moved(proto::Moved { session: Some(from_session(session)), attachment: attachment.0 })
         }
+        SessionChange::Deleted { account, generation } => {
+            To::Deleted(proto::Generation { account: account.to_string(), number: *generation })
+        }
         SessionChange::VCard { account, vcard } => To::Vcard(from_vcard(account, vcard.as_ref())),
         SessionChange::Resumable { session, moves, shards } => {
             To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves, shards: *shards })
@@ -57,6 +60,7 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
         From::Priority(said) => {
             SessionChange::Priority { session: to_session(said.session)?, priority: to_priority(said.priority)? }
         }
+        From::Deleted(next) => SessionChange::Deleted { account: BareJid::from_stored(&next.account), generation: next.number },
         From::Vcard(card) => to_vcard(&card),
         From::Resumable(said) => {
             SessionChange::Resumable { session: to_session(said.session)?, moves: said.moves, shards: said.shards }
@@ -100,6 +104,17 @@ pub(crate) fn encode_vcard(account: &BareJid, vcard: &Fragment) -> Vec<u8> {
 /// Reads a vCard from the state store, as the change that puts it back.
 pub(crate) fn decode_vcard(bytes: &[u8]) -> Decoded<SessionChange> {
     Ok(to_vcard(&proto::Card::decode(bytes).map_err(Undecodable::garbled)?))
+}
+
+/// Encodes the generation of a name for the state store.
+pub(crate) fn encode_generation(account: &BareJid, number: u64) -> Vec<u8> {
+    proto::Generation { account: account.to_string(), number }.encode_to_vec()
+}
+
+/// Reads the generation of a name from the state store.
+pub(crate) fn decode_generation(bytes: &[u8]) -> Decoded<(BareJid, u64)> {
+    let generation = proto::Generation::decode(bytes).map_err(Undecodable::garbled)?;
+    Ok((BareJid::from_stored(&generation.account), generation.number))
 }
 
 fn from_vcard(account: &BareJid, vcard: Option<&Fragment>) -> proto::Card {

@@ -102,3 +102,38 @@ fn an_archive_that_was_kept_goes_with_the_grave() {
         assert_eq!(bench.kept().len(), messages);
     }
 }
+
+#[test]
+fn a_retraction_finds_a_correction_in_flight_and_keeps_its_place() {
+    let mut bench = Bench::new();
+    for stanza in [join("Ann"), configure("muc#roomconfig_historylength", "0"), say("one").with("id", "1")] {
+        bench.ask("ann", stanza);
+        bench.commit_all();
+    }
+    let id = bench.kept()[0].message.stanza_id.clone();
+    let correction = say("uno").with_child(Element::new("replace", ns::CORRECT).with("id", "1"));
+    let retraction = say("retracted").with_child(Element::new("retract", ns::RETRACT).with("id", &id));
+    [correction, retraction, say("two")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
+    assert_eq!(bench.log.len(), 1, "her next message waits behind the retraction");
+    bench.ask("bob", join("Bob"));
+    assert_eq!(bench.log.len(), 2, "others do not");
+    bench.commit_all();
+    let starts: Vec<&str> = bench.kept().iter().map(|kept| &kept.message.content.as_str()[..9]).collect();
+    assert_eq!(starts, ["<retracte", "<retracte", "<body>ret", "<body>two"]);
+}
+
+#[test]
+fn the_history_of_a_quiet_room_expires_with_the_archive() {
+    for (level, left) in [(5, 2), (6, 1)] {
+        let mut bench = Bench::at_level(level);
+        [join("Ann"), open(), say("old")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
+        bench.commit_all();
+        bench.begin_again(2 * 86_400_000);
+        bench.ask("ann", say("new"));
+        let (service, mut out) = (conclave_muc::Service { archive_days: 1, ..Default::default() }, Vec::new());
+        bench.replica.trim_histories(&service, 0, &mut out);
+        bench.sort(out);
+        bench.commit_all();
+        assert_eq!(bench.replica.shard().room(&bench.room).unwrap().state().unwrap().history.len(), left, "level {level}");
+    }
+}

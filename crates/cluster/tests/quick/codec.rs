@@ -38,7 +38,12 @@ fn entries_survive_their_encoding() {
         iq: iq.map(Into::into),
         presence: iq.map(Into::into),
     };
-    for change in changes().into_iter().chain(changes_of_level_3()).chain(changes_of_level_4()) {
+    for change in changes()
+        .into_iter()
+        .chain(changes_of_level_3())
+        .chain(changes_of_level_4())
+        .chain([conclave_muc::Change::TrimHistory(conclave_xmpp::Timestamp(7))])
+    {
         for origin in [None, Some(origin(None)), Some(origin(Some("id")))] {
             let entry = entry(ShardChange::Room { room: bare("r@c"), origin, change: change.clone() });
             assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)).as_ref(), Ok(&entry));
@@ -116,7 +121,7 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
         Ask::EndSessions(vec![session.clone(), session.clone()]),
         Ask::Resume(Resume { moves: 2, after: 40, of_account: true, shards: 3 }),
     ] {
-        let request = ToHome::Request(Box::new(Request { session: session.clone(), number: 3, floor: 2, ask }));
+        let request = ToHome::Request(Box::new(Request { session: session.clone(), generation: 0, number: 3, floor: 2, ask }));
         assert_eq!(ToHome::decode(&request.encode()), Ok(request));
     }
 }
@@ -126,10 +131,10 @@ fn a_request_that_cannot_be_read_is_known_by_session_and_number() {
     let session = Session { jid: FullJid::parse("a@h/1").unwrap(), id: 7 };
     let text = "<message xmlns='jabber:client' to='b@h'><body>good</body></message>";
     let ask = Ask::User(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
-    let request = Request { session: session.clone(), number: 3, floor: 2, ask };
+    let request = Request { session: session.clone(), generation: 0, number: 3, floor: 2, ask };
     let mut bytes = ToHome::Request(Box::new(request)).encode();
     let at = bytes.windows(6).position(|six| six == b"<body>").unwrap();
     bytes[at] = b'>';
-    let unreadable = Request { session, number: 3, floor: 2, ask: Ask::Unreadable };
+    let unreadable = Request { session, generation: 0, number: 3, floor: 2, ask: Ask::Unreadable };
     assert_eq!(ToHome::decode(&bytes), Ok(ToHome::Request(Box::new(unreadable))));
 }

@@ -1,8 +1,10 @@
 //! A deleted account leaves nothing in any room for the next account of its name.
 
-use crate::bench::{Bench, join, open, say};
+use crate::bench::{Bench, join, open, say, session};
+use conclave_accounts::SessionRequest;
+use conclave_cluster::delivery::request::{Ask, Request};
 use conclave_cluster::meta::DeletedAccount;
-use conclave_xmpp::{BareJid, Timestamp};
+use conclave_xmpp::{BareJid, Jid, Session, Stanza, Timestamp};
 
 fn ann() -> BareJid {
     BareJid::parse("ann@h").unwrap()
@@ -31,7 +33,8 @@ fn a_deleted_owner_loses_affiliation_and_seat_and_meta_is_told_when_that_is_comm
     let shown = bench.commit_all();
     assert!(shown.iter().any(|stanza| stanza.contains("type='unavailable'") && stanza.contains("from='r@c/Ann'")), "{shown:?}");
     assert!(bench.replica.shard().room(&bench.room).unwrap().forgetting(&ann()).is_none());
-    assert_eq!(tick(&mut bench, 1200), ["cleared: ann@h"]);
+    assert_eq!(tick(&mut bench, 1200), [""; 0], "the end of her generation is in flight");
+    assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
     // The word may be lost, so the home repeats it, but only after a while.
     assert_eq!(tick(&mut bench, 1300), Vec::<String>::new());
     assert_eq!(tick(&mut bench, 4000), ["cleared: ann@h"]);
@@ -52,5 +55,42 @@ fn the_next_home_goes_on_with_it() {
     bench.begin_again(10);
     tick(&mut bench, 1000);
     bench.commit_all();
-    assert_eq!(tick(&mut bench, 1100), ["cleared: ann@h"]);
+    tick(&mut bench, 1100);
+    assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
+}
+
+/// Her node was stalled, and has heard of neither the deletion nor the next account.
+#[test]
+fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
+    let mut bench = Bench::new();
+    let (former, attachment) = (session("ann"), Default::default());
+    bench.put("ann", Ask::Session(SessionRequest::Bind { session: former.clone(), attachment }));
+    [join("Bob"), open()].into_iter().for_each(|stanza| drop(bench.ask("bob", stanza)));
+    bench.ask("ann", join("Ann"));
+    bench.commit_all();
+    let id =
+        |bench: &Bench| bench.replica.shard().room(&bench.room)?.state()?.occupants.values().next().map(|ann| ann.id.clone());
+    let former_id = id(&bench);
+    bench.replica.note_deleted_accounts(vec![DeletedAccount { account: ann(), number: 3, here: true }]);
+    for now in [1000, 1100] {
+        tick(&mut bench, now);
+        bench.commit_all();
+    }
+    bench.replica.note_deleted_accounts(Vec::new());
+    // The next home has only the stored state.
+    let records: Vec<_> = bench.replica.freeze().collect();
+    assert!(!records.iter().any(|(key, _)| key.starts_with(b"session/")), "no direct message reaches her");
+    bench.replica.restore(Some(bench.index), &records).unwrap();
+    bench.begin_again(0);
+
+    let message = || Stanza::from_element(say("it is me")).unwrap();
+    assert!(bench.ask("ann", join("Ann"))[0].contains("your account was deleted"));
+    assert!(bench.put("ann", Ask::User(Jid::parse("bob@h").unwrap(), message()))[0].contains("your account was deleted"));
+    bench.put("ann", Ask::Session(SessionRequest::Rebind { session: former.clone(), attachment, priority: Some(0) }));
+    assert!(bench.log.is_empty());
+
+    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(join("Ann")).unwrap());
+    bench.repeat(&Request { session: Session { id: 9000, ..former }, generation: 3, number: 1, floor: 1, ask });
+    assert!(bench.commit_all().iter().any(|sent| sent.contains("from='r@c/Ann'")));
+    assert_ne!(id(&bench), former_id);
 }

@@ -34,6 +34,7 @@ fn an_invitation_follows_the_membership_that_it_brings() {
     let mut bench = room("1");
     let request = Request {
         session: session("ann"),
+        generation: 0,
         number: 50,
         floor: 50,
         ask: Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap()),
@@ -55,7 +56,12 @@ fn the_letter_travels_in_the_answer() {
     let mut bench = room("0");
     let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
     let mut out = Vec::new();
-    bench.replica.request(HERE, &Request { session: session("ann"), number: 50, floor: 50, ask }, &bench.context, &mut out);
+    bench.replica.request(
+        HERE,
+        &Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask },
+        &bench.context,
+        &mut out,
+    );
     bench.replica.barrier_ended(true, &mut out);
     let [Output::Barrier, Output::Frame(frame)] = &out[..] else { panic!("{out:?}") };
     assert_eq!(letters(&bench::sent(frame)), 1);

@@ -111,7 +111,7 @@ fn what_an_edge_that_ends_asks_all_the_same_is_detached_with_its_life() {
 #[test]
 fn an_edge_that_ends_is_answered_when_its_seats_are_detached_and_not_before() {
     let mut bench = with_a_seat_in_flight();
-    let ends = Request { session: session("node"), number: 1, floor: 1, ask: Ask::EdgeEnds };
+    let ends = Request { session: session("node"), generation: 0, number: 1, floor: 1, ask: Ask::EdgeEnds };
     let answered = |out: &[Output]| {
         let answers = out.iter().filter_map(|output| match output {
             Output::Frame(frame) => Some(&frame.answers),

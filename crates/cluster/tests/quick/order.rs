@@ -19,7 +19,7 @@ fn a_repeat_of_what_is_logged_or_in_flight_is_not_logged_again() {
     bench.commit();
     let message = Stanza::from_element(say("once")).unwrap();
     let ask = Ask::Room(bench.room.clone(), message);
-    let request = Request { session: session("ann"), number: 50, floor: 50, ask };
+    let request = Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask };
     bench.repeat(&request);
     bench.repeat(&request);
     assert_eq!(bench.log.len(), 1);
@@ -167,7 +167,7 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();
-    let gone = Request { session: session("ann"), number: 20, floor: 20, ask: Ask::LeaveRooms(Vec::new()) };
+    let gone = Request { session: session("ann"), generation: 0, number: 20, floor: 20, ask: Ask::LeaveRooms(Vec::new()) };
     bench.repeat(&gone);
     bench.commit();
     bench.number = 20;
@@ -191,7 +191,7 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     let message =
         |payload: Element| Element::new("message", ns::CLIENT).with("to", "bob@h/1").with("type", "chat").with_child(payload);
     let ask = |payload: Element| Ask::User(to.clone(), Stanza::from_element(message(payload)).unwrap());
-    let request = Request { session: session("ann"), number: 9, floor: 9, ask: ask(body) };
+    let request = Request { session: session("ann"), generation: 0, number: 9, floor: 9, ask: ask(body) };
     assert!(bench.repeat(&request).is_empty(), "not before it is committed");
     bench.repeat(&request);
     assert_eq!(bench.log.len(), 1);
@@ -200,9 +200,13 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     bench.index += 1;
     let directs = out.iter().filter_map(|output| match output {
         Output::Frame(frame) => Some(frame.direct.clone()),
-        Output::Propose(_) | Output::Barrier | Output::Bounce(_) | Output::Letter(_) | Output::Cleared(..) | Output::Read(_) => {
-            None
-        }
+        Output::Propose(_)
+        | Output::Barrier
+        | Output::Bounce(_)
+        | Output::Letter(_)
+        | Output::Cleared(..)
+        | Output::Read(_)
+        | Output::LookUp(_) => None,
     });
     let bytes = b"<message to='bob@h/1' from='ann@h/1' type='chat'><body>psst</body></message>".to_vec();
     assert_eq!(directs.flatten().collect::<Vec<_>>(), [Direct::Stanza { session: session("bob"), node: 1, bytes }]);
@@ -218,7 +222,7 @@ fn a_home_goes_by_another_setting_from_the_moment_in_which_it_is_told() {
     let bind = |bench: &mut Bench, id: u64| {
         let (session, attachment) = (second(id), Default::default());
         let ask = Ask::Session(SessionRequest::Bind { session: session.clone(), attachment });
-        bench.repeat(&Request { session, number: 1, floor: 1, ask });
+        bench.repeat(&Request { session, generation: 0, number: 1, floor: 1, ask });
         bench.log.len()
     };
     bench.replica.set(HomeSettings { grace_ms: 1000, sessions_per_account_max: 1, feature_level: FEATURE_LEVEL });

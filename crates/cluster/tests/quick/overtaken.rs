@@ -14,15 +14,15 @@ use crate::bench::{Bench, HERE, join, open, say, session};
 
 fn request(who: &str, number: u64, stanza: Element) -> Request {
     let ask = Ask::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
-    Request { session: session(who), number, floor: number, ask }
+    Request { session: session(who), generation: 0, number, floor: number, ask }
 }
 
 fn gone(who: &str, number: u64) -> Request {
-    Request { session: session(who), number, floor: number, ask: Ask::LeaveRooms(Vec::new()) }
+    Request { session: session(who), generation: 0, number, floor: number, ask: Ask::LeaveRooms(Vec::new()) }
 }
 
 fn of_session(who: &str, number: u64, what: SessionRequest) -> Request {
-    Request { session: session(who), number, floor: number, ask: Ask::Session(what) }
+    Request { session: session(who), generation: 0, number, floor: number, ask: Ask::Session(what) }
 }
 
 /// The edge attends by another stream. Answers on the former one are lost.

@@ -90,3 +90,27 @@ fn a_decline_costs_whether_the_inviter_is_there_or_not() {
         assert_eq!(taken(&mut bench, "bob", &say("hi")), 3);
     }
 }
+
+#[test]
+fn a_granted_request_for_voice_does_not_count_against_the_next() {
+    use conclave_xmpp::stanza_text::element;
+    let role = |role: &str| {
+        let item = format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='Bob' role='{role}'/></query>");
+        element(format!("<iq type='set' id='r' to='r@c'>{item}</iq>").as_bytes()).unwrap()
+    };
+    let request = "<message to='r@c'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'>\
+        <value>http://jabber.org/protocol/muc#request</value></field><field var='muc#role'><value>participant</value></field></x></message>";
+    let mut bench = Bench::new();
+    for (who, stanza) in
+        [("ann", join("Ann")), ("ann", crate::bench::configure("muc#roomconfig_moderatedroom", "1")), ("bob", join("Bob"))]
+    {
+        bench.ask(who, stanza);
+    }
+    let passes = |bench: &mut Bench| {
+        bench.commit_all();
+        bench.ask("bob", element(request.as_bytes()).unwrap())[0].contains("Voice request")
+    };
+    assert!(passes(&mut bench) && !passes(&mut bench));
+    ["participant", "visitor"].into_iter().for_each(|given| drop(bench.ask("ann", role(given))));
+    assert!(passes(&mut bench));
+}

@@ -222,7 +222,7 @@ fn a_session_does_not_move_with_a_parcel_that_lacks_one_of_its_shards() {
 fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     let mut bench = with_a_session_whose_node_has_restarted();
     let ask = Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
-    let (request, mut out) = (Request { session: session("bob"), number: 1 << 32, floor: 1, ask }, Vec::new());
+    let (request, mut out) = (Request { session: session("bob"), generation: 0, number: 1 << 32, floor: 1, ask }, Vec::new());
     for edge in [HERE, Incarnation { number: 2, ..THERE }] {
         bench.replica.request(edge, &request, &bench.context, &mut out);
     }

@@ -44,7 +44,7 @@ impl Kept {
     }
 
     fn ask(&mut self, session: Session, attachment: Attachment, what: Asked) {
-        let request = Request { session: session.clone(), attachment, number: 1, floor: 1, what };
+        let request = Request { session: session.clone(), attachment, number: 1, floor: 1, what, revisions: None };
         let context = Context {
             now: Timestamp(1_700_000_000_000 + self.index),
             clock: ClockTime(self.index),

@@ -27,7 +27,7 @@ fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
 
 /// The verdict on a request that must not be logged. Both must survive the wire.
 fn verdict(bench: &mut Bench, who: &str, number: u64, ask: Ask) -> Verdict {
-    let request = Request { session: session(who), number, floor: number, ask };
+    let request = Request { session: session(who), generation: 0, number, floor: number, ask };
     let ToHome::Request(request) = ToHome::decode(&ToHome::Request(Box::new(request)).encode()).unwrap() else { panic!() };
     let mut out = Vec::new();
     bench.replica.request(HERE, &request, &bench.context, &mut out);
@@ -60,7 +60,7 @@ fn checkpoints_and_snapshots_have_the_same_vcards() {
 #[test]
 fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
     let mut bench = Bench::new();
-    bench.repeat(&Request { session: session("ann"), number: 5, floor: 4, ask: Ask::SetVCard(card("new")) });
+    bench.repeat(&Request { session: session("ann"), generation: 0, number: 5, floor: 4, ask: Ask::SetVCard(card("new")) });
     bench.commit_all();
     assert_eq!(verdict(&mut bench, "ann", 4, Ask::SetVCard(card("old"))), Verdict::Declined);
     assert_eq!(verdict(&mut bench, "ann", 6, Ask::SetVCard(card("new"))), Verdict::Done);

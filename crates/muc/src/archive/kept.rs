@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Timestamp};
+use conclave_xmpp::{BareJid, FullJid, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::effect::Message;
@@ -44,6 +44,8 @@ pub struct Kept {
 pub struct Sender {
     /// Its account.
     pub jid: BareJid,
+    /// The full JID of its session; `None` in messages from before feature level 6.
+    pub session: Option<FullJid>,
     /// Its affiliation.
     pub affiliation: Affiliation,
     /// Its role.

@@ -90,6 +90,15 @@ impl Source for InMemory<'_> {
 }
 
 impl Wanted {
+    /// Narrows the bounds to the page that follows these messages.
+    pub(super) fn pass(&mut self, messages: &[Kept]) {
+        if self.newest {
+            self.before = messages.first().map(|kept| kept.index).or(self.before);
+        } else {
+            self.after = messages.last().map(|kept| kept.index).or(self.after);
+        }
+    }
+
     /// Whether a message is within the bounds.
     pub fn takes(&self, kept: &Kept) -> bool {
         let time = kept.message.time;
@@ -98,6 +107,28 @@ impl Wanted {
             && self.since.is_none_or(|since| time >= since)
             && self.until.is_none_or(|until| time <= until)
     }
+}
+
+/// Messages that a scan reads at once. It holds no more of them in memory.
+pub(super) const SCANNED_AT_ONCE: usize = 100;
+
+/// Visits the wanted messages page by page, up to about `max` of them. Returns whether those were all.
+pub(super) fn scan<E>(
+    mut wanted: Wanted,
+    max: usize,
+    read: impl Fn(&Wanted) -> Result<Page, E>,
+    mut visit: impl FnMut(&Kept),
+) -> Result<bool, E> {
+    wanted.max = SCANNED_AT_ONCE;
+    for _ in 0..max.div_ceil(SCANNED_AT_ONCE) {
+        let Page { messages, complete } = read(&wanted)?;
+        messages.iter().for_each(&mut visit);
+        if complete {
+            return Ok(true);
+        }
+        wanted.pass(&messages);
+    }
+    Ok(false)
 }
 
 /// A source without the messages that are hidden.

@@ -195,7 +195,7 @@ pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, fo
     let gone = former.filter(shown).filter(is_gone).map(|former| (left_with, former.nick.clone()));
     let now = now.map(|now| (now.affiliation, now.nick.clone()));
     let show = |(affiliation, nick)| {
-        let what = What::Absent { room: room.clone(), jid: jid.clone(), affiliation, nick };
+        let what = What::Absent { room: room.clone(), jid: jid.clone(), id: existing.occupant_id(jid), affiliation, nick };
         Effect::Send { to: presence::absent_audience(&what), what }
     };
     gone.into_iter().chain(now).map(show).collect()

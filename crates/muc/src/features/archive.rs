@@ -6,6 +6,7 @@ use crate::affiliation::Affiliation;
 use crate::archive::{self, Archived, Asked, InMemory, Kept, Place, Query, Selection, Sender, place_of};
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
+use crate::features::access::{self, Viewer};
 use crate::features::{retention, retraction};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
@@ -39,11 +40,11 @@ pub(crate) fn decide(
     if !is_there(existing, context) {
         return Err(Refusal::service_unavailable("this room has no archive"));
     }
-    check_may_read(room, existing, request, context)?;
+    access::check(existing, Viewer::of(room, existing, request, context))?;
     let asked = match (payload.name(), iq.kind) {
         ("metadata", IqKind::Get) => Asked::Metadata,
         ("query", IqKind::Get) => return Ok(answer(request, iq.result(Some(&offered())))),
-        ("query", IqKind::Set) => Asked::Messages(Box::new(selection(payload)?)),
+        ("query", IqKind::Set) => Asked::Messages(Box::new(selection(existing, payload)?)),
         _ => {
             return Err(Refusal::bad_request(
                 "an archive request must be an IQ set with a query, or an IQ get for the form or metadata",
@@ -57,8 +58,9 @@ pub(crate) fn decide(
         room: room.jid().clone(),
         archive: existing.archive.unwrap_or_default(),
         iq: Iq { payloads: Vec::new(), ..iq.clone() },
-        asker: request.session.jid.clone(),
+        asker: existing.occupant_id(&jid),
         sees_jids: is_admin || is_moderator,
+        is_non_anonymous: existing.config.non_anonymous,
         retention: retention::in_force(&existing.config, context),
         asked,
     };
@@ -68,21 +70,6 @@ pub(crate) fn decide(
     // Nothing was said yet.
     let Ok(stanzas) = archive::answer(&query, &InMemory(&[]));
     Ok(Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect()))
-}
-
-/// Everybody who may enter now may read what was said before.
-fn check_may_read(room: &Room, existing: &Existing, request: &Request, context: &Context) -> Result<(), Refusal> {
-    let is_in = room.occupant_of(&request.session).is_some();
-    match existing.authority(&request.session.jid.to_bare(), &context.service) {
-        Affiliation::Outcast => Err(Refusal::forbidden("you are banned from this room")),
-        Affiliation::None if !is_in && existing.config.members_only => {
-            Err(Refusal::forbidden("only members may read the archive of this room"))
-        }
-        Affiliation::None if !is_in && existing.config.secret.is_some() => {
-            Err(Refusal::forbidden("this room is password-protected: join it before you read its archive"))
-        }
-        _ => Ok(()),
-    }
 }
 
 /// The fields of a query that take one value.
@@ -105,7 +92,7 @@ fn offered() -> Element {
     Element::new("query", ns::MAM).with_child(form.to_element().with_child(ids))
 }
 
-fn selection(query: &Element) -> Result<Selection, Refusal> {
+fn selection(existing: &Existing, query: &Element) -> Result<Selection, Refusal> {
     let form = query.child("x", ns::DATA).map(|x| DataForm::submitted(x, ns::MAM)).transpose()?;
     // §4.1.5: an answer that ignored a filter would look like one that obeys it.
     let is_unknown =
@@ -121,10 +108,9 @@ fn selection(query: &Element) -> Result<Selection, Refusal> {
         let value = field(var)?.map(Field::value).transpose()?;
         Ok(value.filter(|value| !value.is_empty()).map(str::to_owned))
     };
-    let time = |var: &str| -> Result<Option<Timestamp>, FormError> {
-        let read = |text: String| {
-            Timestamp::parse(&text).ok_or_else(|| FormError::new(var, "must be a timestamp such as 2026-01-31T14:05:09Z"))
-        };
+    let time = |var: &str, parse: fn(&str) -> Option<Timestamp>| -> Result<Option<Timestamp>, FormError> {
+        let read =
+            |text: String| parse(&text).ok_or_else(|| FormError::new(var, "must be a timestamp such as 2026-01-31T14:05:09Z"));
         text(var)?.map(read).transpose()
     };
     let with =
@@ -134,12 +120,16 @@ fn selection(query: &Element) -> Result<Selection, Refusal> {
         return Err(FormError::forbidden("ids", format!("must have at most {PAGE_MAX} ids")).into());
     }
     let (max, page) = page(query.child("set", ns::RSM))?;
+    let (after_id, before_id) = (text("after-id")?, text("before-id")?);
+    let paged_from = if let Place::After(id) | Place::Before(id) = &page { Some(id) } else { None };
+    let bounds = [after_id.as_ref(), before_id.as_ref(), paged_from].into_iter().flatten();
     Ok(Selection {
         queryid: query.attribute("queryid").map(str::to_owned),
-        since: time("start")?,
-        until: time("end")?,
-        after_id: text("after-id")?,
-        before_id: text("before-id")?,
+        since: time("start", Timestamp::parse_lower_bound)?,
+        until: time("end", Timestamp::parse)?,
+        issued: bounds.filter(|id| existing.has_sealed(id)).cloned().collect(),
+        after_id,
+        before_id,
         ids,
         with,
         max,
@@ -198,10 +188,10 @@ impl Room {
 
     /// Does the same as [`Room::apply`], and adds the changes of the archive to `archived`.
     pub fn apply_and_archive(&mut self, entry: &Entry, archived: &mut Vec<Archived>) -> Vec<Effect> {
-        let (archive, tombstone) = (self.archive(), retraction::tombstone(self, entry));
+        let (archive, tombstones) = (self.archive(), retraction::tombstones(self, entry));
         let effects = self.apply(entry);
         archived.extend(self.kept(entry, &effects).map(Archived::Kept));
-        archived.extend(tombstone.map(Archived::Retracted));
+        archived.extend(tombstones.into_iter().map(Archived::Retracted));
         let ended = archive.filter(|_| self.is_absent() && self.kept_archive(entry.time).is_none());
         archived.extend(ended.map(|archive| Archived::Ended { archive, index: entry.index, time: entry.time }));
         effects
@@ -215,8 +205,11 @@ impl Room {
             Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } } => Some(message.clone()),
             _ => None,
         })?;
+        let names_session = matches!(&entry.change, Change::Message(said) | Change::Subject { said, .. } if said.names_session);
+        let session = entry.origin.as_ref().filter(|_| names_session).map(|origin| origin.session.jid.clone());
         let sender = message.nick.as_ref().and_then(|nick| existing.occupants.get(nick)).map(|occupant| Sender {
             jid: occupant.jid.clone(),
+            session,
             affiliation: existing.affiliation(&occupant.jid),
             role: occupant.role,
             shown: existing.config.non_anonymous,

@@ -119,6 +119,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
         speakers: Default::default(),
         muted: Default::default(),
         moderated: Default::default(),
+        generations: Default::default(),
         versions: None,
     }
 }

@@ -3,6 +3,7 @@
 use conclave_xmpp::{Element, Iq, IqKind, ns, result_set};
 
 use crate::config::{ConfigField, show_boolean};
+use crate::features::access::Viewer;
 use crate::features::{admin, archive, commands, nickname, room_info};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request, Service};
@@ -36,7 +37,7 @@ pub(crate) fn info(
 ) -> Result<Outcome, Refusal> {
     check_get(iq)?;
     let payload = match query.attribute("node") {
-        None => of_room(room, existing, context),
+        None => of_room(room, existing, request, context),
         Some(OWN_NICK) => own_nick(existing, request),
         Some(node) => {
             let of_command = commands::info(node, &admin::asker(room, existing, request, &context.service));
@@ -100,7 +101,7 @@ fn own_nick(existing: &Existing, request: &Request) -> Element {
     query.with_children(nick.map(|nick| identity(nick.as_str())))
 }
 
-fn of_room(room: &Room, existing: &Existing, context: &Context) -> Element {
+fn of_room(room: &Room, existing: &Existing, request: &Request, context: &Context) -> Element {
     let archive: &[&str] = if archive::is_there(existing, context) { &archive::FEATURES } else { &[] };
     let identity = Element::new("identity", ns::DISCO_INFO)
         .with("category", "conference")
@@ -111,7 +112,7 @@ fn of_room(room: &Room, existing: &Existing, context: &Context) -> Element {
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(served.chain(&kind_of_room(existing)).map(|var| feature(var)))
-        .with_child(room_info::form(room, existing, context).to_element())
+        .with_child(room_info::form(room, existing, Viewer::of(room, existing, request, context), context).to_element())
 }
 
 /// The features of every room.

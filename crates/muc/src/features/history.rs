@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use conclave_xmpp::{Field, FieldKind, FullJid, Presence, Timestamp, ns};
 
-use crate::change::HistoryWish;
+use crate::change::{Change, HistoryWish};
 use crate::config::{ConfigField, RoomConfig, number_of};
-use crate::effect::{Message, View, What};
+use crate::effect::{Effect, Message, View, What};
 use crate::features::retention;
 use crate::request::Context;
-use crate::room::Existing;
+use crate::room::{Existing, Room};
 
 /// Bytes of all messages that a room keeps for newcomers, at most, because each newcomer gets them at once. Some thousand lines
 /// fit.
@@ -45,10 +45,10 @@ pub(crate) const DEFAULT: ConfigField = ConfigField {
 };
 
 /// The history that an entering client asks for, with relative times resolved. It has no more messages than the service allows
-/// now, even if the room keeps more. The owner's limits for the archive hold here, too.
+/// now, even if the room keeps more. The limits of the archive hold here, too.
 pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) -> HistoryWish {
     let wish = asked_for(stanza, config, context.now);
-    let kept = retention::of_room(config, context.now);
+    let kept = retention::in_force(config, context);
     let max = u64::from(context.service.history_max).min(kept.messages_max.unwrap_or(u64::MAX));
     HistoryWish { stanzas: Some(wish.stanzas.map_or(max, |stanzas| stanzas.min(max))), since: wish.since.max(kept.since), ..wish }
 }
@@ -60,7 +60,7 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
     let Some(history) = x.and_then(|x| x.child("history", ns::MUC)) else { return by_default };
     let number = |name| history.attribute(name).and_then(|value| value.parse::<u64>().ok());
     let seconds = number("seconds").map(|seconds| now.minus(seconds.saturating_mul(1000)));
-    let since = history.attribute("since").and_then(Timestamp::parse);
+    let since = history.attribute("since").and_then(Timestamp::parse_lower_bound);
     // The narrower of the two bounds, if both are given.
     let wish = HistoryWish { chars: number("maxchars"), stanzas: number("maxstanzas"), since: seconds.max(since) };
     if wish == HistoryWish::default() { by_default } else { wish }
@@ -101,13 +101,25 @@ pub(crate) fn keep(existing: &mut Existing, message: Arc<Message>) {
     trim(existing);
 }
 
-/// Forgets a message that was retracted.
-pub(crate) fn forget(existing: &mut Existing, id: &str) {
-    let is_it = |message: &Arc<Message>| message.stanza_id == id;
-    if existing.history.iter().any(is_it) {
-        existing.history = existing.history.iter().filter(|message| !is_it(message)).cloned().collect();
+/// Forgets the messages for which `is_gone` is true.
+pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&Message) -> bool) {
+    if existing.history.iter().any(|message| is_gone(message)) {
+        existing.history = existing.history.iter().filter(|message| !is_gone(message)).cloned().collect();
         existing.history_bytes = existing.history.iter().map(|message| message.content.as_str().len()).sum();
     }
+}
+
+impl Room {
+    /// The change that deletes the history from before a time, if there is any. In a quiet room, no new message pushes it out.
+    pub fn history_expiry(&self, before: Timestamp) -> Option<Change> {
+        let oldest = self.existing.as_deref()?.history.peek()?;
+        (oldest.time < before).then_some(Change::TrimHistory(before))
+    }
+}
+
+pub(crate) fn apply_trim(room: &mut Room, before: Timestamp) -> Vec<Effect> {
+    room.existing.iter_mut().for_each(|existing| forget(existing, |message| message.time < before));
+    Vec::new()
 }
 
 /// Whether the room has as many messages as it may keep, so that it has forgotten older ones.

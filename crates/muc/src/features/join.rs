@@ -124,7 +124,8 @@ fn check_not_banned(existing: &Existing, jid: &BareJid, authority: Affiliation) 
 
 pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> {
     if let Some(creation) = join.creation.as_deref() {
-        room.existing = Some(Box::new(create::open(creation, &join.seat, entry)));
+        room.existing =
+            Some(Box::new(Existing { generations: room.generations.clone(), ..create::open(creation, &join.seat, entry) }));
     }
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };

@@ -126,11 +126,15 @@ fn message(
     let password = existing.config.secret.as_deref().map(|secret| user("password").with_text(secret));
     let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
     let body = format!("{from} invited you to the room {jid}{because}");
-    let payloads = vec![
-        user("x").with_child(invite).with_children(password),
-        Element::new("body", ns::CLIENT).with_text(&body),
-        Element::new("x", ns::CONFERENCE).with("jid", jid).with_text(reason),
-    ];
+    // XEP-0249 §2.
+    let direct = Element::new("x", ns::CONFERENCE)
+        .with("jid", jid)
+        .with_some("password", existing.config.secret.as_deref())
+        .with_some("reason", Some(reason.as_str()).filter(|reason| !reason.is_empty()))
+        .with_some("continue", invitation.continued.map(|_| "true"))
+        .with_some("thread", invitation.continued.and_then(|chat| chat.attribute("thread")));
+    let payloads =
+        vec![user("x").with_child(invite).with_children(password), Element::new("body", ns::CLIENT).with_text(&body), direct];
     MessageStanza { head: head(invitation.to.clone(), stanza.head.id.clone()), kind: MessageKind::Normal, payloads }
 }
 

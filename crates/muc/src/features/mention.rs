@@ -6,6 +6,7 @@ use conclave_xmpp::{BareJid, Element, Head, Jid, Message as MessageStanza, Messa
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Message, View, What};
+use crate::features::access::{self, Viewer};
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Existing, Room};
 
@@ -69,7 +70,8 @@ fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option
     let opts_in = |affiliate: &Affiliate| affiliate.affiliation >= Affiliation::Member && affiliate.nick.is_some();
     let wants_copies = existing.affiliates.get(&account).is_some_and(|affiliate| opts_in(affiliate));
     let is_absent = || existing.occupants.values().all(|occupant| occupant.jid != account);
-    (wants_copies && account.local().is_some() && is_absent()).then_some(account)
+    let may_see = access::check(existing, Viewer::Outside(existing.affiliation(&account))).is_ok();
+    (wants_copies && may_see && account.local().is_some() && is_absent()).then_some(account)
 }
 
 /// The text of a URI without its percent signs (RFC 3986 §2.1).

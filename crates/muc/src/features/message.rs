@@ -24,22 +24,25 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
     if subject::is_subject(stanza) {
         return subject::decide(existing, occupant, stanza, said);
     }
+    let may_speak = check_voice(existing, occupant);
+    if stanza.is_only_chat_state() {
+        return may_speak.map(|()| Outcome::Send(vec![soft(room, occupant, &said)]));
+    }
+    let turn = may_speak.and_then(|()| slow_mode::check(existing, occupant, stanza, context));
+    match retraction::named(room, existing, occupant, stanza)? {
+        Some(lookup) => return retraction::decide_own(existing, lookup, said, turn, request, context),
+        None => said.slowed = turn?,
+    }
+    Ok(Outcome::Log(Change::Message(said)))
+}
+
+fn check_voice(existing: &Existing, occupant: &Occupant) -> Result<(), Refusal> {
     if occupant.role < Role::Participant {
         let until = existing.muted.get(&occupant.jid).map_or_else(String::new, |muted| format!(" until {}", muted.until.shown));
         let text = format!("§7.4: you have no voice in this room{until}; a moderator can give it to you");
         return Err(Refusal::new(Condition::Forbidden, text));
     }
-    if stanza.is_only_chat_state() {
-        return Ok(Outcome::Send(vec![soft(room, occupant, &said)]));
-    }
-    said.retracts = retraction::retracted(existing, occupant, stanza, context)?;
-    // A client that was away has to learn of it from the archive (XEP-0424 §5).
-    said.historic |= said.retracts.is_some();
-    // Nobody has to wait before retracting a message, although clients add a body for others that cannot.
-    if !said.retracts.as_deref().is_some_and(|id| retraction::takes_back(existing, id)) {
-        said.slowed = slow_mode::check(existing, occupant, stanza, context)?;
-    }
-    Ok(Outcome::Log(Change::Message(said)))
+    Ok(())
 }
 
 /// Refuses content that is too large to be copied to every occupant.
@@ -65,12 +68,23 @@ pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageSta
         dated: is_owner && stanza.payloads.iter().any(|payload| is_senders_stamp(stanza, payload)),
         keyed_id: true,
         retracts: None,
+        revisions: Vec::new(),
+        skips_history: is_signal(stanza),
+        names_session: true,
         slowed: None,
     }
 }
 
-/// Whether newcomers are shown the message later. They are if it has a text, encrypted or not, or a chat marker, or if its sender
-/// asks to store it. They never are if its sender asks not to store it (XEP-0334).
+/// Whether a message is only a marker, a receipt or a reaction. Every reader sends some, so they would push the talk out of the history.
+fn is_signal(stanza: &MessageStanza) -> bool {
+    let is_signal = |payload: &Element| {
+        matches!(payload.namespace(), ns::CHAT_MARKERS | ns::RECEIPTS | ns::REACTIONS) && payload.attribute("id").is_some()
+    };
+    !stanza.is_talk() && stanza.payloads.iter().any(is_signal)
+}
+
+/// Whether the room keeps the message. It does if the message has a text, encrypted or not, or a chat marker, or if its sender asks
+/// to store it. It never does if its sender asks not to store it (XEP-0334).
 fn is_historic(stanza: &MessageStanza) -> bool {
     let has = |name, namespace| stanza.payloads.iter().any(|payload| payload.is(name, namespace));
     let kept = has("body", ns::CLIENT)
@@ -107,9 +121,9 @@ fn soft(room: &Room, occupant: &Occupant, said: &Said) -> Effect {
 pub(crate) fn apply(room: &mut Room, said: &Said, entry: &Entry) -> Vec<Effect> {
     let Some(message) = record(room, said, entry) else { return Vec::new() };
     if let Some((existing, id)) = room.existing.as_deref_mut().zip(said.retracts.as_deref()) {
-        retraction::forget(existing, id);
+        retraction::forget(existing, id, &said.revisions);
     }
-    if let Some(existing) = room.existing.as_deref_mut().filter(|_| said.historic) {
+    if let Some(existing) = room.existing.as_deref_mut().filter(|_| said.historic && !said.skips_history) {
         history::keep(existing, message.clone());
     }
     let speaker = message.occupant_id.clone().zip(said.slowed);

@@ -29,6 +29,7 @@
 //! | §9.1-9.5, §10.3-10.8 | affiliations | `affiliation_change` |
 //! | §8, §9 | the sets and lists that carry both | `admin` |
 //! | XEP-0313 | the archive | `archive` |
+//! | XEP-0313 §6.1.2 | who may see the talk from outside | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
 //! | XEP-0424, 0425 | retracting messages | `retraction` |
 //! | none | bans and losses of voice that end by themselves | `timed` |
@@ -51,6 +52,7 @@
 //! | §17.3 | presence probes | `probe` |
 //! | §17.4, XEP-0410 | IQs between occupants, self-pings | `relay` |
 
+pub(crate) mod access;
 pub(crate) mod activity;
 pub(crate) mod admin;
 pub(crate) mod affiliation_change;

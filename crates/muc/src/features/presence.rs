@@ -195,6 +195,7 @@ pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -
         .map(|(jid, affiliate)| What::Absent {
             room: room.clone(),
             jid: jid.clone(),
+            id: existing.occupant_id(jid),
             affiliation: affiliate.affiliation,
             nick: affiliate.nick.clone(),
         })

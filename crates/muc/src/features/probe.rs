@@ -25,7 +25,13 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Resul
         }
         (None, Some(jid)) => {
             let affiliation = existing.affiliation(jid);
-            What::Absent { room: room.jid().clone(), jid: jid.clone(), affiliation, nick: Some(nick) }
+            What::Absent {
+                room: room.jid().clone(),
+                jid: jid.clone(),
+                id: existing.occupant_id(jid),
+                affiliation,
+                nick: Some(nick),
+            }
         }
         (None, None) => return Ok(Outcome::Nothing),
     };

@@ -58,7 +58,7 @@ fn days_before(now: Timestamp, days: u32) -> Option<Timestamp> {
 }
 
 /// The limits that the owners have chosen.
-pub(crate) fn of_room(config: &RoomConfig, now: Timestamp) -> Retention {
+fn of_room(config: &RoomConfig, now: Timestamp) -> Retention {
     let messages_max = (config.archive_messages > 0).then_some(u64::from(config.archive_messages));
     Retention { since: days_before(now, config.archive_days), messages_max }
 }

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use compact_str::CompactString;
 use conclave_xmpp::{Element, Fragment, Iq, IqKind, Message as MessageStanza, ns};
 
-use crate::archive::{Tombstone, place_of};
-use crate::change::{Change, Entry, Retraction};
+use crate::archive::{Lookup, Revision, Tombstone, place_of};
+use crate::change::{Change, Entry, Retracted, Retraction, Said};
+use crate::clock::ClockTime;
 use crate::effect::{Audience, Effect, Message, What};
 use crate::features::{archive, history, message};
 use crate::occupant::Occupant;
@@ -18,6 +18,9 @@ use crate::request::{Context, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
+
+/// The feature level since which a retraction also wipes the other revisions of its message.
+const REVISIONS_SINCE_LEVEL: u32 = 6;
 
 /// The id that a payload retracts, in either version of XEP-0424.
 fn target(payload: &Element) -> Option<&str> {
@@ -43,20 +46,22 @@ fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<Message>> {
     existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
 }
 
-/// The message that a client retracts by this one. An id that is not the room's passes as any content does: old clients name
-/// messages by their own ids.
-pub(crate) fn retracted(
+/// The message that an occupant retracts by this one, if any. Some clients name it by the id that they gave it, not by the room's.
+pub(crate) fn named(
+    room: &Room,
     existing: &Existing,
     occupant: &Occupant,
     stanza: &MessageStanza,
-    context: &Context,
-) -> Result<Option<CompactString>, Refusal> {
-    let mut retracted = None;
+) -> Result<Option<Lookup>, Refusal> {
+    let (mut retracted, mut given) = (None, None);
     for id in stanza.payloads.iter().filter_map(target) {
         let is_own = match shown(existing, id) {
             Some(message) => message.occupant_id.as_ref() == Some(&occupant.id),
             None if existing.has_sealed(id) => existing.is_sent_by(id, &occupant.id),
-            None => continue,
+            None => {
+                given.get_or_insert(id);
+                continue;
+            }
         };
         if !is_own {
             return Err(Refusal::forbidden("you can retract only your own messages; moderators can retract those of others"));
@@ -65,19 +70,66 @@ pub(crate) fn retracted(
             return Err(Refusal::bad_request("a message can retract only one other message"));
         }
     }
-    Ok(retracted.filter(|_| context.service.feature_level >= archive::SINCE_LEVEL).map(Into::into))
+    let given_by = retracted.is_none().then(|| occupant.id.clone());
+    Ok(retracted.or(given).map(|id| Lookup { given_by, ..lookup(room, existing, id) }))
 }
 
-/// Whether the room still shows newcomers this message, and the occupant has said something by it. A retraction says nothing: if it
-/// counted, people could retract one by the next, and say a new thing with each.
-pub(crate) fn takes_back(existing: &Existing, id: &str) -> bool {
-    shown(existing, id).is_some_and(|message| !message.content.as_str().contains("<retract xmlns='urn:xmpp:message-retract:"))
+fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
+    Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
-/// Newcomers are no longer shown this message, neither as history nor as the subject.
-pub(crate) fn forget(existing: &mut Existing, id: &str) {
-    history::forget(existing, id);
-    existing.subject.take_if(|subject| subject.message.stanza_id == id);
+/// The revisions of a message, the named one first; `None` if the archive has to be read first. The history adds those that were
+/// not archived. If one of these is still in flight its id may be wrong, and then wipes nothing.
+fn revisions(existing: &Existing, lookup: &Lookup, request: &Request) -> Option<Vec<Revision>> {
+    let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
+    let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
+    Some(lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect()))
+}
+
+fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+    let can_log = context.service.feature_level >= REVISIONS_SINCE_LEVEL;
+    revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
+}
+
+/// An occupant retracts its own message. `turn` says whether it could say something new now, and what slow mode would note of that.
+pub(crate) fn decide_own(
+    existing: &Existing,
+    lookup: Lookup,
+    said: Said,
+    turn: Result<Option<ClockTime>, Refusal>,
+    request: &Request,
+    context: &Context,
+) -> Result<Outcome, Refusal> {
+    if context.service.feature_level < archive::SINCE_LEVEL {
+        return Ok(Outcome::Log(Change::Message(Said { slowed: turn?, ..said })));
+    }
+    let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
+    // A client that was away has to learn of every retraction (XEP-0424 §5), also if the room does not find the message.
+    let mut said = Said { historic: true, skips_history: false, ..said };
+    let named = revisions.first();
+    said.retracts =
+        named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
+    // Each message allows one retraction out of turn. If a retraction did, too, people could retract one by the next without end.
+    match (named.is_some_and(|named| !named.is_wiped && !named.is_retraction), turn) {
+        (true, Ok(None)) => {}
+        (true, _) => said.content = without_text(&lookup.id),
+        (false, turn) => said.slowed = turn?,
+    }
+    said.revisions = to_wipe(revisions, context);
+    Ok(Outcome::Log(Change::Message(said)))
+}
+
+/// A retraction in both versions of XEP-0424, without the body that clients add: by that, a sender could speak out of turn.
+fn without_text(id: &str) -> Fragment {
+    let old = Element::new("apply-to", ns::FASTEN).with("id", id).with_child(Element::new("retract", ns::RETRACT_OLD));
+    Fragment::of([&Element::new("retract", ns::RETRACT).with("id", id), &old])
+}
+
+/// Newcomers are no longer shown this message or its revisions, neither as history nor as the subject.
+pub(crate) fn forget(existing: &mut Existing, id: &str, revisions: &[Retracted]) {
+    let is_gone = |message: &Message| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
+    history::forget(existing, is_gone);
+    existing.subject.take_if(|subject| is_gone(&subject.message));
 }
 
 /// Both versions of XEP-0425 ask in their own way.
@@ -101,9 +153,13 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
         return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
     }
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
-    let retraction = Retraction { id: id.into(), by: occupant.nick.clone(), reason };
+    let retraction = Retraction { id: id.into(), by: occupant.nick.clone(), reason, revisions: Vec::new() };
     message::check_size(&announcement(room, existing, &retraction), context)?;
-    Ok(Outcome::Log(Change::Retract(retraction)))
+    let lookup = lookup(room, existing, id);
+    Ok(match revisions(existing, &lookup, request) {
+        Some(revisions) => Outcome::Log(Change::Retract(Retraction { revisions: to_wipe(revisions, context), ..retraction })),
+        None => Outcome::LookUp(Box::new(lookup)),
+    })
 }
 
 /// Adds the moderator and the reason to an element of each version of XEP-0425.
@@ -139,48 +195,47 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
         dated: false,
     });
     if let Some(existing) = room.existing.as_deref_mut() {
-        forget(existing, &retraction.id);
+        forget(existing, &retraction.id, &retraction.revisions);
     }
     vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
 }
 
-/// The tombstone that an entry puts into the archive (XEP-0424 §4, XEP-0425 §4). `room` is the room before the entry.
-///
-/// All replicas must make the same one, also those that lack a part of the archive. So it names the sender only if the room itself
-/// can tell: the message is recent, or its sender is in the room.
-pub(crate) fn tombstone(room: &Room, entry: &Entry) -> Option<Tombstone> {
-    let existing = room.existing.as_deref().filter(|_| !planted::is(Bug::RetractionUnwiped))?;
+/// The tombstones that an entry puts into the archive (XEP-0424 §4, XEP-0425 §4). `room` is the room before the entry.
+pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
+    let Some(existing) = room.existing.as_deref().filter(|_| !planted::is(Bug::RetractionUnwiped)) else { return Vec::new() };
     let retracted = |by: &str| {
         let stamped = |namespace| Element::new("retracted", namespace).with("stamp", &entry.time.to_string());
         [stamped(ns::RETRACT).with("id", by), stamped(ns::RETRACT_OLD)]
     };
-    let (id, content) = match &entry.change {
-        Change::Message(said) => {
-            let id = said.retracts.as_ref()?;
-            let by = message::record(room, said, entry)?;
-            (id, retracted(by.id.as_ref().unwrap_or(&by.stanza_id)))
+    let (id, revisions, content) = match &entry.change {
+        Change::Message(said @ Said { retracts: Some(id), .. }) => {
+            let Some(by) = message::record(room, said, entry) else { return Vec::new() };
+            (id, &said.revisions, retracted(by.id.as_ref().unwrap_or(&by.stanza_id)))
         }
         Change::Retract(retraction) => {
-            (&retraction.id, moderated(room, existing, retraction, retracted(&existing.stanza_id(entry, true, None))))
+            let content = moderated(room, existing, retraction, retracted(&existing.stanza_id(entry, true, None)));
+            (&retraction.id, &retraction.revisions, content)
         }
-        _ => return None,
+        _ => return Vec::new(),
     };
-    let original = shown(existing, id);
-    let present = || existing.occupants.values().find(|occupant| existing.is_sent_by(id, &occupant.id));
-    let (nick, occupant_id) = match original {
-        Some(original) => (original.nick.clone(), original.occupant_id.clone()),
-        None => present().map(|sender| (sender.nick.clone(), sender.id.clone())).unzip(),
+    let content = Fragment::of(&content);
+    let tombstone = |Retracted { stanza_id, nick, occupant_id, id }| {
+        let (room, of, content) = (room.jid().clone(), place_of(&stanza_id)?, content.clone());
+        let message = Message { room, nick, occupant_id, id, stanza_id, lang: None, content, time: entry.time, dated: false };
+        Some(Tombstone { archive: existing.archive?, index: entry.index, of, message: Arc::new(message) })
     };
-    let message = Message {
-        room: room.jid().clone(),
-        nick,
-        occupant_id,
-        id: original.and_then(|original| original.id.clone()),
-        stanza_id: id.clone(),
-        lang: None,
-        content: Fragment::of(&content),
-        time: entry.time,
-        dated: false,
-    };
-    Some(Tombstone { archive: existing.archive?, index: entry.index, of: place_of(id)?, message: Arc::new(message) })
+    let unlisted = revisions.is_empty().then(|| as_remembered(existing, id));
+    revisions.iter().cloned().chain(unlisted).filter_map(tombstone).collect()
+}
+
+/// For an entry that lists no revisions. All replicas must make the same tombstone, also those that lack a part of the archive. So it
+/// names the sender only if the room itself can tell: the message is recent, or its sender is in the room.
+fn as_remembered(existing: &Existing, id: &str) -> Retracted {
+    if let Some(message) = shown(existing, id) {
+        let Message { stanza_id, nick, occupant_id, id, .. } = Message::clone(message);
+        return Retracted { stanza_id, nick, occupant_id, id };
+    }
+    let sender = existing.occupants.values().find(|occupant| existing.is_sent_by(id, &occupant.id));
+    let (nick, occupant_id) = sender.map(|sender| (sender.nick.clone(), sender.id.clone())).unzip();
+    Retracted { stanza_id: id.into(), nick, occupant_id, id: None }
 }

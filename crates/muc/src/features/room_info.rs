@@ -4,6 +4,7 @@ use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns
 
 use crate::affiliation::Affiliation;
 use crate::config::{AllowPm, ConfigField, text_of};
+use crate::features::access::{self, Viewer};
 use crate::features::{activity, avatar, hats};
 use crate::percent;
 use crate::request::Context;
@@ -53,8 +54,8 @@ pub(crate) const LOGS: ConfigField = ConfigField {
     },
 };
 
-/// Only rooms that are in the public list show their subject.
-pub(crate) fn form(room: &Room, existing: &Existing, context: &Context) -> DataForm {
+/// Only rooms that are in the public list show their subject, and only to those who may see the talk.
+pub(crate) fn form(room: &Room, existing: &Existing, viewer: Viewer, context: &Context) -> DataForm {
     let config = &existing.config;
     let yes_or_no = |var, value| Field::new(FieldKind::Boolean, var, if value { "1" } else { "0" });
     let history = config.history_length.min(context.service.history_max);
@@ -67,7 +68,7 @@ pub(crate) fn form(room: &Room, existing: &Existing, context: &Context) -> DataF
         text("muc#roomconfig_allowpm", allow_pm(config.allow_pm)).label("Who may send private messages"),
         text("muc#maxhistoryfetch", &history.to_string()).label("Maximum number of history messages"),
     ];
-    let subject = existing.subject.as_ref().filter(|_| config.public);
+    let subject = existing.subject.as_ref().filter(|_| config.public && access::check(existing, viewer).is_ok());
     let slow = Some(config.slow_mode_seconds).filter(|seconds| *seconds > 0);
     let sometimes = [
         slow.map(|seconds| text("muc#roominfo_slow_mode_duration", &seconds.to_string()).label("Seconds between two messages")),

@@ -63,7 +63,7 @@ fn a_message_comes_back_as_it_was_said() {
         &mut stage,
         &ask("owner", ""),
         &expect![[r#"
-            owner < <message from='r@c'><result xmlns='urn:xmpp:mam:2' queryid='q' id='000000000000000371e8c779dae638b1'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Owner' id='000000000000000371e8c779dae638b1' type='groupchat'><body>hi</body><x #='user'><item affiliation='owner' jid='owner@h' role='moderator'/></x></message></forwarded></result></message>
+            owner < <message from='r@c'><result xmlns='urn:xmpp:mam:2' queryid='q' id='000000000000000371e8c779dae638b1'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Owner' id='000000000000000371e8c779dae638b1' type='groupchat'><body>hi</body><x #='user'><item affiliation='owner' jid='owner@h/1' role='moderator'/></x></message></forwarded></result></message>
             owner < <iq from='r@c' id='m' type='result'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><first>000000000000000371e8c779dae638b1</first><last>000000000000000371e8c779dae638b1</last><count>1</count></set></fin></iq>
         "#]],
     );
@@ -169,6 +169,9 @@ fn who_may_enter_may_read() {
     stage.play(&configure(&[("muc#roomconfig_roomsecret", "sesame")]));
     assert!(found(&mut stage, "stranger", "").contains("is password-protected"));
     assert!(found(&mut stage, "ann", "").starts_with("abcdef"), "she is in");
+    stage.play(&admin("owner", "<item jid='bob@h' affiliation='member'/>"));
+    assert!(found(&mut stage, "bob", "").contains("is password-protected"), "a member needs the password, too");
+    assert!(found(&mut stage, "admin", "").starts_with("abcdef"), "an admin of the service does not");
     stage.play(&configure(&[("muc#roomconfig_roomsecret", ""), ("muc#roomconfig_membersonly", "1")]));
     assert!(found(&mut stage, "stranger", "").contains("only members"));
     stage.play(&admin("owner", "<item jid='ann@h' affiliation='outcast'/>"));
@@ -178,13 +181,19 @@ fn who_may_enter_may_read() {
 #[test]
 fn accounts_are_shown_to_those_who_may_see_them() {
     let mut stage = talked();
-    let accounts = |stage: &mut Stage, who: &str| stage.play(&ask(who, "")).matches(" jid='owner@h'").count();
+    let accounts = |stage: &mut Stage, who: &str| stage.play(&ask(who, "")).matches(" jid='owner@h/1'").count();
     assert_eq!(accounts(&mut stage, "owner"), 3, "to admins");
     assert_eq!(accounts(&mut stage, "ann"), 0);
     assert_eq!(found(&mut stage, "ann", &form("with", "owner@h")).split_once(' ').unwrap().0, "", "nor can she ask for them");
     stage.play(&configure(&[("muc#roomconfig_whois", "anyone")]));
     stage.play(&say("owner", "<body>g</body>"));
     assert_eq!(accounts(&mut stage, "ann"), 1, "what was said before stays as it was");
+    assert_eq!(accounts(&mut stage, "stranger"), 1);
+    for (with, texts) in [("owner@h", "g"), ("owner@h/1", "g"), ("owner@h/2", "")] {
+        assert_eq!(found(&mut stage, "ann", &form("with", with)).split_once(' ').unwrap().0, texts, "{with}");
+    }
+    stage.play(&configure(&[("muc#roomconfig_whois", "moderators")]));
+    assert_eq!(accounts(&mut stage, "stranger"), 0, "the room hides them again");
 }
 
 #[test]
@@ -245,7 +254,7 @@ fn messages_that_are_too_many_or_too_old_are_hidden_at_once() {
     for (field, service_days) in [
         (("muc#roomconfig_archivemessages", "3"), 0),
         (("muc#roomconfig_archivedays", "1"), 0),
-        (("muc#roomconfig_historylength", "3"), 1),
+        (("muc#roomconfig_historylength", "20"), 1),
     ] {
         let mut stage = talked();
         (stage.now, stage.service.archive_days) = (day_after_d, service_days);
@@ -276,4 +285,77 @@ fn only_admins_of_the_service_get_back_an_archive_that_was_kept() {
         stage.now = stage.now.plus(86_400_000);
         assert_eq!(found(&mut stage, "stranger", "").contains("only members"), is_back);
     }
+}
+
+#[test]
+fn the_subject_is_shown_to_those_who_may_read_the_archive() {
+    let info =
+        |who: &str| format!("{who}: <iq id='i' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>");
+    for (field, readers) in [("persistentroom", "owner bob stranger"), ("membersonly", "owner bob"), ("roomsecret", "owner")] {
+        let mut stage = Stage::opened();
+        stage.play(&configure(&[("muc#roomconfig_publicroom", "1"), (&format!("muc#roomconfig_{field}"), "1")]));
+        stage.play(&admin("owner", "<item jid='bob@h' affiliation='member'/><item jid='eve@h' affiliation='outcast'/>"));
+        stage.play(&say("owner", "<subject>secret</subject>"));
+        let all = ["owner", "bob", "stranger", "eve"].into_iter().filter(|who| stage.play(&info(who)).contains("secret</value>"));
+        assert_eq!(all.collect::<Vec<_>>().join(" "), readers);
+    }
+}
+
+#[test]
+fn filters_take_the_whole_room_any_time_and_a_count() {
+    let mut stage = talked();
+    for (query, answer) in [
+        (form("with", "r@c"), "abcdef complete='true'"),
+        (form("start", "0001-01-01T00:00:00Z"), "abcdef complete='true'"),
+        (form("end", "9999-12-31T23:59:59Z"), "abcdef complete='true'"),
+        (form("start", "2023-11-14T22:13:24.000001Z"), "f complete='true'"),
+        (form("start", "2023-11-14T22:13:24Z") + &page("<max>0</max>"), " ><set><count>2</count>"),
+        (form("with", "r@c/Ann") + &page("<max>0</max>"), " ><set><count>3</count>"),
+    ] {
+        let found = found(&mut stage, "ann", &query);
+        assert!(found.starts_with(answer), "{query}: {found}");
+    }
+}
+
+#[test]
+fn a_client_catches_up_from_a_message_that_was_not_archived() {
+    let mut stage = Stage::opened();
+    let unarchived = |stage: &mut Stage| {
+        let sent = stage.play(&say("owner", "<body>psst</body><no-store xmlns='urn:xmpp:hints'/>"));
+        sent.split_once("sid:0' id='").unwrap().1[..32].to_owned()
+    };
+    let after = |stage: &mut Stage, id: &str| found(stage, "ann", &page(&format!("<after>{id}</after>")));
+    let first = unarchived(&mut stage);
+    assert!(after(&mut stage, &first).starts_with(" complete='true'"), "there is no archive yet");
+    stage.play(&say("owner", "<body>a</body>"));
+    let second = unarchived(&mut stage);
+    stage.play(&(say("owner", "<body>b</body>") + &say("owner", "<body>c</body>")));
+    assert!(after(&mut stage, &first).starts_with("abc ") && after(&mut stage, &second).starts_with("bc "));
+    assert!(found(&mut stage, "ann", &form("before-id", &second)).starts_with("a "));
+    stage.play(&configure(&[("muc#roomconfig_archivemessages", "1")]));
+    assert!([first, second].iter().all(|id| after(&mut stage, id).contains("<item-not-found/>")), "she has to learn of the gap");
+}
+
+#[test]
+fn markers_and_reactions_are_archived_and_leave_the_history_to_the_talk() {
+    let mut stage = talked();
+    let store = "<store xmlns='urn:xmpp:hints'/>";
+    let signals = say("ann", "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>")
+        + &say("ann", &format!("<reactions xmlns='urn:xmpp:reactions:0' id='1'/>{store}"));
+    stage.play(&(signals.repeat(10) + &say("ann", "<body>g</body><markable xmlns='urn:xmpp:chat-markers:0'/>")));
+    assert_eq!((stage.kept.len(), stage.play(&join("bob", "Bob")).matches("<body>").count()), (27, 7));
+}
+
+#[test]
+fn the_next_account_of_a_name_has_no_claim_on_the_messages_of_the_former_one() {
+    let mut stage = talked();
+    let (said, former) = (stage.kept[1].message.stanza_id.clone(), stage.kept[1].message.occupant_id.clone().unwrap());
+    assert!(stage.play(&ask("ann", "")).contains("jid='ann@h"));
+    stage.play("ann: GONE");
+    stage.room.learn(&[(stage.session("ann").jid.to_bare(), 1)].into_iter().collect());
+    assert!(!stage.play(&ask("ann", "")).contains("jid='ann@h"));
+    let entered = stage.answers("ann", &format!("<presence to='r@c/New'>{}</presence>", crate::stage::JOIN));
+    assert!(!entered.iter().find(|stanza| stanza.contains("code='110'")).unwrap().contains(&*former));
+    let retract = say("ann", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{said}'/>"));
+    assert!(stage.play(&retract).contains("only your own messages"));
 }

@@ -26,7 +26,7 @@ fn an_invitation_goes_through_the_room_without_the_real_jid_of_the_inviter() {
         &mut stage,
         &invite("ann", "<invite to='gus@h/2'><reason>the roses &lt;3</reason></invite><invite to='hen@h'/>"),
         &expect![[r#"
-            gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason>the roses &lt;3</reason></invite></x><body>r@c/Ann invited you to the room r@c (the roses &lt;3)</body><x xmlns='jabber:x:conference' jid='r@c'>the roses &lt;3</x></message>
+            gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason>the roses &lt;3</reason></invite></x><body>r@c/Ann invited you to the room r@c (the roses &lt;3)</body><x xmlns='jabber:x:conference' jid='r@c' reason='the roses &lt;3'/></message>
             hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason/></invite></x><body>r@c/Ann invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
         "#]],
     );
@@ -35,8 +35,8 @@ fn an_invitation_goes_through_the_room_without_the_real_jid_of_the_inviter() {
         &mut stage,
         &invite("ann", "<invite to='gus@h'/>"),
         &expect![[r#"
-        gus < <message from='r@c' id='i'><x #='user'><invite from='ann@h/1'><reason/></invite><password>moon</password></x><body>ann@h/1 invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-    "#]],
+            gus < <message from='r@c' id='i'><x #='user'><invite from='ann@h/1'><reason/></invite><password>moon</password></x><body>ann@h/1 invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' password='moon'/></message>
+        "#]],
     );
 }
 
@@ -47,8 +47,8 @@ fn an_invitation_continues_a_chat() {
         &mut stage,
         &invite("owner", "<invite to='gus@h/2'><continue thread='t1'/></invite><invite to='hen@h'><continue/></invite>"),
         &expect![[r#"
-            gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue thread='t1'/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-            hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
+            gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue thread='t1'/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' continue='true' thread='t1'/></message>
+            hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' continue='true'/></message>
         "#]],
     );
 }

@@ -66,3 +66,10 @@ fn a_message_goes_to_no_more_members_than_it_may() {
     let uris: Vec<&str> = uris.iter().map(String::as_str).collect();
     assert_eq!(copies(&mut stage, &say(&uris)).len(), 20);
 }
+
+#[test]
+fn a_password_keeps_the_copies_from_absent_members() {
+    let mut stage = with_members();
+    stage.play(&configure(&[("muc#roomconfig_roomsecret", "sesame")]));
+    assert_eq!(copies(&mut stage, &say(&["xmpp:gus@h"])), [""; 0]);
+}

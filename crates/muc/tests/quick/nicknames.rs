@@ -200,3 +200,25 @@ fn a_room_that_insists_on_registered_nicks_lets_its_bearer_enter_again() {
         assert!(shown.contains("bob < <presence from='r@c/Bob'") && shown.contains("code='210'"), "{shown}");
     }
 }
+
+#[test]
+fn an_absent_member_has_the_occupant_id_with_which_it_enters() {
+    let mut stage = Stage::opened();
+    stage.play(&crate::stage::admin("owner", "<item jid='gus@h' nick='Gus' affiliation='member'/>"));
+    let id = |stage: &mut Stage| {
+        let presence = stage.answers("owner", "<presence to='r@c/Gus' type='probe'/>").remove(0);
+        presence.split_once("<occupant-id ").map(|(_, id)| id.to_owned())
+    };
+    let absent = id(&mut stage).unwrap();
+    stage.play(&join("gus", "Gus"));
+    assert_eq!(id(&mut stage), Some(absent));
+}
+
+#[test]
+fn nobody_gives_itself_a_hat_of_any_version() {
+    for namespace in ["urn:xmpp:hats:0", "urn:xmpp:hats:1", "xmpp:prosody.im/protocol/hats:1"] {
+        let hats = format!("<hats xmlns='{namespace}'><hat title='Staff' uri='x:staff'/></hats>");
+        let sent = Stage::opened().play(&format!("ann: <presence to='r@c/Ann'>{}{hats}</presence>", crate::stage::JOIN));
+        assert!(sent.contains("owner < ") && !sent.contains("Staff"), "{sent}");
+    }
+}

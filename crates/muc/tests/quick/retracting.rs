@@ -148,3 +148,103 @@ fn newcomers_are_not_shown_a_subject_that_was_retracted() {
     stage.play(&moderate("owner", &id));
     assert!(!stage.play(&join("ann", "Ann")).contains("buy now"));
 }
+
+fn say(who: &str, id: &str, content: &str) -> String {
+    format!("{who}: <message to='r@c' type='groupchat' id='{id}'>{content}</message>\n")
+}
+
+fn correct(who: &str, id: &str, body: &str, of: &str) -> String {
+    say(who, id, &format!("<body>{body}</body><replace xmlns='urn:xmpp:message-correct:0' id='{of}'/>"))
+}
+
+/// The first letter of each text in the archive, and a dot for each tombstone.
+fn letters(stage: &Stage) -> String {
+    let letter = |content: String| if content.is_empty() { Some('.') } else { content.strip_prefix("<body>")?.chars().next() };
+    archived(stage).into_iter().filter_map(letter).collect()
+}
+
+#[test]
+fn a_message_goes_with_all_its_corrections() {
+    for history in ["20", "0"] {
+        // Whichever revision is named, by the sender or by a moderator.
+        for (named, by_moderator) in [(0, false), (1, false), (3, false), (0, true), (3, true)] {
+            let mut stage = Stage::opened();
+            stage.play(&(configure(&[("muc#roomconfig_historylength", history)]) + &join("ann", "Ann") + &join("bob", "Bob")));
+            stage.play(&(say("ann", "1", "<body>a secret</body>") + &correct("ann", "2", "b secret", "1")));
+            stage.play(&(correct("bob", "2", "c", "1") + &correct("ann", "3", "d secret", "2")));
+            // Her client has started again, and counts from 1.
+            stage.play(&(say("ann", "1", "<body>e</body>") + &correct("ann", "2", "f", "1")));
+            let id = stage.kept[named].message.stanza_id.clone();
+            stage.play(&if by_moderator { moderate("owner", &id) } else { retract("ann", &id) });
+            assert_eq!(letters(&stage), "..c.ef", "{history} {named} {by_moderator}");
+            assert!(!stage.play(&join("carl", "Carl")).contains("secret"));
+        }
+    }
+}
+
+#[test]
+fn corrections_leave_the_history_of_a_room_without_an_archive() {
+    let mut stage = Stage::opened();
+    stage.play(&(configure(&[("muc#roomconfig_enablearchiving", "0")]) + &say("owner", "1", "<body>secret</body>")));
+    stage.play(&correct("owner", "2", "secret!", "1"));
+    let id = stage.room.state().unwrap().history.peek().unwrap().stanza_id.clone();
+    stage.play(&retract("owner", &id));
+    assert!(!stage.play(&join("carl", "Carl")).contains("secret"));
+}
+
+#[test]
+fn a_second_retraction_wipes_the_corrections_that_did_not_fit_into_the_first() {
+    let mut stage = Stage::opened();
+    stage.play(&(say("owner", "1", "<body>a</body>") + &correct("owner", "2", "b", "1").repeat(120)));
+    let id = stage.kept[0].message.stanza_id.clone();
+    for left in [21, 0] {
+        stage.play(&moderate("owner", &id));
+        assert_eq!(letters(&stage).matches('b').count(), left);
+    }
+}
+
+#[test]
+fn a_sender_may_name_its_message_by_its_own_id() {
+    for history in ["20", "0"] {
+        let (mut stage, _) = talked();
+        stage.play(&configure(&[("muc#roomconfig_historylength", history)]));
+        stage.play(&say("ann", "3", "<body>secret</body><origin-id xmlns='urn:xmpp:sid:0' id='mine'/>"));
+        stage.play(&retract("bob", "mine"));
+        assert_eq!(letters(&stage), "obs", "it is not his");
+        stage.play(&retract("ann", "mine"));
+        assert_eq!(letters(&stage), "ob.");
+        assert_eq!(
+            archived(&stage).iter().filter(|content| content.contains("id='mine'")).count(),
+            2,
+            "both retractions are kept"
+        );
+        assert!(!stage.play(&join("carl", "Carl")).contains("secret"));
+    }
+}
+
+#[test]
+fn a_tombstone_has_the_nick_of_then() {
+    let (mut stage, ids) = talked();
+    stage.play(&configure(&[("muc#roomconfig_historylength", "0")]));
+    stage.play("ann: <presence to='r@c/Anna'/>\nbob: GONE");
+    ids.iter().for_each(|id| drop(stage.play(&moderate("owner", id))));
+    let kept = |number: usize| &stage.kept[number].message;
+    assert_eq!(
+        [0, 1].map(|n| (kept(n).nick.as_ref().unwrap().as_str(), kept(n).id.as_deref().unwrap())),
+        [("Ann", "1"), ("Bob", "2")]
+    );
+}
+
+#[test]
+fn who_may_not_speak_may_retract_but_says_nothing_by_it() {
+    let silence = crate::stage::admin("owner", "<item nick='Ann' role='visitor'/>");
+    let slow = configure(&[("muc#roomconfig_slow_mode_duration", "60")]) + &say("ann", "3", "<body>last</body>");
+    for out_of_turn in [silence, slow] {
+        let (mut stage, [oops, _]) = talked();
+        stage.play(&(configure(&[("muc#roomconfig_historylength", "0")]) + &out_of_turn));
+        let retraction = retract("ann", &oops).replace("</message>", "<body>smuggled</body></message>");
+        let sent = stage.play(&retraction);
+        assert!(sent.contains("bob < ") && !sent.contains("smuggled") && letters(&stage).starts_with(".b"), "{sent}");
+        assert!(!stage.play(&retraction).contains("bob < "), "only once");
+    }
+}

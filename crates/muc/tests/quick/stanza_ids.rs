@@ -41,6 +41,9 @@ fn what_the_first_level_logged_keeps_the_id_that_it_had() {
         keyed_id: false,
         retracts: None,
         slowed: None,
+        revisions: Vec::new(),
+        skips_history: false,
+        names_session: false,
     };
     stage.happen(Change::Message(said));
     let last = stage.room.state().unwrap().history.iter().last().cloned().unwrap();

@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use conclave_muc::archive::{Asked, Kept, Retention, Selection, Tombstone};
 use conclave_muc::effect::Message;
-use conclave_xmpp::{BareJid, Fragment, FullJid, Head, Iq, IqKind, Timestamp};
+use conclave_xmpp::{BareJid, Fragment, Head, Iq, IqKind, Timestamp};
 
 use super::*;
 
@@ -56,7 +56,8 @@ async fn said(archives: &Archives) -> Result<String, StanzaError> {
         room: room(),
         archive: 3,
         iq: Iq { head: Head { id: Some("1".into()), ..Head::default() }, kind: IqKind::Set, payloads: Vec::new() },
-        asker: FullJid::parse("a@h/1").unwrap(),
+        asker: "a".into(),
+        is_non_anonymous: false,
         sees_jids: false,
         retention: Retention::default(),
         asked: Asked::Messages(Box::new(Selection { max: 10, ..Selection::default() })),

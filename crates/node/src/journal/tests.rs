@@ -26,7 +26,7 @@ impl Bench {
         handle.outbound().with(|backlog| backlog.begin_counting());
         handle.keep(
             &journal,
-            Cover { jid, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
+            Cover { jid, generation: 0, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
             tally.clone(),
         );
         Bench { journal, table, handle, tally, kept: journal::Journal::default() }

@@ -10,7 +10,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
-use conclave_cluster::meta::{Authority as SignedBy, Meta, MetaRefusal, NewCluster, node_in, with_archive};
+use conclave_cluster::meta::{Authority as SignedBy, Meta, MetaRefusal, NewCluster, generation_in, node_in, with_archive};
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 
 use super::authority::Authority;
@@ -98,7 +98,7 @@ fn fill(
     reader: &mut Reader<impl Read>,
     peer: Option<&str>,
 ) -> Result<Restored, RestoreError> {
-    let (mut contents, mut last_node, mut meta) = (Contents::default(), 0, None);
+    let (mut contents, mut last_node, mut last_generation, mut meta) = (Contents::default(), 0, 0, None);
     let mut archive = None;
     while let Some(section) = reader.next_section()? {
         let Group { group, index } = match section {
@@ -116,6 +116,7 @@ fn fill(
             contents.count(group, &key, &value);
             if group != META {
                 last_node = last_node.max(node_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
+                last_generation = last_generation.max(generation_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
                 value = with_archive(&key, &value, upto).map_err(|cause| unreadable(group, &cause))?.into();
             }
             Ok::<Pair, RestoreError>((key, value))
@@ -136,6 +137,7 @@ fn fill(
         peer: peer.unwrap_or_default().to_owned(),
         shards: (0..head.shards).filter(|shard| contents.groups.contains(&group_of(*shard))).collect(),
         last_node,
+        last_generation,
         backed_up: head.time,
     })?;
     let records = meta.records().into_iter().map(|(key, value)| Ok::<Pair, RestoreError>((key.into(), value.into())));

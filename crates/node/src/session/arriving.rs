@@ -103,7 +103,7 @@ pub async fn arrive(
     if pause > 0 && client.is_some() {
         sleep(Duration::from_millis(pause)).await;
     }
-    let (handle, tally) = (hub.sessions.make(session), Arc::new(Tally::of(handled)));
+    let (handle, tally) = (hub.sessions.make(session, cover.generation), Arc::new(Tally::of(handled)));
     handle.outbound().begin_arrival(backlog);
     *handle.questions() = questions;
     handle.next_number.store(numbers::of_node(cover.moves), Ordering::Relaxed);

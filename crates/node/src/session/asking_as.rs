@@ -32,7 +32,7 @@ pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, ask: Ask) -> R
 
 /// The same from a session with this id. If the shard has logged a request with the same id, by any node, it does nothing.
 pub(crate) async fn ask_once_as(hub: &Arc<Hub>, sender: &BareJid, id: u64, shard: u16, ask: Ask) -> Result<Vec<u8>, Unanswered> {
-    let handle = hub.sessions.make(Session { jid: sender.with_resource("administration")?, id });
+    let handle = hub.sessions.make(Session { jid: sender.with_resource("administration")?, id }, hub.generation_of(sender));
     hub.sessions.put(&handle);
     let mut session = OpenSession::of(hub, handle.clone(), &CancellationToken::new());
     let answered = session.requests.ask(shard, ask).await.await;

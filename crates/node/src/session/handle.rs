@@ -20,6 +20,8 @@ use crate::outbound::Outbound;
 pub struct SessionHandle {
     /// Its full JID and its id.
     pub session: Session,
+    /// The generation of its account.
+    pub generation: u64,
     /// Its JID as it stands in `to`.
     pub to: Bytes,
     /// The number of its next request, unless that has the number of a stanza.
@@ -69,12 +71,13 @@ pub enum End {
 
 impl SessionHandle {
     /// Nobody has asked its account's home about it yet.
-    pub fn new(session: Session, limits: Amount) -> SessionHandle {
+    pub fn new(session: Session, generation: u64, limits: Amount) -> SessionHandle {
         let mut to = String::new();
         escape_attribute(&mut to, session.jid.as_str());
         let outbound = Outbound::new(limits, to.len());
         SessionHandle {
             session,
+            generation,
             to: Bytes::from(to),
             next_number: AtomicU64::new(1),
             unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),

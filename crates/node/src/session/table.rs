@@ -48,15 +48,15 @@ impl SessionTable {
     }
 
     /// Makes a session. The home of its account has yet to decide whether it holds its full JID.
-    pub fn begin(&self, account: &BareJid, resource: &str) -> Result<Arc<SessionHandle>, JidError> {
-        let handle = self.make(Session { jid: account.with_resource(resource)?, id: self.next_id() });
+    pub fn begin(&self, account: &BareJid, generation: u64, resource: &str) -> Result<Arc<SessionHandle>, JidError> {
+        let handle = self.make(Session { jid: account.with_resource(resource)?, id: self.next_id() }, generation);
         self.put(&handle);
         Ok(handle)
     }
 
     /// A session that no edge finds yet.
-    pub(super) fn make(&self, session: Session) -> Arc<SessionHandle> {
-        Arc::new(SessionHandle::new(session, self.limits))
+    pub(super) fn make(&self, session: Session, generation: u64) -> Arc<SessionHandle> {
+        Arc::new(SessionHandle::new(session, generation, self.limits))
     }
 
     pub(super) fn put(&self, handle: &Arc<SessionHandle>) {
@@ -207,8 +207,8 @@ mod tests {
         let limits = Amount { bytes: 1000, stanzas: 10 };
         let table = Arc::new(SessionTable::new(limits, 3, metrics.clone()));
         let account = BareJid::parse("ann@h").unwrap();
-        let one = table.begin(&account, "phone").unwrap();
-        let other = table.begin(&account, "phone").unwrap();
+        let one = table.begin(&account, 0, "phone").unwrap();
+        let other = table.begin(&account, 0, "phone").unwrap();
         assert!(one.session.id < other.session.id);
         assert_eq!((metrics.sessions.get(), table.len()), (2, 2));
         assert!(conclave_cluster::Sessions::send_whole(&ShardSessions { table: table.clone(), shard: 0 }, &one, b"<message/>"));

@@ -85,7 +85,7 @@ async fn the_sessions_of_a_deleted_account_end() {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(settings(dir.path(), &[])).await.unwrap();
     running.node.accounts.add("romeo", "secret").await.unwrap();
-    let handle = running.node.sessions.begin(&BareJid::parse("romeo@localhost").unwrap(), "phone").unwrap();
+    let handle = running.node.sessions.begin(&BareJid::parse("romeo@localhost").unwrap(), 0, "phone").unwrap();
     running.node.accounts.delete("romeo").await.unwrap();
     assert_eq!(tokio::time::timeout(Duration::from_secs(1), handle.ended()).await.unwrap(), End::AccountDeleted);
     running.stop().await;

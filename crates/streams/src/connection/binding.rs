@@ -1,6 +1,6 @@
 //! A client that has logged in binds a resource.
 
-use conclave_node::session::handle::End;
+use conclave_node::session::handle::{End, SessionHandle};
 use conclave_node::session::{NotBound, OpenSession};
 use conclave_xmpp::{BareJid, FullJid};
 use tracing::debug;
@@ -12,13 +12,13 @@ impl Connection {
     pub(super) async fn bind(&mut self, resource: &str) {
         let Some(account) = self.account.clone() else { return };
         let Terms { hub, parking, shutdown, .. } = &*self.terms;
-        let mut bound = OpenSession::bind(hub, &account, resource, shutdown).await;
+        let mut bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
         if let Err(NotBound::TooMany) = bound {
             // Broken connections must not keep an account out.
             let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();
             if let Some(parked) = parking.take_oldest(&sessions).await {
                 parked.end().give_way().await;
-                bound = OpenSession::bind(hub, &account, resource, shutdown).await;
+                bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
             }
         }
         let result = match bound {
@@ -33,10 +33,15 @@ impl Connection {
         self.answer(|stream, out| stream.bound(result, out));
     }
 
+    /// Whether the account that has logged in, or that of a session, was deleted. Another account may have the name by now.
+    pub(super) fn is_deleted(&self, account: &BareJid, session: &SessionHandle) -> bool {
+        (self.terms.look_up)(account).is_none_or(|now| now.generation != self.generation || now.generation != session.generation)
+    }
+
     fn hold(&mut self, account: &BareJid, session: OpenSession) -> FullJid {
         let jid = session.handle().session.jid.clone();
         debug!(session = %jid, "bound");
-        if (self.terms.look_up)(account).is_none() {
+        if self.is_deleted(account, session.handle()) {
             // The account was deleted after the client had logged in, and before the sessions of the account were ended.
             session.handle().end(End::AccountDeleted);
         }

@@ -157,7 +157,7 @@ impl Connection {
         };
         // The client sends again all that the count does not cover, so it has to cover all that was begun.
         let (tally, handle) = (parked.ticket.tally.clone(), parked.session.handle().clone());
-        if (self.terms.look_up)(account).is_none() {
+        if self.is_deleted(account, &handle) {
             // The account was deleted while no node had the session.
             handle.end(End::AccountDeleted);
             drop(parked.end());

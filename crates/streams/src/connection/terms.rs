@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::Account;
 use conclave_node::hub::Hub;
 use conclave_node::settings::{Network, WebSocket};
 use conclave_xmpp::BareJid;
-use conclave_xmpp::sasl::Credentials;
+
 use conclave_xmpp::stream::StreamSettings;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -16,8 +17,8 @@ use crate::pace::Pace;
 use crate::parking::Parking;
 use crate::tls::Tls;
 
-/// Finds the stored credentials of an account.
-pub type LookUp = Arc<dyn Fn(&BareJid) -> Option<Arc<Credentials>> + Send + Sync>;
+/// Finds an account.
+pub type LookUp = Arc<dyn Fn(&BareJid) -> Option<Account> + Send + Sync>;
 
 /// How the connections of a listener begin.
 #[derive(Clone, Debug)]

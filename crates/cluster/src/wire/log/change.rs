@@ -48,7 +48,10 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             id: retraction.id.to_string(),
             by: retraction.by.to_string(),
             reason: retraction.reason.clone(),
+            revisions: encode_revisions(&retraction.revisions, level),
         }),
+        // No home decides this below level 6.
+        Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
         Change::Create(whole) => To::Create(proto::WholeRoom {
             config: Some(encode_config(&whole.config)),
             occupant_key: whole.occupant_key.to_vec(),
@@ -129,7 +132,9 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
             id: retraction.id.into(),
             by: Nick::from_stored(&retraction.by),
             reason: retraction.reason,
+            revisions: retraction.revisions.into_iter().map(decode_revision).collect(),
         }),
+        From::TrimHistoryMs(before) => Change::TrimHistory(Timestamp(before)),
         From::Create(whole) => Change::Create(Box::new(change::WholeRoom {
             config: decode_config(whole.config.ok_or_else(|| lacks("a configuration"))?)?,
             occupant_key: whole.occupant_key.try_into().map_err(|_| lacks("a 32-byte key"))?,
@@ -263,6 +268,9 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         keyed_id: said.keyed_id && level >= 2,
         retracts: said.retracts.as_ref().map(ToString::to_string).filter(|_| level >= 4),
         slowed_ms: said.slowed.map(|spoke| spoke.0).filter(|_| level >= 4),
+        revisions: encode_revisions(&said.revisions, level),
+        skips_history: said.skips_history && level >= 6,
+        names_session: said.names_session && level >= 6,
     }
 }
 
@@ -277,6 +285,28 @@ fn decode_said(said: proto::Said) -> change::Said {
         keyed_id: said.keyed_id,
         retracts: said.retracts.map(Into::into),
         slowed: said.slowed_ms.map(ClockTime),
+        revisions: said.revisions.into_iter().map(decode_revision).collect(),
+        skips_history: said.skips_history,
+        names_session: said.names_session,
+    }
+}
+
+fn encode_revisions(revisions: &[change::Retracted], level: u32) -> Vec<proto::Retracted> {
+    let encode = |message: &change::Retracted| proto::Retracted {
+        stanza_id: message.stanza_id.to_string(),
+        nick: message.nick.as_ref().map(Nick::to_string),
+        occupant_id: message.occupant_id.as_ref().map(ToString::to_string),
+        id: message.id.as_ref().map(ToString::to_string),
+    };
+    revisions.iter().filter(|_| level >= 6).map(encode).collect()
+}
+
+fn decode_revision(message: proto::Retracted) -> change::Retracted {
+    change::Retracted {
+        stanza_id: message.stanza_id.into(),
+        nick: message.nick.as_deref().map(Nick::from_stored),
+        occupant_id: message.occupant_id.map(Into::into),
+        id: message.id.map(Into::into),
     }
 }
 

@@ -72,7 +72,7 @@ impl Bench {
 
     pub fn put(&mut self, who: &str, ask: Ask) -> Vec<String> {
         self.number += 1;
-        let request = Request { session: session(who), number: self.number, floor: self.number, ask };
+        let request = Request { session: session(who), generation: 0, number: self.number, floor: self.number, ask };
         self.repeat(&request)
     }
 
@@ -85,7 +85,7 @@ impl Bench {
     /// Sends any request, from a session on another edge.
     pub fn put_by(&mut self, edge: Incarnation, session: Session, ask: Ask) -> Vec<String> {
         self.number += 1;
-        let request = Request { session, number: self.number, floor: self.number, ask };
+        let request = Request { session, generation: 0, number: self.number, floor: self.number, ask };
         let mut out = Vec::new();
         self.replica.request(edge, &request, &self.context, &mut out);
         self.sort(out)
@@ -162,6 +162,12 @@ impl Bench {
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
                     let mut out = Vec::new();
                     self.replica.was_read(reading, Ok(answer), &mut out);
+                    delivered.extend(self.sort(out));
+                }
+                Output::LookUp(asked) => {
+                    let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
+                    let mut out = Vec::new();
+                    self.replica.looked_up(&asked, revisions, &mut out);
                     delivered.extend(self.sort(out));
                 }
                 Output::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),

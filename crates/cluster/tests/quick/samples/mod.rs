@@ -50,7 +50,18 @@ pub fn said(historic: bool) -> Said {
         keyed_id: true,
         retracts: Some("000000000000000712345678".into()),
         slowed: Some(ClockTime(7)),
+        revisions: revisions(),
+        skips_history: true,
+        names_session: true,
     }
+}
+
+fn revisions() -> Vec<Retracted> {
+    let of_the_room = Retracted { stanza_id: "000000000000000712345678".into(), nick: None, occupant_id: None, id: None };
+    vec![
+        Retracted { nick: Some(nick("Ann")), occupant_id: Some("a1".into()), id: Some("1".into()), ..of_the_room.clone() },
+        of_the_room,
+    ]
 }
 
 /// Every field differs from its default.
@@ -202,7 +213,9 @@ pub fn changes_of_level_3() -> Vec<Change> {
 /// Changes that no home decides below feature level 4, and every field of a configuration that this level brings. Below it, rooms have
 /// their defaults.
 pub fn changes_of_level_4() -> Vec<Change> {
-    let retraction = |reason| Change::Retract(Retraction { id: "000000000000000712345678".into(), by: nick("Ann"), reason });
+    let retraction = |reason| {
+        Change::Retract(Retraction { id: "000000000000000712345678".into(), by: nick("Ann"), reason, revisions: revisions() })
+    };
     let config = RoomConfig {
         forward_mentions: true,
         contacts: vec![bare("ann@h"), bare("bob@h")],

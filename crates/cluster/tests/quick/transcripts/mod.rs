@@ -195,7 +195,7 @@ impl Play {
     fn ask(&mut self, who: &str, stanza: Element) {
         let (node, session, number) = self.people.get_mut(who).expect("somebody of this name is here");
         let ask = Ask::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
-        let request = Request { session: session.clone(), number: *number, floor: *number, ask };
+        let request = Request { session: session.clone(), generation: 0, number: *number, floor: *number, ask };
         *number += 1;
         self.nodes.get_mut(node).unwrap().edge.ask(request, self.now);
         self.settle();
@@ -319,7 +319,7 @@ impl Play {
             Output::Bounce(bounce) => self.say(&format!("  node {node} sends back {}", String::from_utf8_lossy(&bounce.stanza))),
             Output::Letter(letter) => self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to)),
             Output::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
-            Output::Read(_) => self.say(&format!("  node {node} reads an archive")),
+            Output::Read(_) | Output::LookUp(_) => self.say(&format!("  node {node} reads an archive")),
         }
         true
     }

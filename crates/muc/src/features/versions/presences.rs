@@ -71,8 +71,13 @@ impl PresenceVersions {
             Some(occupant) => Some(What::Presence(Box::new(Shown::of(room, existing, occupant)))),
             // The newcomer may have had no right to the real JID while its bearer was there.
             None => bearer.clone().map(|jid| {
-                let left =
-                    What::Absent { room: room.clone(), affiliation: existing.affiliation(&jid), jid, nick: Some(nick.clone()) };
+                let left = What::Absent {
+                    room: room.clone(),
+                    id: existing.occupant_id(&jid),
+                    affiliation: existing.affiliation(&jid),
+                    jid,
+                    nick: Some(nick.clone()),
+                };
                 What::Stanza(left.encode(View::Plain))
             }),
         };

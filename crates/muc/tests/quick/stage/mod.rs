@@ -154,7 +154,12 @@ impl Stage {
     }
 
     fn ask(&mut self, who: &str, what: Asked) {
-        let request = Request { session: self.session(who), attachment: self.attachment(who), number: 1, floor: 1, what };
+        let request =
+            Request { session: self.session(who), attachment: self.attachment(who), number: 1, floor: 1, what, revisions: None };
+        self.judge(request);
+    }
+
+    fn judge(&mut self, request: Request) {
         let context = Context {
             now: self.now,
             clock: ClockTime(self.now.0),
@@ -189,6 +194,10 @@ impl Stage {
             Ok(Outcome::Letters { first, letters }) => {
                 first.into_iter().for_each(|change| self.happen(change));
                 letters.iter().for_each(|letter| self.deliver(letter));
+            }
+            Ok(Outcome::LookUp(lookup)) => {
+                let Ok(revisions) = archive::look_up(&lookup, &InMemory(&self.kept));
+                self.judge(Request { revisions: Some(revisions), ..request });
             }
             Ok(Outcome::Nothing) => {}
             Err(refusal) => {

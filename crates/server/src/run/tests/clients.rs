@@ -55,3 +55,27 @@ async fn a_client_that_is_gone_is_noticed() {
     timeout(LIMIT, served).await.unwrap().unwrap();
     running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_does_not_outlast_its_account() {
+    let dir = tempfile::tempdir().unwrap();
+    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let accounts = &running.node.accounts;
+    accounts.add("romeo", "password").await.unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let (accepted, peer) = listener.accept().await.unwrap();
+    let terms = terms(&running.node, None, Entrance::StartTls, true, Parking::new(&running.node));
+    tokio::spawn(connection::serve(accepted, peer, Arc::new(terms)));
+
+    let steps = login::steps(&FullJid::parse("romeo@localhost/garden").unwrap(), "password");
+    let (bind, login) = steps.split_last().unwrap();
+    for step in login {
+        talk(&mut client, &step.say, step.mark).await;
+    }
+    accounts.delete("romeo").await.unwrap();
+    accounts.add("romeo", "of another person").await.unwrap();
+    talk(&mut client, &bind.say, "<stream:error><not-authorized").await;
+    drop(client);
+    running.stop().await;
+}
