@@ -45,16 +45,11 @@ impl Format {
             Format::WebP => "image/webp",
         }
     }
-
-    /// Whether a client means this format by what it wrote into TYPE. Some write nothing.
-    fn is_called(self, written: &str) -> bool {
-        let written = written.to_ascii_lowercase();
-        written.is_empty() || written == self.media_type() || (self == Format::Jpeg && written == "image/jpg")
-    }
 }
 
 impl Photo {
-    /// Reads a `PHOTO`. Clients send an empty one when a user takes the picture away, so that is no picture.
+    /// Reads a `PHOTO`. Clients send an empty one when a user takes the picture away, so that is no picture. TYPE is
+    /// only a hint: the data tells the format (XEP-0153 §5).
     pub fn read(photo: &Element) -> Result<Option<Photo>, PhotoError> {
         let text = |name| photo.child(name, ns::VCARD).map(Element::text).unwrap_or_default();
         if !text("EXTVAL").trim().is_empty() {
@@ -66,10 +61,6 @@ impl Photo {
         }
         let bytes = STANDARD.decode(digits).map_err(|_| PhotoError::NotBase64)?;
         let format = Format::of(&bytes).ok_or(PhotoError::UnknownFormat)?;
-        let written = text("TYPE");
-        if !format.is_called(written.trim()) {
-            return Err(PhotoError::OtherFormat { written: written.trim().to_owned(), is: format.media_type() });
-        }
         Ok(Some(Photo { format, bytes }))
     }
 
@@ -101,13 +92,6 @@ pub enum PhotoError {
     NotBase64,
     /// The first bytes are of no format that we know.
     UnknownFormat,
-    /// TYPE tells another format than the first bytes.
-    OtherFormat {
-        /// TYPE.
-        written: String,
-        /// The media type of the picture.
-        is: &'static str,
-    },
 }
 
 impl fmt::Display for PhotoError {
@@ -116,9 +100,6 @@ impl fmt::Display for PhotoError {
             PhotoError::Elsewhere => f.write_str("PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)"),
             PhotoError::NotBase64 => f.write_str("the BINVAL of PHOTO is not base64"),
             PhotoError::UnknownFormat => f.write_str("the picture in PHOTO must be PNG, JPEG, GIF or WebP"),
-            PhotoError::OtherFormat { written, is } => {
-                write!(f, "the TYPE of PHOTO is \"{written}\", but the picture is {is}")
-            }
         }
     }
 }
@@ -146,19 +127,19 @@ mod tests {
     ];
 
     #[test]
-    fn a_picture_is_known_by_its_first_bytes_and_type() {
+    fn a_picture_is_known_by_its_first_bytes_whatever_its_type() {
         for (number, (media_type, bytes)) in BEGINNINGS.iter().enumerate() {
             let shown = read(media_type, bytes).unwrap().unwrap();
             assert_eq!(shown.to_element(), photo(media_type, &STANDARD.encode(bytes)));
-            assert_eq!(read("", bytes), Ok(Some(shown.clone())), "some clients leave TYPE out");
-            assert_eq!(read(&media_type.to_uppercase(), bytes), Ok(Some(shown)));
             let (other, _) = BEGINNINGS[(number + 1) % BEGINNINGS.len()];
-            let error = read(other, bytes).unwrap_err().to_string();
-            assert_eq!(error, format!("the TYPE of PHOTO is \"{other}\", but the picture is {media_type}"));
+            for written in ["", &media_type.to_uppercase(), other, "png", "image/x-png", "text/html"] {
+                assert_eq!(read(written, bytes), Ok(Some(shown.clone())), "{media_type} as {written:?}");
+            }
             assert_eq!(read(media_type, &bytes[..3.min(bytes.len() - 1)]).is_ok(), *media_type == "image/jpeg");
         }
         assert_eq!(read("image/jpg", b"\xff\xd8\xff").unwrap().unwrap().format, Format::Jpeg);
         assert_eq!(read("image/svg+xml", b"<svg/>"), Err(PhotoError::UnknownFormat));
+        assert_eq!(read("image/png", b"<svg/>"), Err(PhotoError::UnknownFormat));
     }
 
     /// The hash is that of `openssl sha1`.

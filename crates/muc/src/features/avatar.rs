@@ -44,8 +44,12 @@ pub(crate) fn decide(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if iq.kind == IqKind::Get {
-        let kept = existing.vcard.as_ref().ok_or_else(|| Refusal::item_not_found("this room has no vCard"))?;
-        return Ok(answer(request, iq.result_of(&kept.content)));
+        let result = match &existing.vcard {
+            Some(kept) => iq.result_of(&kept.content),
+            // XEP-0054 §3.1 also allows an error, but an owner who has emptied the vCard expects to read it back.
+            None => iq.result(Some(&Element::new("vCard", ns::VCARD))),
+        };
+        return Ok(answer(request, result));
     }
     if existing.authority(&request.session.jid.to_bare(), &context.service) != Affiliation::Owner {
         return Err(Refusal::forbidden("only owners may change the room's vCard"));

@@ -33,7 +33,7 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
         &mut stage,
         &(get("eve") + &set("owner", &photo("image/gif", "R0lG ODlh")) + &get("eve")),
         &expect![[r#"
-        eve < <iq from='r@c' id='g' type='error'><error type='cancel'><item-not-found/><text>this room has no vCard</text></error></iq>
+        eve < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'/></iq>
         owner < <iq from='r@c' id='v' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
@@ -72,7 +72,7 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
         ann < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo/></x></presence>
         bob < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo/></x></presence>
         owner < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo/></x></presence>
-        eve < <iq from='r@c' id='g' type='error'><error type='cancel'><item-not-found/><text>this room has no vCard</text></error></iq>
+        eve < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'/></iq>
     "#]],
     );
     assert!(!stage.play(&join("eve", "Eve")).contains("vcard-temp"));
@@ -106,6 +106,13 @@ fn a_vcard_can_have_more_than_a_picture() {
 }
 
 #[test]
+fn a_picture_is_kept_with_the_type_of_its_data() {
+    let mut stage = Stage::opened();
+    let sent = stage.play(&(set("owner", &photo("image/jpeg", PNG)) + &get("eve")));
+    assert!(sent.contains(&photo("image/png", PNG)), "{sent}");
+}
+
+#[test]
 fn a_picture_that_the_room_does_not_take_is_named() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
@@ -114,7 +121,7 @@ fn a_picture_that_the_room_does_not_take_is_named() {
     let script = [
         set("ann", &photo("image/gif", GIF)),
         set("owner", &photo("image/gif", "R0lG*")),
-        set("owner", &photo("image/png", GIF)),
+        set("owner", &photo("image/png", "PHN2Zy8+")),
         set("owner", &photo("image/svg+xml", "PHN2Zy8+")),
         set("owner", "<PHOTO><EXTVAL>https://example.org/den.png</EXTVAL></PHOTO>"),
         set("owner", &photo("image/gif", &huge)),
@@ -129,14 +136,14 @@ fn a_picture_that_the_room_does_not_take_is_named() {
         &expect![[r#"
         ann < <iq from='r@c' id='v' type='error'><error type='auth'><forbidden/><text>only owners may change the room's vCard</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the BINVAL of PHOTO is not base64</text></error></iq>
-        owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the TYPE of PHOTO is "image/png", but the picture is image/gif</text></error></iq>
+        owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the picture in PHOTO must be PNG, JPEG, GIF or WebP</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the picture in PHOTO must be PNG, JPEG, GIF or WebP</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>PHOTO with a URL (EXTVAL) is not supported; send the picture itself (BINVAL)</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 2100006 bytes; the maximum is 131072. Send a smaller one</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the picture has 131073 bytes; the maximum is 131072. Send a smaller one</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>a room may have at most 5 pictures; send fewer</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the vCard has 10032 bytes without the picture; the maximum is 8192</text></error></iq>
-        owner < <iq from='r@c' id='g' type='error'><error type='cancel'><item-not-found/><text>this room has no vCard</text></error></iq>
+        owner < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'/></iq>
     "#]],
     );
     // Exactly the limit.
