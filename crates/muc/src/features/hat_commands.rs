@@ -1,6 +1,6 @@
 //! XEP-0317 §3.2-3.7: the commands by which admins make hats and give them to people, and by which everybody lists them.
 
-use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, Jid, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, HatChange, HatStep};
@@ -22,8 +22,8 @@ const WORN_MAX: usize = 8;
 const TITLE_CHARS_MAX: usize = 50;
 /// Characters of a URI, at most.
 const URI_CHARS_MAX: usize = 200;
-/// Characters of an angle, at most. The standard shows six digits after the point.
-const HUE_CHARS_MAX: usize = 16;
+/// Characters of an angle, at most. Clients that compute one send all 17 digits of a double, after some zeros if it is small.
+const HUE_CHARS_MAX: usize = 32;
 
 const TITLE: &str = "hats#title";
 const URI: &str = "hats#uri";
@@ -195,8 +195,9 @@ fn known<'a>(call: &Call<'a>, form: &DataForm) -> Result<(&'a String, &'a Hat), 
     hat.ok_or_else(|| Refusal::new(Condition::ItemNotFound, format!("the room has no hat \"{uri}\"")))
 }
 
+/// Accounts wear hats. A full JID, as presences show it to admins, stands for its account.
 fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
-    let jid = BareJid::parse(needed(form, JID)?.value()?.trim());
+    let jid = Jid::parse(needed(form, JID)?.value()?.trim()).map(|jid| jid.to_bare());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, format!("{JID}: {cause}")))?;
     if jid.local().is_none() {
         return Err(Refusal::new(Condition::JidMalformed, format!("{JID}: a hat cannot be assigned to a domain; name a user")));

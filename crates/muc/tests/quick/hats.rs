@@ -288,6 +288,34 @@ fn a_form_that_asks_for_no_hat_is_refused_field_by_field() {
 }
 
 #[test]
+fn a_full_jid_stands_for_its_account() {
+    let mut stage = with_guests();
+    stage.play(&create(SPEAKER, "Speaker"));
+    for (name, jid, wears) in [("assign", "bob@h/1", true), ("unassign", "bob@h/another", false)] {
+        let sent = stage.play(&command("owner", name, &form(&[("jid", jid), ("uri", SPEAKER)])));
+        assert!(sent.contains("ann < <presence from='r@c/Bob'>"), "{sent}");
+        assert_eq!(sent.contains("<hat title='Speaker'"), wears, "{sent}");
+    }
+    let sent = stage.play(&command("owner", "assign", &form(&[("jid", "h/1"), ("uri", SPEAKER)])));
+    assert!(sent.contains("cannot be assigned to a domain"), "{sent}");
+}
+
+#[test]
+fn a_hue_may_have_all_digits_of_a_double() {
+    let mut stage = with_guests();
+    let mut set = |hue: &str| {
+        stage.play(
+            &(command("owner", "create", &form(&[("uri", SPEAKER), ("title", "A"), ("hue", hue)])) + &assign("bob", SPEAKER)),
+        )
+    };
+    for hue in ["327.25524902343756", "0.0000012345678901234567"] {
+        let sent = set(hue);
+        assert!(sent.contains(&format!("hue='{hue}'")), "{sent}");
+    }
+    assert!(set(&format!("1.{}", "0".repeat(31))).contains("hats#hue must have at most 32 characters"));
+}
+
+#[test]
 fn hats_are_few() {
     let mut stage = with_guests();
     let all: String = (0..32).map(|number| create(&format!("urn:x:{number}"), "Hat")).collect();
