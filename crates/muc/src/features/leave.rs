@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Condition, Element, Fragment, FullJid, Message, Nick, Presence, Session, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Fragment, FullJid, Message, Nick, Presence, Session, Stanza, StanzaError, ns};
 
 use crate::change::{Change, Destruction, Entry, Leave};
 use crate::effect::{Audience, Effect, SeatChange, Shown, What};
 use crate::features::{destroy, message, presence};
 use crate::occupant::{Occupant, Seat};
 use crate::render::cleaned;
-use crate::request::Request;
+use crate::request::{Asked, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::Status;
@@ -32,14 +32,16 @@ pub(crate) fn gone(room: &Room, request: &Request, presence: &[Element], lang: O
     leave(room, Leave { session: request.session.clone(), presence, lang, failed: false })
 }
 
-/// Removes the session if its error shows that stanzas no longer reach it.
+/// Removes the session if its error shows that stanzas no longer reach it. An error presence always does: a client that takes part
+/// in a room may refuse a message, but no presence.
 pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &Request) -> Outcome {
-    let Some(error) = payloads.iter().find(|payload| payload.is("error", ns::CLIENT)) else { return Outcome::Nothing };
-    let condition = StanzaError::condition_of(error);
-    if !is_final(condition) {
+    let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
+    let condition = error.map_or(Condition::UndefinedCondition, StanzaError::condition_of);
+    if !is_final(condition) && !matches!(request.what, Asked::Stanza(Stanza::Presence(_))) {
         return Outcome::Nothing;
     }
-    let told = error.child("text", ns::STANZA_ERRORS).map(Element::text).filter(|text| may_be_told(room, text, &request.session));
+    let text = error.and_then(|error| error.child("text", ns::STANZA_ERRORS));
+    let told = text.map(Element::text).filter(|text| may_be_told(room, text, &request.session));
     let told = told.map(|text| format!(": {text}")).unwrap_or_default();
     let text = format!("Kicked: {}{told}", condition.as_str().replace('-', " "));
     let status = Element::new("status", ns::CLIENT).with_text(&text);

@@ -41,3 +41,18 @@ fn the_text_gives_away_no_address() {
     let shown = status(&[("muc#roomconfig_whois", "anyone")], "ann@h is away");
     assert_eq!(shown, format!("{bare}: ann@h is away"), "here everybody knows the address");
 }
+
+#[test]
+fn every_error_presence_removes_its_sender_but_not_every_error_message() {
+    let refusal = "<error type='modify'><not-acceptable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+    for (content, why) in
+        [("", "undefined condition"), ("<error type='cancel'/>", "undefined condition"), (refusal, "not acceptable")]
+    {
+        let mut stage = Stage::opened();
+        stage.play(&join("ann", "Ann"));
+        assert_eq!(stage.play(&format!("ann: <message to='r@c' type='error'>{content}</message>")), "");
+        let sent = stage.play(&format!("ann: <presence to='r@c/Ann' type='error'>{content}</presence>"));
+        assert!(sent.contains(&format!("<status>Kicked: {why}</status><x #='user'><status code='333'/>")), "{sent}");
+        assert_eq!(stage.room.occupant_count(), 1, "{content}");
+    }
+}
