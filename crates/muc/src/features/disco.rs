@@ -116,12 +116,13 @@ fn of_room(room: &Room, existing: &Existing, request: &Request, context: &Contex
 }
 
 /// The features of every room.
-const SERVED: [&str; 10] = [
+const SERVED: [&str; 11] = [
     ns::MUC,
     ns::DISCO_INFO,
     ns::DISCO_ITEMS,
     ns::MUC_STABLE_ID,
     ns::MUC_SELF_PING,
+    ns::MUC_REQUEST,
     ns::PING,
     ns::RSM,
     ns::REGISTER,

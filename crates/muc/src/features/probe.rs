@@ -8,6 +8,7 @@ use crate::effect::{Effect, Shown, View, What};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Request;
+use crate::role::Role;
 use crate::room::{Outcome, Room, addressed_nick};
 
 /// Answers with the presence of the occupant, if the asker may see it. Otherwise, if the nick is reserved, the room answers that
@@ -15,8 +16,11 @@ use crate::room::{Outcome, Room, addressed_nick};
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Result<Outcome, Refusal> {
     let (existing, asker) = room.must_be_occupant(&request.session)?;
     let Some(nick) = addressed_nick(stanza.head.to.as_ref())? else { return Ok(Outcome::Nothing) };
-    let is_seen =
-        |occupant: &&Arc<Occupant>| occupant.nick == asker.nick || existing.config.presence_broadcast.shows(occupant.role);
+    // Moderators can list the occupants of every role anyway (§8.5).
+    let sees_all = asker.role == Role::Moderator;
+    let is_seen = |occupant: &&Arc<Occupant>| {
+        sees_all || occupant.nick == asker.nick || existing.config.presence_broadcast.shows(occupant.role)
+    };
     let what = match (existing.occupants.get(&nick).filter(is_seen), existing.reserved.get(&nick)) {
         (Some(occupant), _) => {
             let what = What::Presence(Box::new(Shown::of(room.jid(), existing, occupant)));
