@@ -1,11 +1,16 @@
 //! XEP-0433, the search for public rooms: its form, what a submitted form asks for, and the answer.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Field, FieldKind, FormError, FormKind, StanzaError, ns};
+use conclave_xmpp::{
+    Condition, DataForm, Element, ErrorKind, Field, FieldKind, FormError, FormKind, StanzaError, ns, result_set,
+};
 
-use crate::listing::{Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, page_asked};
+use crate::listing::{Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, page_asked, searchable};
 
 const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const BY_OCCUPANTS: &str = "{urn:xmpp:channel-search:0:order}nusers";
+
+/// The only type of service whose channels are found here.
+const MUC: &str = "xep-0045";
 
 /// The value of `anonymity-mode` for rooms in which everybody sees real JIDs.
 const NOT_ANONYMOUS: &str = "{urn:xmpp:channel-search:0:anonymity}none";
@@ -25,6 +30,7 @@ pub(crate) fn form() -> Element {
         .field(yes("sinname", "Search in names"))
         .field(yes("sindescription", "Search in descriptions"))
         .field(yes("sinaddr", "Search in addresses"))
+        .field(Field::new(FieldKind::ListMulti, "types", MUC).label("Types of service").option("Multi-User Chat", MUC))
         .field(
             Field::new(FieldKind::ListSingle, "key", BY_OCCUPANTS)
                 .label("Sort by")
@@ -34,8 +40,8 @@ pub(crate) fn form() -> Element {
     Element::new("search", ns::CHANNEL_SEARCH).with_child(form.to_element())
 }
 
-/// Reads what a submitted form asks for.
-pub(crate) fn read(search: &Element, x: &Element) -> Result<RoomQuery, StanzaError> {
+/// Reads what a submitted form asks for; `None` if it asks only for channels of other types than rooms (§6.2).
+pub(crate) fn read(search: &Element, x: &Element) -> Result<Option<RoomQuery>, StanzaError> {
     let form = DataForm::submitted(x, ns::CHANNEL_SEARCH_PARAMS).map_err(unreadable)?;
     let (words, places) = (words(&form)?, places(&form)?);
     let searches = places.name || places.description || places.address;
@@ -44,7 +50,20 @@ pub(crate) fn read(search: &Element, x: &Element) -> Result<RoomQuery, StanzaErr
         return Err(conflict(&["sinname", "sindescription", "sinaddr"], text));
     }
     let page = page_asked(search.child("set", ns::RSM))?;
-    Ok(RoomQuery { words, places, order: order(&form)?, page })
+    let query = RoomQuery { words, places, order: order(&form)?, page };
+    Ok(wants_rooms(&form)?.then_some(query))
+}
+
+/// A field that is left blank constrains nothing.
+fn wants_rooms(form: &DataForm) -> Result<bool, StanzaError> {
+    let types = form.get("types").map_err(unreadable)?.map_or(&[][..], |field| &field.values);
+    Ok(types.iter().all(String::is_empty) || types.iter().any(|kind| kind == MUC))
+}
+
+/// The result of a search that no room can match.
+pub(crate) fn nothing_found(search: &Element) -> Element {
+    let set = search.child("set", ns::RSM).map(|_| result_set::set(None, 0, 0));
+    Element::new("result", ns::CHANNEL_SEARCH).with_children(set)
 }
 
 /// The words to look for. There are none if the client wants all rooms.
@@ -76,7 +95,7 @@ fn split(query: &str) -> Vec<String> {
         0 => part.split_whitespace().collect(),
         _ => vec![part.trim()],
     });
-    words.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+    words.filter(|word| !word.is_empty()).map(searchable).collect()
 }
 
 /// The standard has two names for the field of addresses: `sinaddr` in its examples, and `sinaddress` in its table.
@@ -127,7 +146,7 @@ pub(crate) fn item(room: &Listing) -> Element {
     item.with_children((!description.is_empty()).then(|| text("description", description)))
         .with_children((!lang.is_empty()).then(|| text("language", lang)))
         .with_child(text("nusers", &occupants.to_string()))
-        .with_child(text("service-type", "xep-0045"))
+        .with_child(text("service-type", MUC))
         // Some clients read the element's mere presence as true, as in the standard's example. So it is omitted for false.
         .with_children(open.then(|| text("is-open", "true")))
         .with_child(text("anonymity-mode", if *non_anonymous { NOT_ANONYMOUS } else { SEMI_ANONYMOUS }))

@@ -58,7 +58,10 @@ fn answer(iq: &Iq, contacts: &Contacts, name: &str) -> Result<Answer, StanzaErro
         ("query", ns::DISCO_INFO) => Answer::Payload(Some(info(contacts))),
         ("query", ns::DISCO_ITEMS) => Answer::Rooms(RoomQuery::all(page_asked(asked.child("set", ns::RSM))?)),
         ("search", ns::CHANNEL_SEARCH) => match asked.child("x", ns::DATA) {
-            Some(x) => Answer::Rooms(channel_search::read(asked, x)?),
+            Some(x) => match channel_search::read(asked, x)? {
+                Some(query) => Answer::Rooms(query),
+                None => Answer::Payload(Some(channel_search::nothing_found(asked))),
+            },
             None => Answer::Payload(Some(channel_search::form())),
         },
         ("unique", ns::MUC_UNIQUE) => Answer::Payload(Some(Element::new("unique", ns::MUC_UNIQUE).with_text(name))),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::result_set::{PageRequest, Place};
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError};
+use unicode_normalization::UnicodeNormalization;
 
 use crate::room::Room;
 
@@ -41,7 +42,7 @@ pub struct ListingDetails {
 /// Which public rooms a client wants to see.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RoomQuery {
-    /// Only rooms that have all these words, which are in lower case.
+    /// Only rooms that have all these words, which are in lower case and in NFC.
     pub words: Vec<String>,
     /// Where the words may stand.
     pub places: WordPlaces,
@@ -192,9 +193,15 @@ impl RoomQuery {
         let WordPlaces { name, description, address } = self.places;
         let description = room.details.as_ref().filter(|_| description).map(|details| details.description.as_str());
         let texts = [name.then_some(room.name.as_str()), description, address.then_some(room.jid.as_str())];
-        let texts: Vec<String> = texts.into_iter().flatten().map(str::to_lowercase).collect();
+        let texts: Vec<String> = texts.into_iter().flatten().map(searchable).collect();
         self.words.iter().all(|word| texts.iter().any(|text| text.contains(word.as_str())))
     }
+}
+
+/// A text as a search compares it. Keyboards differ in whether an accent is part of its letter or follows it.
+pub(crate) fn searchable(text: &str) -> String {
+    let lower = text.to_lowercase();
+    if unicode_normalization::is_nfc(&lower) { lower } else { lower.nfc().collect() }
 }
 
 impl RoomOrder {

@@ -23,12 +23,20 @@ fn rooms() -> Vec<Listing> {
     vec![room("tea", "Café Zürich", 3), room("den", "Den", 7), room("bar", "Bar", 0), old]
 }
 
+fn request(payload: &str) -> Stanza {
+    let stanza = format!("<iq xmlns='jabber:client' type='get' id='1' from='ann@h/1' to='c'>{payload}</iq>");
+    Stanza::from_text(stanza.as_bytes()).unwrap()
+}
+
+fn reply(stanza: &Stanza) -> Reply {
+    let contacts = Contacts::parse(&["admin=xmpp:admin@h".to_owned()]).unwrap();
+    discovery::reply(stanza, &contacts, "4d1ce")
+}
+
 /// Asks the service, whose rooms are in two shards.
 fn ask(payload: &str) -> String {
-    let stanza = format!("<iq xmlns='jabber:client' type='get' id='1' from='ann@h/1' to='c'>{payload}</iq>");
-    let stanza = Stanza::from_text(stanza.as_bytes()).unwrap();
-    let contacts = Contacts::parse(&["admin=xmpp:admin@h".to_owned()]).unwrap();
-    let answer = match discovery::reply(&stanza, &contacts, "4d1ce") {
+    let stanza = request(payload);
+    let answer = match reply(&stanza) {
         Reply::Now(answer) => answer,
         Reply::Rooms(query) => {
             let shards: Vec<_> = rooms().chunks(2).map(|rooms| query.of_one_shard().page_of(rooms.to_vec())).collect();
@@ -39,11 +47,15 @@ fn ask(payload: &str) -> String {
     answer.replace("urn:xmpp:channel-search:0:", "SEARCH:").replace("<iq to='TO' from='c' id='1' ", "<iq ") + "\n"
 }
 
-fn search(rest: &str, fields: &[(&str, &str)]) -> String {
+fn submitted(rest: &str, fields: &[(&str, &str)]) -> String {
     let field = |(var, value): &(&str, &str)| format!("<field var='{var}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
     let x = format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>");
-    ask(&format!("<search xmlns='urn:xmpp:channel-search:0:search'>{x}{rest}</search>"))
+    format!("<search xmlns='urn:xmpp:channel-search:0:search'>{x}{rest}</search>")
+}
+
+fn search(rest: &str, fields: &[(&str, &str)]) -> String {
+    ask(&submitted(rest, fields))
 }
 
 /// The addresses of the rooms that a search finds.
@@ -114,7 +126,7 @@ fn a_search_has_a_form_and_finds_rooms() {
     check(
         &(ask("<search xmlns='urn:xmpp:channel-search:0:search'/>") + &search("", &[("all", "1")])),
         &expect![[r#"
-            <iq type='result'><search xmlns='SEARCH:search'><x xmlns='jabber:x:data' type='form'><field type='hidden' var='FORM_TYPE'><value>SEARCH:search-params</value></field><field type='text-single' label='Search for' var='q'/><field type='boolean' label='List all rooms instead' var='all'><value>false</value></field><field type='boolean' label='Search in names' var='sinname'><value>true</value></field><field type='boolean' label='Search in descriptions' var='sindescription'><value>true</value></field><field type='boolean' label='Search in addresses' var='sinaddr'><value>true</value></field><field type='list-single' label='Sort by' var='key'><option label='Number of people in the room'><value>{SEARCH:order}nusers</value></option><option label='Address'><value>{SEARCH:order}address</value></option><value>{SEARCH:order}nusers</value></field></x></search></iq>
+            <iq type='result'><search xmlns='SEARCH:search'><x xmlns='jabber:x:data' type='form'><field type='hidden' var='FORM_TYPE'><value>SEARCH:search-params</value></field><field type='text-single' label='Search for' var='q'/><field type='boolean' label='List all rooms instead' var='all'><value>false</value></field><field type='boolean' label='Search in names' var='sinname'><value>true</value></field><field type='boolean' label='Search in descriptions' var='sindescription'><value>true</value></field><field type='boolean' label='Search in addresses' var='sinaddr'><value>true</value></field><field type='list-multi' label='Types of service' var='types'><option label='Multi-User Chat'><value>xep-0045</value></option><value>xep-0045</value></field><field type='list-single' label='Sort by' var='key'><option label='Number of people in the room'><value>{SEARCH:order}nusers</value></option><option label='Address'><value>{SEARCH:order}address</value></option><value>{SEARCH:order}nusers</value></field></x></search></iq>
             <iq type='result'><result xmlns='SEARCH:search'><item address='den@c'><name>Den</name><description>A room with 7 people</description><language>en</language><nusers>7</nusers><service-type>xep-0045</service-type><anonymity-mode>{SEARCH:anonymity}none</anonymity-mode></item><item address='tea@c'><name>Café Zürich</name><description>A room with 3 people</description><language>en</language><nusers>3</nusers><service-type>xep-0045</service-type><is-open>true</is-open><anonymity-mode>muc_semianonymous</anonymity-mode></item><item address='attic@c'><name>Old Things</name></item><item address='bar@c'><name>Bar</name><description>A room with 0 people</description><nusers>0</nusers><service-type>xep-0045</service-type><is-open>true</is-open><anonymity-mode>muc_semianonymous</anonymity-mode></item></result></iq>
         "#]],
     );
@@ -155,6 +167,31 @@ fn every_word_has_to_be_in_a_text_that_is_searched() {
     ] {
         assert_eq!(found(query), expected, "{query:?}");
     }
+}
+
+#[test]
+fn an_accent_is_found_whether_it_is_part_of_its_letter_or_follows_it() {
+    let spellings = ["Caf\u{e9}", "Cafe\u{301}", "CAFE\u{301}"];
+    let rooms: Vec<Listing> = spellings.iter().zip(["a", "b", "c"]).map(|(title, name)| room(name, title, 1)).collect();
+    for word in spellings {
+        let Reply::Rooms(query) = reply(&request(&submitted("", &[("q", word)]))) else { panic!("{word}") };
+        assert_eq!(query.page_of(rooms.clone()).count, rooms.len(), "{word:?}");
+    }
+}
+
+#[test]
+fn a_search_for_other_types_of_channels_finds_no_room() {
+    for (types, expected) in
+        [("xep-0045", &["den"][..]), ("xep-0369</value><value>xep-0045", &["den"]), ("", &["den"]), ("xep-0369", &[])]
+    {
+        assert_eq!(found(&[("q", "den"), ("types", types)]), expected, "{types}");
+    }
+    check(
+        &search("<set xmlns='http://jabber.org/protocol/rsm'><max>1</max></set>", &[("all", "1"), ("types", "xep-0369")]),
+        &expect![[r#"
+            <iq type='result'><result xmlns='SEARCH:search'><set xmlns='http://jabber.org/protocol/rsm'><count>0</count></set></result></iq>
+        "#]],
+    );
 }
 
 #[test]
