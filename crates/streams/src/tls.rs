@@ -1,5 +1,7 @@
 //! TLS for clients: versions 1.3 and 1.2, with a certificate from PEM files.
 
+mod acceptor;
+mod end_point;
 mod lifetime;
 mod pem_files;
 mod renewal;
@@ -9,13 +11,13 @@ use std::time::SystemTime;
 use std::{fmt, io};
 
 use conclave_node::settings::CertificateFiles;
-use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::{self, InconsistentKeys, ServerConfig};
 
 use pem_files::Contents;
 
+pub use acceptor::Acceptor;
 pub use renewal::Renewal;
 
 /// The protocol that a client names when it begins with TLS (XEP-0368 §3).
@@ -25,9 +27,9 @@ pub const ALPN: &[u8] = b"xmpp-client";
 #[derive(Clone)]
 pub struct Tls {
     /// For a stream that begins in the clear and asks for TLS (RFC 6120 §5).
-    pub starttls: TlsAcceptor,
+    pub starttls: Acceptor,
     /// For a connection that begins with TLS (XEP-0368). If a client names protocols, it has to name XMPP.
-    pub direct: TlsAcceptor,
+    pub direct: Acceptor,
     leaf: CertificateDer<'static>,
 }
 
@@ -69,7 +71,9 @@ impl Tls {
         let starttls = config(chain, key, files)?;
         let mut direct = starttls.clone();
         direct.alpn_protocols = vec![ALPN.to_vec()];
-        Ok(Tls { starttls: TlsAcceptor::from(Arc::new(starttls)), direct: TlsAcceptor::from(Arc::new(direct)), leaf })
+        let end_point: Option<Arc<[u8]>> = end_point::of(&leaf).map(Arc::from);
+        let acceptor = |config| Acceptor { config: Arc::new(config), end_point: end_point.clone() };
+        Ok(Tls { starttls: acceptor(starttls), direct: acceptor(direct), leaf })
     }
 
     /// Whether the certificate is for this domain, by its subject alternative names.

@@ -31,6 +31,10 @@ namespaces! {
     SASL = "urn:ietf:params:xml:ns:xmpp-sasl";
     /// XEP-0440: channel-binding types.
     SASL_CHANNEL_BINDING = "urn:xmpp:sasl-cb:0";
+    /// XEP-0478: the limits of a stream.
+    STREAM_LIMITS = "urn:xmpp:stream-limits:0";
+    /// RFC 6120 §4.9.3.14: the application-specific condition `stanza-too-big`.
+    ERRORS = "urn:xmpp:errors";
     /// RFC 6120 §7: resource binding.
     BIND = "urn:ietf:params:xml:ns:xmpp-bind";
     /// RFC 3921 session; never advertised, always answered.

@@ -181,6 +181,11 @@ impl Parser {
         self.buffer.unread().len()
     }
 
+    /// Bytes that the next child of the stream may have. A limit on the whole stream leaves less with every child.
+    pub(crate) fn next_bytes_max(&self) -> usize {
+        self.room().0
+    }
+
     /// Sets other limits from here on; the bytes that were counted so far stay counted.
     pub fn set_limits(&mut self, limits: Limits) {
         self.limits = limits;
@@ -197,7 +202,7 @@ impl Parser {
         let readable = &item[..item.len().min(room)];
         match self.scanner.next(readable, place, self.limits.attributes_max)? {
             Some(token) => self.token(&token, place),
-            None if item.len() > room => Err(Fault::limit(limit.text(&self.limits))),
+            None if item.len() > room => Err(Fault::too_big(limit.text(&self.limits))),
             None => Ok(ControlFlow::Break(None)),
         }
     }

@@ -14,7 +14,7 @@ mod scram_message;
 
 use stringprep::saslprep;
 
-pub use channel_binding::{ChannelBinding, TLS_EXPORTER};
+pub use channel_binding::ChannelBinding;
 pub use credentials::{Credentials, CredentialsError, Decoy, ITERATIONS_DEFAULT, ITERATIONS_MIN, SALT_BYTES, ScramKeys};
 pub use failure::{Failure, FailureCondition};
 

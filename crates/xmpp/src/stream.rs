@@ -18,6 +18,7 @@ mod bind;
 mod features;
 mod header;
 mod inline;
+mod installation;
 mod management;
 mod nonces;
 mod session;
@@ -41,6 +42,7 @@ use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{self, Frames, Framing};
 use bind::PendingBind;
 use inline::Inline;
+pub use installation::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 
@@ -142,6 +144,8 @@ pub struct Stream {
     header_sent: bool,
     /// Whether stanzas are counted (XEP-0198).
     is_managed: bool,
+    /// The silence after which the server pings a session.
+    idle_seconds: Option<u32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -208,7 +212,14 @@ impl Stream {
             lang: None,
             header_sent: false,
             is_managed: false,
+            idle_seconds: None,
         }
+    }
+
+    /// Announces that the server pings a session after so many seconds of silence (XEP-0478).
+    #[must_use]
+    pub fn idle_after(self, seconds: Option<u32>) -> Stream {
+        Stream { idle_seconds: seconds, ..self }
     }
 
     /// Takes what the client sent, in pieces of any size. Stops at the first action that asks something; what is behind
@@ -235,13 +246,12 @@ impl Stream {
         self.proceed(out);
     }
 
-    /// Answers [`Action::StartTls`]: the handshake is done. `binding` is the 32 bytes of tls-exporter (RFC 9266), for TLS
-    /// 1.3 only.
-    pub fn tls_established(&mut self, binding: Option<Vec<u8>>, _out: &mut Vec<Action>) {
+    /// Answers [`Action::StartTls`]: the handshake is done.
+    pub fn tls_established(&mut self, binding: ChannelBinding, _out: &mut Vec<Action>) {
         let (Stage::Waiting(Question::Tls), Some(negotiation)) = (self.stage, &mut self.negotiation) else {
             return;
         };
-        negotiation.tls = Some(ChannelBinding::from_exporter(binding));
+        negotiation.tls = Some(binding);
         // RFC 6120 §5.4.3.3: all that was learnt before TLS is forgotten, so the parser is a new one.
         self.parser = Parser::new(self.settings.before_authentication);
         self.expect_header();
@@ -329,16 +339,22 @@ impl Stream {
         let greeting = header::check(&header, &self.settings.domain, self.account())?;
         self.lang = greeting.lang;
         let header = self.header(greeting.from.as_ref());
+        let limits = self.limits_feature();
         let offered = match self.negotiation.as_deref_mut() {
             Some(Negotiation { account: None, tls, from, .. }) => {
                 *from = greeting.from;
-                features::before_login(&self.settings, tls.as_ref())
+                features::before_login(&self.settings, tls.as_ref(), limits)
             }
-            _ => features::after_login(&self.settings, false, false),
+            _ => features::after_login(&self.settings, false, false, limits),
         };
         self.stage = Stage::Elements;
         self.say(&[&header, &offered], out);
         Ok(())
+    }
+
+    fn limits_feature(&self) -> Element {
+        // Before the login nobody is pinged: one deadline holds, whatever the client sends.
+        features::limits(self.parser.next_bytes_max(), self.idle_seconds.filter(|_| self.is_authenticated()))
     }
 
     fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
@@ -350,7 +366,7 @@ impl Stream {
             return self.start_tls(out);
         }
         match (element.name(), element.namespace()) {
-            (_, ns::SM) if self.is_authenticated() => return self.manage(&element, out),
+            (_, ns::SM) => return self.manage(&element, out),
             (state @ ("active" | "inactive"), ns::CSI) if self.is_authenticated() => {
                 out.push(Action::Active(state == "active"));
                 return Ok(());

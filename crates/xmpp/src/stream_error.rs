@@ -112,6 +112,13 @@ impl StreamError {
         self
     }
 
+    /// With the condition by which a client tells an oversized stanza from other violations (RFC 6120 §4.9.3.14).
+    #[must_use]
+    pub(crate) fn stanza_too_big(mut self) -> StreamError {
+        self.specific = Some(Box::new(crate::Element::new("stanza-too-big", ns::ERRORS)));
+        self
+    }
+
     /// Writes `<stream:error>…</stream:error>`.
     pub fn write(&self, out: &mut String) {
         let namespace = ns::STREAM_ERRORS;

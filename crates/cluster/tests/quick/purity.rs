@@ -12,7 +12,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "conclave-xmpp",
         &["base64", "bytes", "compact_str", "hmac", "jid", "jiff", "pbkdf2", "quick-xml", "sha1", "sha2", "stringprep", "subtle"],
     ),
-    ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds"]),
+    ("conclave-muc", &["compact_str", "conclave-xmpp", "rpds", "unicode-normalization"]),
     ("conclave-accounts", &["conclave-xmpp", "rpds", "sha2"]),
     ("conclave-cluster", &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "prost", "sha2"]),
 ];

@@ -5,12 +5,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::delivery::request::{Ask, WhichSessions};
+use conclave_xmpp::stream::Installation;
+use conclave_xmpp::{BareJid, Jid};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use super::handle::{End, SessionHandle};
 use super::tally::Turn;
-use super::{LEAVE_MAX, NotBound};
+use super::{LEAVE_MAX, NotBound, OpenSession};
 use crate::hub::Hub;
 
 /// How often this node had to bind its sessions again.
@@ -43,6 +46,30 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
         rebind(hub, handle);
     }
     Ok(())
+}
+
+/// Ends the sessions of an installation that is about to bind `resource` (XEP-0386 §3.2). That binding replaces the holder of the
+/// same resource; those with another tag lose theirs here, to a session that gives it up at once. So their end is logged, and
+/// reaches them at any node, with or without a connection.
+pub async fn end_earlier(
+    hub: &Arc<Hub>,
+    (account, generation): (&BareJid, u64),
+    installation: &Installation,
+    resource: &str,
+    shutdown: &CancellationToken,
+) {
+    if hub.has_long_been_without_home(hub.shard_of(account)) {
+        return;
+    }
+    let which = WhichSessions { of: Some(Jid::from(account.clone())), behind: None, max: u32::MAX };
+    // If the home does not answer, the binding that follows tells the client.
+    let bound = hub.bound_sessions(&which).await.unwrap_or_default();
+    let held = bound.iter().filter_map(|bound| bound.session.jid.resource());
+    for earlier in held.filter(|held| *held != resource && installation.owns(held)) {
+        if let Ok(successor) = OpenSession::bind(hub, account, generation, earlier, shutdown).await {
+            successor.give_way().await;
+        }
+    }
 }
 
 /// Binds all sessions again, because this node has become another incarnation. A session whose full JID has a newer holder ends.

@@ -3,11 +3,14 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
+use std::time::Instant;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
-use sha2::{Digest, Sha256};
+use rcgen::{CertificateParams, KeyPair};
+use rustix::process::{Pid, Signal, kill_process};
+use sha2::{Digest, Sha256, Sha384};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
@@ -16,12 +19,14 @@ use tokio_rustls::rustls::{
     AlertDescription, CertificateError, ClientConfig, ClientConnection, Error, RootCertStore, StreamOwned,
     SupportedProtocolVersion,
 };
+use tungstenite::{ClientRequestBuilder, Message};
 
 use crate::running::{Client, HEADER, LIMIT, Running};
 
 const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 const PROCEED: &str = "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 const REJECTED: &str = "<failure xmlns='urn:ietf:params:xml:ns:xmpp-sasl'><not-authorized/></failure>";
+const END_POINT: &str = "tls-server-end-point";
 const ALL: [&str; 5] = ["SCRAM-SHA-256-PLUS", "SCRAM-SHA-1-PLUS", "SCRAM-SHA-256", "SCRAM-SHA-1", "PLAIN"];
 
 #[test]
@@ -40,16 +45,76 @@ fn starttls_then_a_login() {
     assert_eq!(client.rest(), "</stream:stream>");
 }
 
-/// RFC 9266: with TLS 1.2 the exporter binds nothing unless both sides use an extension, and the server cannot see whether they
-/// do.
+/// XEP-0440 §3. With TLS 1.2 the exporter binds nothing unless both sides use an extension (RFC 9266), and the server cannot see
+/// whether they do.
 #[test]
-fn tls_1_2_offers_no_channel_binding() {
+fn a_login_is_bound_to_the_certificate_on_every_way_into_tls() {
     let server = Running::start();
-    let config = config(&server, &[&TLS12], &[]);
-    let mut client = Secure::handshake(starttls(server.open()), config, "localhost").unwrap();
-    let features = client.header();
-    assert_eq!(mechanisms(&features), ALL[2..]);
-    assert!(!features.contains("sasl-channel-binding"), "{features}");
+    for (version, types) in [(&TLS13, &["tls-exporter", END_POINT][..]), (&TLS12, &[END_POINT])] {
+        for tcp in [starttls(server.open()), TcpStream::connect(server.c2s_tls).unwrap()] {
+            let mut client = Secure::handshake(tcp, config(&server, &[version], &[]), "localhost").unwrap();
+            let features = client.header();
+            assert_eq!(mechanisms(&features), ALL);
+            assert_eq!(binding_types(&features), types);
+            let said = client.scram(&Scram::to_end_point(&Sha256::digest("another certificate")));
+            assert!(said.last.contains("the channel binding does not match"), "{}", said.last);
+            let said = client.scram(&Scram { header: "y,,", ..SCRAM });
+            assert!(said.first.contains("<not-authorized/>"), "{}", said.first);
+            let said = client.scram(&Scram::to_end_point(&Sha256::digest(client.certificate())));
+            assert_eq!(said.last, success(&said.signature));
+        }
+    }
+}
+
+#[test]
+fn a_login_is_bound_to_the_certificate_that_its_connection_got() {
+    let server = Running::start();
+    let (mut before, still_plain) = (Secure::start(&server), server.open());
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+    let renewed = CertificateParams::new(["localhost".to_owned()]).unwrap().self_signed(&key).unwrap();
+    std::fs::write(server.dir().join("cert.pem"), renewed.pem()).unwrap();
+    std::fs::write(server.dir().join("key.pem"), key.serialize_pem()).unwrap();
+    kill_process(Pid::from_raw(server.pid.try_into().unwrap()).unwrap(), Signal::HUP).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots.add(renewed.der().clone()).unwrap();
+    let trusting = |tcp| Secure::handshake(tcp, config_with(roots.clone(), &[&TLS13], &[]), "localhost");
+    let start = Instant::now();
+    while trusting(TcpStream::connect(server.c2s_tls).unwrap()).is_err() {
+        assert!(start.elapsed() < LIMIT, "the node keeps its certificate");
+    }
+    let mut after = trusting(starttls(still_plain)).unwrap();
+    let (old, new) = (Sha256::digest(before.certificate()).to_vec(), Sha384::digest(renewed.der()).to_vec());
+    for (client, own, other) in [(&mut before, &old, &new), (&mut after, &new, &old)] {
+        client.header();
+        let said = client.scram(&Scram::to_end_point(other));
+        assert!(said.last.contains("the channel binding does not match"), "{}", said.last);
+        let said = client.scram(&Scram::to_end_point(own));
+        assert_eq!(said.last, success(&said.signature));
+    }
+}
+
+/// A proxy shows clients a certificate of its own, even if it speaks TLS with the node.
+#[test]
+fn a_login_over_web_socket_is_bound_unless_a_proxy_is_between() {
+    for is_behind_proxy in [false, true] {
+        let server = Running::start_with(&[("CONCLAVE_WEBSOCKET_BEHIND_PROXY", &is_behind_proxy.to_string())]);
+        let uri: tungstenite::http::Uri = server.websocket.parse().unwrap();
+        let tcp = TcpStream::connect(uri.authority().unwrap().as_str()).unwrap();
+        let client = Secure::handshake(tcp, config(&server, &[&TLS13], &[]), "localhost").unwrap();
+        let (scram, types) = match is_behind_proxy {
+            true => (Scram { header: "y,,", ..SCRAM }, &[][..]),
+            false => (Scram::to_end_point(&Sha256::digest(client.certificate())), &["tls-exporter", END_POINT][..]),
+        };
+        let (mut socket, _) = tungstenite::client(ClientRequestBuilder::new(uri).with_sub_protocol("xmpp"), client.tls).unwrap();
+        let mut ask = |text: &str| {
+            socket.send(Message::text(text)).unwrap();
+            std::iter::repeat_with(|| socket.read().unwrap().to_string()).find(|said| !said.starts_with("<open")).unwrap()
+        };
+        let features = ask("<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>");
+        assert_eq!(binding_types(&features), types);
+        let (response, signature) = scram.response(&content(&ask(&scram.auth())));
+        assert_eq!(ask(&response), success(&signature));
+    }
 }
 
 /// XEP-0368: a client may name the protocol `xmpp-client` or none.
@@ -164,8 +229,9 @@ fn without_tls_there_is_only_the_way_to_it() {
     let mut client = server.connect();
     client.send(&HEADER);
     let features = client.until("</stream:features>");
-    let offered = features.split_once("<stream:features>").unwrap().1;
-    assert_eq!(offered, "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls></stream:features>");
+    let (offered, limits) = features.split_once("<stream:features>").unwrap().1.split_once("<limits ").unwrap();
+    assert!(limits.ends_with("</limits></stream:features>"), "{limits}");
+    assert_eq!(offered, "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>");
     for auth in [plain("user", "password"), SCRAM.auth()] {
         client.send(&auth);
         let refused = client.until("</failure>");
@@ -179,7 +245,7 @@ fn without_tls_there_is_only_the_way_to_it() {
 }
 
 /// A client over TLS.
-struct Secure {
+pub struct Secure {
     tls: StreamOwned<ClientConnection, TcpStream>,
     received: String,
 }
@@ -188,6 +254,11 @@ impl Secure {
     /// Connects with STARTTLS and TLS 1.3.
     fn start(server: &Running) -> Secure {
         Secure::handshake(starttls(server.open()), config(server, &[&TLS13], &[]), "localhost").unwrap()
+    }
+
+    /// Connects to any node of the server, with TLS from the first byte.
+    pub fn direct_at(server: &Running, address: &str) -> Secure {
+        Secure::handshake(TcpStream::connect(address).unwrap(), config(server, &[&TLS13], &[]), "localhost").unwrap()
     }
 
     fn handshake(mut tcp: TcpStream, config: ClientConfig, name: &'static str) -> Result<Secure, Error> {
@@ -199,13 +270,13 @@ impl Secure {
         Ok(Secure { tls: StreamOwned::new(tls, tcp), received: String::new() })
     }
 
-    fn send(&mut self, text: &str) {
+    pub fn send(&mut self, text: &str) {
         self.tls.write_all(text.as_bytes()).unwrap();
     }
 
     /// Reads until `what` has come. Returns everything up to its end.
     #[track_caller]
-    fn until(&mut self, what: &str) -> String {
+    pub fn until(&mut self, what: &str) -> String {
         loop {
             if let Some(at) = self.received.find(what) {
                 let rest = self.received.split_off(at + what.len());
@@ -216,7 +287,7 @@ impl Secure {
     }
 
     /// Reads until TLS announces the end.
-    fn rest(&mut self) -> String {
+    pub fn rest(&mut self) -> String {
         while self.read() {}
         std::mem::take(&mut self.received)
     }
@@ -229,7 +300,7 @@ impl Secure {
     }
 
     /// Opens a stream, and returns the features.
-    fn header(&mut self) -> String {
+    pub fn header(&mut self) -> String {
         self.send(&HEADER);
         self.until("</stream:features>")
     }
@@ -246,6 +317,11 @@ impl Secure {
     /// The channel binding data (RFC 9266 §2).
     fn exported(&mut self) -> Vec<u8> {
         self.tls.conn.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(&[])).unwrap()
+    }
+
+    /// The certificate that the server has shown.
+    fn certificate(&self) -> &[u8] {
+        &self.tls.conn.peer_certificates().unwrap()[0]
     }
 
     /// Reads the next SASL element.
@@ -291,6 +367,11 @@ struct Said {
 const NONCE: &str = "rOprNGfwEbeRWgbNEkqO";
 
 impl Scram {
+    /// RFC 5929 §4.1: a login that is bound to the hash of a certificate.
+    fn to_end_point(hash: &[u8]) -> Scram {
+        Scram { mechanism: "SCRAM-SHA-256-PLUS", header: "p=tls-server-end-point,,", binding: hash.to_vec(), ..SCRAM }
+    }
+
     fn auth(&self) -> String {
         let first = STANDARD.encode(format!("{}n={},r={NONCE}", self.header, self.user));
         format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='{}'>{first}</auth>", self.mechanism)
@@ -366,6 +447,10 @@ fn mechanisms(features: &str) -> Vec<&str> {
     let Some((classic, second)) = features.split_once("<authentication xmlns='urn:xmpp:sasl:2'>") else { return names(features) };
     assert_eq!(names(classic), names(second));
     names(classic)
+}
+
+fn binding_types(features: &str) -> Vec<&str> {
+    features.split("<channel-binding type='").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect()
 }
 
 fn starttls(mut client: Client) -> TcpStream {

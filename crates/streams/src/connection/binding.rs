@@ -1,5 +1,6 @@
 //! A client that has logged in binds a resource.
 
+use conclave_node::session::binding::end_earlier;
 use conclave_node::session::handle::{End, SessionHandle};
 use conclave_node::session::{NotBound, OpenSession};
 use conclave_xmpp::{BareJid, FullJid};
@@ -12,7 +13,13 @@ impl Connection {
     pub(super) async fn bind(&mut self, resource: &str) {
         let Some(account) = self.account.clone() else { return };
         let Terms { hub, parking, shutdown, .. } = &*self.terms;
+
+        if let Some(installation) = self.stream.installation() {
+            // First, so that the earlier sessions leave room for this one.
+            end_earlier(hub, (&account, self.generation), &installation, resource, shutdown).await;
+        }
         let mut bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
+
         if let Err(NotBound::TooMany) = bound {
             // Broken connections must not keep an account out.
             let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();

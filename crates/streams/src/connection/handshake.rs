@@ -10,10 +10,10 @@ use conclave_xmpp::stream::{Action, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use tokio_rustls::TlsAcceptor;
 
 use super::{Entrance, Terms};
-use crate::io::{Io, exporter};
+use crate::io::Io;
+use crate::tls::Acceptor;
 use crate::web;
 
 /// The first byte of a handshake of TLS. No request of HTTP begins with it.
@@ -29,11 +29,15 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
         (Entrance::DirectTls, Some(tls)) => {
             let acceptor = tls.borrow().direct.clone();
             let (io, binding) = accept_tls(tcp, &acceptor, deadline, terms).await?;
-            (io, Some(ChannelBinding::from_exporter(binding)))
+            (io, Some(binding))
         }
         _ => (Io::Plain(tcp), None),
     };
-    Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding)))
+    Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding).idle_after(idle_seconds(terms))))
+}
+
+fn idle_seconds(terms: &Terms) -> Option<u32> {
+    terms.pings.and_then(|pings| pings.after.as_secs().try_into().ok())
 }
 
 async fn upgrade(
@@ -46,11 +50,13 @@ async fn upgrade(
     let mut first = [0];
     tcp.peek(&mut first).await?;
     let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
-    let is_secure = acceptor.is_some() || web.is_behind_proxy;
-    let mut io = match acceptor {
-        Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await?.0,
-        None => Io::Plain(tcp),
+    let (mut io, binding) = match acceptor {
+        Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
+        None => (Io::Plain(tcp), None),
     };
+    // Browsers cannot bind a login, but other clients can. Behind a proxy they have another TLS connection than this one.
+    let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
+    let is_secure = binding.is_some();
     let mut request = Vec::with_capacity(1024);
     let response = loop {
         if io.read_buf(&mut request).await? == 0 {
@@ -73,7 +79,7 @@ async fn upgrade(
             response.text.lines().next().unwrap_or_default()
         )));
     };
-    let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), is_secure);
+    let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), binding).idle_after(idle_seconds(terms));
     stream.received(&request[frames_at..], out);
     Ok((io, stream))
 }
@@ -81,10 +87,10 @@ async fn upgrade(
 /// Returns the connection with its channel binding.
 pub(super) async fn accept_tls(
     tcp: TcpStream,
-    acceptor: &TlsAcceptor,
+    acceptor: &Acceptor,
     deadline: Instant,
     terms: &Terms,
-) -> io::Result<(Io, Option<Vec<u8>>)> {
+) -> io::Result<(Io, ChannelBinding)> {
     let turned_away = &terms.hub.metrics.turned_away;
     let accepted = tokio::select! {
         accepted = acceptor.accept(tcp) => accepted,
@@ -100,6 +106,6 @@ pub(super) async fn accept_tls(
             turned_away.count(TurnedAway::Tls);
         }
     })?;
-    let binding = exporter(tls.get_ref().1);
+    let binding = acceptor.binding(tls.get_ref().1);
     Ok((Io::Tls(Box::new(tls)), binding))
 }

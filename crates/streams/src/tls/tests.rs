@@ -4,7 +4,6 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConnection, SupportedProtocolVersion, version};
 
 use super::*;
-use crate::io::exporter;
 
 /// A directory with a certificate for "localhost" that is its own authority.
 fn directory() -> tempfile::TempDir {
@@ -91,7 +90,7 @@ fn a_certificate_is_for_its_names_only() {
 
 /// Makes a TLS handshake in memory; `None` if the server refuses it.
 fn handshake(
-    acceptor: &TlsAcceptor,
+    acceptor: &Acceptor,
     directory: &tempfile::TempDir,
     version: &'static SupportedProtocolVersion,
     protocols: &[&[u8]],
@@ -102,7 +101,7 @@ fn handshake(
     let mut config = builder.with_protocol_versions(&[version]).unwrap().with_root_certificates(roots).with_no_client_auth();
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     let mut client = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
-    let mut server = ServerConnection::new(acceptor.config().clone()).unwrap();
+    let mut server = ServerConnection::new(acceptor.config.clone()).unwrap();
     for _ in 0..10 {
         let mut bytes = Vec::new();
         while client.wants_write() {
@@ -129,9 +128,9 @@ fn both_ends_export_the_same_and_only_on_tls_1_3() {
     let tls = load(&directory, "cert.pem", "key.pem").unwrap();
     let (client, server) = handshake(&tls.starttls, &directory, &version::TLS13, &[]).unwrap();
     let seen = client.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b"")).unwrap();
-    assert_eq!(exporter(&server), Some(seen));
+    assert_eq!(tls.starttls.binding(&server).exporter, Some(seen));
     let (_, server) = handshake(&tls.starttls, &directory, &version::TLS12, &[]).unwrap();
-    assert_eq!(exporter(&server), None);
+    assert_eq!(tls.starttls.binding(&server).exporter, None);
 }
 
 #[test]

@@ -11,11 +11,12 @@ pub(super) struct Fault {
     /// Bytes between the beginning of the stanza or header and the place, where there is one.
     at: Option<usize>,
     what: Cow<'static, str>,
+    is_too_big: bool,
 }
 
 impl Fault {
     pub fn new(condition: StreamCondition, at: usize, what: &'static str) -> Fault {
-        Fault { condition, at: Some(at), what: Cow::Borrowed(what) }
+        Fault { condition, at: Some(at), what: Cow::Borrowed(what), is_too_big: false }
     }
 
     pub fn malformed(at: usize, what: &'static str) -> Fault {
@@ -28,7 +29,12 @@ impl Fault {
 
     /// A limit was passed.
     pub fn limit(what: String) -> Fault {
-        Fault { condition: StreamCondition::PolicyViolation, at: None, what: Cow::Owned(what) }
+        Fault { condition: StreamCondition::PolicyViolation, at: None, what: Cow::Owned(what), is_too_big: false }
+    }
+
+    /// An item has more bytes than there is room for.
+    pub fn too_big(what: String) -> Fault {
+        Fault { is_too_big: true, ..Fault::limit(what) }
     }
 
     /// Counts the place from `start` bytes earlier on.
@@ -43,6 +49,7 @@ impl Fault {
             Some(at) => format!("byte {} of the {item}: {}", at + 1, self.what),
             None => self.what.into_owned(),
         };
-        StreamError::new(self.condition).text(text)
+        let error = StreamError::new(self.condition).text(text);
+        if self.is_too_big { error.stanza_too_big() } else { error }
     }
 }

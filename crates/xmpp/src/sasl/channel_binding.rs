@@ -1,29 +1,28 @@
 //! What ties a login to the TLS connection it travels on (RFC 5929, RFC 9266).
 
-/// The one type of channel binding that is spoken: it exists on every TLS 1.3 connection, and a thief of the
-/// certificate's key cannot forge it (RFC 9266 §1).
-pub const TLS_EXPORTER: &str = "tls-exporter";
-
-/// What a TLS connection that is up offers for binding.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ChannelBinding {
-    /// 32 bytes exported with the label `EXPORTER-Channel-Binding` and an empty context, on TLS 1.3 only (RFC 9266 §2).
-    TlsExporter(Vec<u8>),
-    /// Nothing: TLS 1.2, where the exporter is only sound with extensions that cannot be asked for here.
-    Missing,
+/// The data of each type of channel binding that a TLS connection offers. The default offers none.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct ChannelBinding {
+    /// `tls-exporter` (RFC 9266 §2): 32 bytes of this very connection, which a thief of the certificate's key cannot forge.
+    pub exporter: Option<Vec<u8>>,
+    /// `tls-server-end-point` (RFC 5929 §4.1): the hash of the certificate that the client was shown.
+    pub server_end_point: Option<Vec<u8>>,
 }
 
 impl ChannelBinding {
-    /// Of a connection whose exporter gave this, if it may be used.
-    pub fn from_exporter(exported: Option<Vec<u8>>) -> ChannelBinding {
-        exported.map_or(ChannelBinding::Missing, ChannelBinding::TlsExporter)
+    /// The registered name and the data of each type, the strongest first.
+    pub(crate) fn types(&self) -> impl Iterator<Item = (&'static str, &[u8])> {
+        let all = [("tls-exporter", &self.exporter), ("tls-server-end-point", &self.server_end_point)];
+        all.into_iter().filter_map(|(name, data)| Some((name, data.as_deref()?)))
     }
 
-    /// The exported bytes.
-    pub fn exported(&self) -> Option<&[u8]> {
-        match self {
-            ChannelBinding::TlsExporter(exported) => Some(exported),
-            ChannelBinding::Missing => None,
-        }
+    /// Whether there is any type, and so the -PLUS mechanisms are offered.
+    pub(crate) fn is_offered(&self) -> bool {
+        self.types().next().is_some()
+    }
+
+    /// The data of the type that a client names.
+    pub(crate) fn data(&self, name: &str) -> Option<&[u8]> {
+        self.types().find(|(offered, _)| *offered == name).map(|(_, data)| data)
     }
 }

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use subtle::{Choice, ConstantTimeEq};
 
-use super::channel_binding::{ChannelBinding, TLS_EXPORTER};
+use super::channel_binding::ChannelBinding;
 use super::credentials::{Credentials, Decoy, ScramKeys};
 use super::failure::{Failure, FailureCondition};
 use super::hash::Hash;
@@ -16,7 +16,7 @@ pub(crate) struct Scram {
     hash: Hash,
     /// Whether the client chose the -PLUS mechanism.
     plus: bool,
-    /// What the connection offers; [`ChannelBinding::Missing`] means that no -PLUS was offered.
+    /// What the connection offers. Without any type, no -PLUS was offered.
     binding: ChannelBinding,
     /// The server's part of the nonce: printable, no comma.
     nonce: String,
@@ -78,13 +78,10 @@ impl Scram {
 
     fn first(&mut self, data: &[u8], domain: &str) -> Result<Step, Failure> {
         let first = ClientFirst::parse(data)?;
-        self.check_flag(first.flag)?;
+        let bound_to = self.binding_data(first.flag)?;
         let account = Account::named(&first.name, domain)?;
         account.check_authzid(&first.authzid)?;
-        let mut binding_input = first.header.as_bytes().to_vec();
-        if self.plus {
-            binding_input.extend_from_slice(self.binding.exported().unwrap_or_default());
-        }
+        let binding_input = [first.header.as_bytes(), bound_to].concat();
         let nonce = format!("{}{}", first.nonce, self.nonce);
         let opening = Opening { binding_input, bare: first.bare.to_owned(), nonce };
         let look_up = Step::LookUp { account: account.jid().clone() };
@@ -92,22 +89,21 @@ impl Scram {
         Ok(look_up)
     }
 
-    /// RFC 5802 §6.
-    fn check_flag(&self, flag: BindingFlag<'_>) -> Result<(), Failure> {
-        let offered = self.binding.exported().is_some();
+    /// RFC 5802 §6: judges the flag, and gives the data that the client must bind to; empty without -PLUS.
+    fn binding_data(&self, flag: BindingFlag<'_>) -> Result<&[u8], Failure> {
         match flag {
-            BindingFlag::Used(TLS_EXPORTER) if self.plus && offered => Ok(()),
-            BindingFlag::Used(_) if self.plus => {
-                Err(Failure::malformed("the only supported channel binding type is tls-exporter"))
-            }
+            BindingFlag::Used(name) if self.plus => self
+                .binding
+                .data(name)
+                .ok_or(Failure::malformed("the channel binding type is not offered in the stream features")),
             BindingFlag::Used(_) => Err(Failure::malformed("channel binding needs a mechanism whose name ends in -PLUS")),
             _ if self.plus => Err(Failure::malformed("a mechanism whose name ends in -PLUS needs channel binding")),
             // The client saw no -PLUS although it was offered: a downgrade attack removed it from the list.
-            BindingFlag::NotOffered if offered => Err(Failure::new(
+            BindingFlag::NotOffered if self.binding.is_offered() => Err(Failure::new(
                 FailureCondition::NotAuthorized,
                 "the server offered channel binding, but the client did not see the offer",
             )),
-            BindingFlag::NotOffered | BindingFlag::Unsupported => Ok(()),
+            BindingFlag::NotOffered | BindingFlag::Unsupported => Ok(&[]),
         }
     }
 

@@ -43,7 +43,7 @@ fn the_vectors_of_the_rfcs_hold() {
             "6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=",
         ),
     ] {
-        let mut exchange = Exchange::new(mechanism, "example.com", ChannelBinding::Missing, nonce.into());
+        let mut exchange = Exchange::new(mechanism, "example.com", ChannelBinding::default(), nonce.into());
         let first = format!("n,,n=user,r={client_nonce}");
         assert_eq!(text(exchange.respond(first.as_bytes())), "look up user@example.com");
         let challenge = format!("r={client_nonce}{nonce},s={salt},i=4096");
@@ -63,6 +63,8 @@ struct Client {
     bound: &'static [u8],
     /// What the connection offers.
     offered: Option<&'static [u8]>,
+    /// The hash of the server's certificate.
+    end_point: Option<&'static [u8]>,
     known: bool,
     /// Applied to client-final-message after the proof was made.
     spoil: fn(String) -> String,
@@ -74,6 +76,7 @@ const USUAL: Client = Client {
     password: "pencil",
     bound: b"",
     offered: None,
+    end_point: None,
     known: true,
     spoil: |message| message,
 };
@@ -86,10 +89,15 @@ const BOUND: Client = Client {
     ..USUAL
 };
 
+/// As over TLS 1.2.
+const BOUND_TO_CERTIFICATE: Client =
+    Client { header: "p=tls-server-end-point,,", bound: b"hashed", offered: None, end_point: Some(b"hashed"), ..BOUND };
+
 impl Client {
     /// Everything that the server says, one step a line.
     fn log_in(&self) -> Vec<String> {
-        let binding = ChannelBinding::from_exporter(self.offered.map(<[u8]>::to_vec));
+        let binding =
+            ChannelBinding { exporter: self.offered.map(<[u8]>::to_vec), server_end_point: self.end_point.map(<[u8]>::to_vec) };
         let mut exchange = Exchange::new(self.mechanism, "localhost", binding, "SERVER".into());
         let bare = "n=user,r=CLIENT";
         let mut said = vec![text(exchange.respond(format!("{}{bare}", self.header).as_bytes()))];
@@ -131,6 +139,10 @@ fn who_proves_the_password_is_in() {
         BOUND,
         Client { mechanism: Mechanism::ScramSha1, ..USUAL },
         Client { mechanism: Mechanism::ScramSha1Plus, ..BOUND },
+        BOUND_TO_CERTIFICATE,
+        Client { mechanism: Mechanism::ScramSha1Plus, ..BOUND_TO_CERTIFICATE },
+        Client { offered: Some(b"exported"), ..BOUND_TO_CERTIFICATE },
+        Client { end_point: Some(b"hashed"), ..BOUND },
         // A client that knows no channel binding may log in where some is offered.
         Client { offered: Some(b"exported"), ..USUAL },
         // One that does, where none is offered.
@@ -157,7 +169,12 @@ fn everything_else_fails() {
         y with -PLUS: malformed-request: a mechanism whose name ends in -PLUS needs channel binding
         n with -PLUS: malformed-request: a mechanism whose name ends in -PLUS needs channel binding
         p= without -PLUS: malformed-request: channel binding needs a mechanism whose name ends in -PLUS
-        another type: malformed-request: the only supported channel binding type is tls-exporter
+        another type: malformed-request: the channel binding type is not offered in the stream features
+        no exporter: malformed-request: the channel binding type is not offered in the stream features
+        no end point: malformed-request: the channel binding type is not offered in the stream features
+        other certificate: not-authorized: the channel binding does not match this connection
+        data of the other type: not-authorized: the channel binding does not match this connection
+        y where only the end point was offered: not-authorized: the server offered channel binding, but the client did not see the offer
         other data: not-authorized: the channel binding does not match this connection
         no data: not-authorized: the channel binding does not match this connection
         data where none belongs: not-authorized: the channel binding does not match this connection
@@ -170,7 +187,7 @@ fn everything_else_fails() {
         message changed: not-authorized
         not canonical base64: incorrect-encoding: an attribute is not base64
     "#]];
-    let cases: [(&str, Client); 18] = [
+    let cases: [(&str, Client); 23] = [
         ("wrong password", Client { password: "Pencil", ..USUAL }),
         ("unknown user", Client { known: false, ..USUAL }),
         ("y where -PLUS was offered", Client { header: "y,,", offered: Some(b"exported"), ..USUAL }),
@@ -178,6 +195,11 @@ fn everything_else_fails() {
         ("n with -PLUS", Client { header: "n,,", ..BOUND }),
         ("p= without -PLUS", Client { mechanism: Mechanism::ScramSha256, ..BOUND }),
         ("another type", Client { header: "p=tls-unique,,", ..BOUND }),
+        ("no exporter", Client { header: "p=tls-exporter,,", bound: b"", ..BOUND_TO_CERTIFICATE }),
+        ("no end point", Client { header: "p=tls-server-end-point,,", bound: b"", ..BOUND }),
+        ("other certificate", Client { bound: b"hasheD", ..BOUND_TO_CERTIFICATE }),
+        ("data of the other type", Client { bound: b"exported", offered: Some(b"exported"), ..BOUND_TO_CERTIFICATE }),
+        ("y where only the end point was offered", Client { header: "y,,", end_point: Some(b"hashed"), ..USUAL }),
         ("other data", Client { bound: b"exporteD", ..BOUND }),
         ("no data", Client { bound: b"", ..BOUND }),
         ("data where none belongs", Client { bound: b"exported", ..USUAL }),

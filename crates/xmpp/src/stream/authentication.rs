@@ -8,7 +8,7 @@ use super::{Action, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, f
 use crate::element::Element;
 use crate::jid::BareJid;
 use crate::ns;
-use crate::sasl::{ChannelBinding, Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, Step};
+use crate::sasl::{Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, Step};
 use crate::stream_error::{StreamCondition, StreamError};
 
 /// What an attempt comes to: nothing yet, or a reason to end the stream.
@@ -70,7 +70,7 @@ impl Stream {
             Err(failure) => return self.failed(failure, out),
         };
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
-        let binding = negotiation.tls.clone().unwrap_or(ChannelBinding::Missing);
+        let binding = negotiation.tls.clone().unwrap_or_default();
         let nonce = negotiation.nonces.make("scram");
         negotiation.exchange = Some(Exchange::new(mechanism, &self.settings.domain, binding, nonce));
         let Some(initial) = initial else {

@@ -3,13 +3,21 @@
 use super::{StreamSettings, TlsPolicy, inline};
 use crate::element::Element;
 use crate::ns;
-use crate::sasl::{ChannelBinding, Mechanism, TLS_EXPORTER};
+use crate::sasl::{ChannelBinding, Mechanism};
 
 /// The features of a client that has logged in. One that did so by XEP-0388 may have taken further steps already.
-pub(super) fn after_login(settings: &StreamSettings, is_bound: bool, is_managed: bool) -> String {
+pub(super) fn after_login(settings: &StreamSettings, is_bound: bool, is_managed: bool, limits: Element) -> String {
     let bind = (!is_bound).then(|| Element::new("bind", ns::BIND));
     let management = (settings.offers_management && !is_managed).then(|| Element::new("sm", ns::SM));
-    written(bind.into_iter().chain([Element::new("csi", ns::CSI)]).chain(management))
+    written(bind.into_iter().chain([Element::new("csi", ns::CSI)]).chain(management).chain([limits]))
+}
+
+/// XEP-0478: the size of the largest element that the client may send next, and the silence after which it is pinged.
+pub(super) fn limits(bytes_max: usize, idle_seconds: Option<u32>) -> Element {
+    let limit = |name, value: String| Element::new(name, ns::STREAM_LIMITS).with_text(&value);
+    Element::new("limits", ns::STREAM_LIMITS)
+        .with_child(limit("max-bytes", bytes_max.to_string()))
+        .with_children(idle_seconds.map(|seconds| limit("idle-seconds", seconds.to_string())))
 }
 
 fn written(features: impl IntoIterator<Item = Element>) -> String {
@@ -23,14 +31,14 @@ pub(super) fn mechanisms(settings: &StreamSettings, tls: Option<&ChannelBinding>
     if tls.is_none() && settings.tls == TlsPolicy::Required {
         return Vec::new();
     }
-    let bindable = tls.is_some_and(|tls| tls.exported().is_some());
+    let bindable = tls.is_some_and(ChannelBinding::is_offered);
     let plain = tls.is_some() || settings.plain_without_tls;
     let usable = |mechanism: &Mechanism| (bindable || !mechanism.is_plus()) && (plain || *mechanism != Mechanism::Plain);
     Mechanism::ALL.into_iter().filter(usable).collect()
 }
 
 /// The features of a stream with or without TLS, before the login.
-pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>) -> String {
+pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>, limits: Element) -> String {
     let mut features = Vec::new();
     if tls.is_none() && settings.tls != TlsPolicy::Unavailable {
         let starttls = Element::new("starttls", ns::TLS);
@@ -48,9 +56,10 @@ pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBindin
     if tls.is_some() {
         features.push(inline::feature(mechanisms.iter().map(|mechanism| mechanism.as_str()), settings.offers_management));
     }
-    if tls.is_some_and(|tls| tls.exported().is_some()) {
-        let binding = Element::new("channel-binding", ns::SASL_CHANNEL_BINDING).with("type", TLS_EXPORTER);
-        features.push(Element::new("sasl-channel-binding", ns::SASL_CHANNEL_BINDING).with_child(binding));
+    if let Some(tls) = tls.filter(|tls| tls.is_offered()) {
+        let types = tls.types().map(|(name, _)| Element::new("channel-binding", ns::SASL_CHANNEL_BINDING).with("type", name));
+        features.push(Element::new("sasl-channel-binding", ns::SASL_CHANNEL_BINDING).with_children(types));
     }
+    features.push(limits);
     written(features)
 }

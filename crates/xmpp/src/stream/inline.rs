@@ -2,12 +2,12 @@
 //! steps are the actions of the classic way. One `<success/>` has all their outcomes, and the stream does not begin again.
 
 use super::management::Managing;
-use super::{Action, Question, Stage, Stream, features, send};
+use super::{Action, Installation, Question, Stage, Stream, features, send};
 use crate::element::Element;
-use crate::jid::{BareJid, FullJid};
+use crate::jid::FullJid;
+use crate::ns;
 use crate::sasl::{Failure, FailureCondition};
 use crate::stream_error::StreamError;
-use crate::{keyed_hash, ns};
 
 /// An `<authenticate/>` that is not answered yet.
 pub(super) struct Inline {
@@ -72,14 +72,21 @@ impl Stream {
         Ok(())
     }
 
+    /// The installation for which [`Action::Bind`] is open, if the client has named it. Its earlier sessions are to end (XEP-0386
+    /// §3.2).
+    pub fn installation(&self) -> Option<Installation> {
+        let agent = self.negotiation.as_ref()?.inline.as_ref()?.request.child("user-agent", ns::SASL2)?;
+        let id = agent.attribute("id").filter(|id| !id.is_empty())?;
+        Some(Installation::of(&self.settings.decoy_secret, self.account()?, id))
+    }
+
     fn bind_inline(&mut self, out: &mut Vec<Action>) -> Done {
-        let secret = self.settings.decoy_secret;
+        let installation = self.installation();
         let Some(negotiation) = self.negotiation.as_deref_mut() else { return Ok(()) };
         let (Some(inline), Some(account)) = (&negotiation.inline, &negotiation.account) else { return Ok(()) };
         let Some(bind) = inline.bind() else { return self.succeed_with_features(None, out) };
         let tag = bind.child("tag", ns::BIND2).map(Element::text).unwrap_or_default();
-        let agent = inline.request.child("user-agent", ns::SASL2).and_then(|agent| agent.attribute("id"));
-        let own = agent.map_or_else(|| negotiation.nonces.make("resource"), |agent| stable(&secret, account, agent));
+        let own = installation.map_or_else(|| negotiation.nonces.make("resource"), Installation::into_resource);
         let tagged = account.with_resource(&format!("{tag}/{own}")).ok().filter(|_| !tag.is_empty());
         out.push(Action::Bind { resource: tagged.as_ref().and_then(|jid| jid.resource()).map_or(own, str::to_owned) });
         self.stage = Stage::Waiting(Question::Bind);
@@ -109,7 +116,7 @@ impl Stream {
 
     fn succeed_with_features(&mut self, bound: Option<Element>, out: &mut Vec<Action>) -> Done {
         self.succeed(bound, out);
-        self.say(&[&features::after_login(&self.settings, self.session.is_some(), self.is_managed)], out);
+        self.say(&[&features::after_login(&self.settings, self.session.is_some(), self.is_managed, self.limits_feature())], out);
         Ok(())
     }
 
@@ -128,10 +135,4 @@ impl Stream {
     fn inline(&mut self) -> Option<&mut Inline> {
         self.negotiation.as_mut()?.inline.as_deref_mut()
     }
-}
-
-/// The same installation gets the same resource, so its new session replaces its old one. Nobody can tell the id from it (XEP-0386
-/// §3.2.1).
-fn stable(secret: &[u8; 32], account: &BareJid, agent: &str) -> String {
-    keyed_hash(secret, &format!("resource {account} {agent}"))[..9].iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -43,14 +43,14 @@ impl Managing {
 }
 
 impl Stream {
-    /// Takes an element of this namespace from a client that has logged in.
+    /// Takes an element of this namespace. One that comes too early fails, and the stream goes on (§3, §5).
     pub(super) fn manage(&mut self, element: &Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let step = match (element.name(), self.session.is_some(), self.is_managed) {
             ("enable", true, false) => {
                 self.is_managed = true;
                 Managing::enable(element)
             }
-            ("resume", false, _) => {
+            ("resume", false, _) if self.is_authenticated() => {
                 let step = Managing::resume(element)?;
                 self.stage = Stage::Waiting(Question::Resume);
                 step

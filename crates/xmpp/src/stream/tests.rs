@@ -3,7 +3,7 @@
 //! ```text
 //! C: bytes             the client sends; {header}, {plain} and the like stand for usual ones
 //! W: bytes             the same in a message of WebSocket
-//! T: binding | none    TLS is up, with or without tls-exporter
+//! T: binding | none    TLS is up, with or without channel binding
 //! L: known | unknown   what is stored of the account
 //! B: NAME | taken      the session that was bound
 //! R: NAME | gone       the session that was resumed
@@ -24,6 +24,7 @@ use crate::web_socket::tests::masked;
 mod ending;
 mod headers;
 mod inline;
+mod limits;
 mod login;
 mod order;
 mod stanzas;
@@ -90,10 +91,14 @@ fn open(way: Way) -> Stream {
         iterations: ITERATIONS_MIN,
     };
     if matches!(way, Way::Web) {
-        return Stream::over_web(Arc::new(settings), [2; 32], true);
+        return Stream::over_web(Arc::new(settings), [2; 32], Some(ChannelBinding::default()));
     }
-    let direct = matches!(way, Way::Direct).then(|| ChannelBinding::TlsExporter(b"exported".to_vec()));
+    let direct = matches!(way, Way::Direct).then(bindable);
     Stream::new(Arc::new(settings), [2; 32], direct)
+}
+
+fn bindable() -> ChannelBinding {
+    ChannelBinding { exporter: Some(b"exported".to_vec()), server_end_point: Some(b"hashed".to_vec()) }
 }
 
 fn stored() -> Credentials {
@@ -118,7 +123,8 @@ fn step(stream: &mut Stream, line: &str, piece: usize, out: &mut Vec<Action>) {
     match (who, what) {
         ("C: ", bytes) => spelled_out(bytes).as_bytes().chunks(piece).for_each(|bytes| stream.received(bytes, out)),
         ("W: ", text) => masked(0x81, spelled_out(text).as_bytes()).chunks(piece).for_each(|bytes| stream.received(bytes, out)),
-        ("T: ", binding) => stream.tls_established((binding == "binding").then(|| b"exported".to_vec()), out),
+        ("T: ", "binding") => stream.tls_established(bindable(), out),
+        ("T: ", "none") => stream.tls_established(ChannelBinding::default(), out),
         ("L: ", who) => stream.credentials((who == "known").then(stored).as_ref(), out),
         ("B: ", "taken") => stream.bound(Err(StanzaError::new(Condition::Conflict)), out),
         ("B: ", resource) => stream.bound(Ok(FullJid::parse(&format!("user@localhost/{resource}")).unwrap()), out),
@@ -158,6 +164,7 @@ fn shown(action: &Action) -> String {
 fn shortened(sent: &str) -> String {
     let usual = "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' id='";
     let sent = sent.replace("urn:ietf:params:xml:ns:xmpp-", "…").replace("</mechanism><mechanism>", " ");
+    let sent = sent.replace("<limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits>", "[limits]");
     match sent.strip_prefix(usual).and_then(|rest| rest.split_once('\'')) {
         Some((id, rest)) => {
             assert_eq!(id.len(), 24, "{id}");
@@ -172,7 +179,7 @@ fn our_header_has_all_that_the_rfc_wants() {
     let mut out = Vec::new();
     open(Way::Plain).received(header("to='localhost' version='1.0'").as_bytes(), &mut out);
     let [Action::Send(sent)] = &out[..] else { panic!("{out:?}") };
-    expect!["<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' id='jAraVd_ytrEAiN6GxaVjZciL' from='localhost' version='1.0' xml:lang='en'><stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls></stream:features>"].assert_eq(std::str::from_utf8(sent).unwrap());
+    expect!["<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' id='jAraVd_ytrEAiN6GxaVjZciL' from='localhost' version='1.0' xml:lang='en'><stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls><limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits></stream:features>"].assert_eq(std::str::from_utf8(sent).unwrap());
 }
 
 #[test]

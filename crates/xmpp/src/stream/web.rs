@@ -14,9 +14,9 @@ use crate::web_socket::{self, Framing, Received};
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 
 impl Stream {
-    /// As [`Stream::new`], after the upgrade of an HTTP connection. Browsers give pages no channel binding, so there is none.
-    pub fn over_web(settings: Arc<StreamSettings>, seed: [u8; 32], is_secure: bool) -> Stream {
-        let mut stream = Stream::new(settings, seed, is_secure.then(|| ChannelBinding::from_exporter(None)));
+    /// As [`Stream::new`], after the upgrade of an HTTP connection. `tls` is there if the client came over TLS.
+    pub fn over_web(settings: Arc<StreamSettings>, seed: [u8; 32], tls: Option<ChannelBinding>) -> Stream {
+        let mut stream = Stream::new(settings, seed, tls);
         stream.frames = Some(Box::default());
         stream.parser.push(HEADER);
         // If a limit refuses the header, the parser repeats the error at the first message.
@@ -33,7 +33,7 @@ impl Stream {
     pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<Event>, StreamError> {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
         while let Some(frames) = &mut self.frames {
-            match frames.next(limits.stanza_bytes_max)? {
+            match frames.next(limits.stanza_bytes_max).map_err(with_size_condition)? {
                 None => return Ok(None),
                 Some(Received::Ping(payload)) => out.push(Action::Frame(web_socket::pong(&payload))),
                 Some(Received::Close) => {
@@ -58,6 +58,11 @@ impl Stream {
             _ => Err(error(StreamCondition::BadFormat, "WebSocket: a message must contain exactly one complete element")),
         }
     }
+}
+
+/// The only policy of the framing is the size of a message, which is one stanza.
+fn with_size_condition(error: StreamError) -> StreamError {
+    if error.condition == StreamCondition::PolicyViolation { error.stanza_too_big() } else { error }
 }
 
 fn event(element: Element) -> Result<Event, StreamError> {

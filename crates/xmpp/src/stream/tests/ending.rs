@@ -17,38 +17,38 @@ fn we_may_end_it_at_any_moment() {
         "",
         &scripts,
         expect![[r#"
-        X: fail
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-          Close
-        X: close
-          S: [header from='localhost' version='1.0' xml:lang='en'] </stream:stream>
-          Close
-        C: <stream:str
-        X: fail
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-          Close
-        C: {header}
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
-        X: fail
-          S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-          Close
-        X: fail
-        X: close
-        C: <a/>
-        C: {header}{starttls}
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
-          S: <proceed xmlns='…tls'/>
-          StartTls
-        X: fail
-          Close
-        T: binding
-        C: {header}</stream:stream>
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
-          Closing
-        X: fail
-          S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-          Close
-    "#]],
+            X: fail
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+              Close
+            X: close
+              S: [header from='localhost' version='1.0' xml:lang='en'] </stream:stream>
+              Close
+            C: <stream:str
+            X: fail
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+              Close
+            C: {header}
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
+            X: fail
+              S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+              Close
+            X: fail
+            X: close
+            C: <a/>
+            C: {header}{starttls}
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
+              S: <proceed xmlns='…tls'/>
+              StartTls
+            X: fail
+              Close
+            T: binding
+            C: {header}</stream:stream>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
+              Closing
+            X: fail
+              S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+              Close
+        "#]],
     );
     check_each(
         Way::Dev,

@@ -63,11 +63,11 @@ fn headers_are_judged() {
           S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><improper-addressing xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>from: "@" is not a JID: nodepart empty despite the presence of a @</text></stream:error></stream:stream>
           Close
         to='localhost' version='1.1'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
         to='LOCALHOST' version='1.0' from='user@localhost/phone' xml:lang='en-GB'
-          S: [header from='localhost' to='user@localhost' version='1.0' xml:lang='en-GB'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+          S: [header from='localhost' to='user@localhost' version='1.0' xml:lang='en-GB'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
         to='localhost' version='1.0' xml:lang='de'
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
     "#]].assert_eq(&transcript);
 }
 

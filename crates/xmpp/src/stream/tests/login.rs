@@ -22,7 +22,7 @@ fn attempts_fail_and_may_be_repeated() {
          L: known",
         expect![[r#"
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms>[limits]</stream:features>
             C: {plain}
               LookUp { account: user@localhost }
             L: unknown
@@ -208,4 +208,29 @@ fn a_resource_is_wished_or_made() {
     expect![[r#"
           Close
           S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>10 attempts to bind a resource have failed</text></stream:error></stream:stream>"#]].assert_eq(&transcript.lines().rev().take(2).map(str::trim).collect::<Vec<_>>().join("\n"));
+}
+
+#[test]
+fn stream_management_before_the_login_fails_and_the_login_goes_on() {
+    check_each(
+        Way::Dev,
+        OPEN,
+        &["C: <enable xmlns='urn:xmpp:sm:3' resume='true'/>
+           C: <resume xmlns='urn:xmpp:sm:3' previd='t' h='0'/>
+           C: <r xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>
+           C: {plain}
+           L: known"],
+        expect![[r#"
+            C: <enable xmlns='urn:xmpp:sm:3' resume='true'/>
+              S: <failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='…stanzas'/></failed>
+            C: <resume xmlns='urn:xmpp:sm:3' previd='t' h='0'/>
+              S: <failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='…stanzas'/></failed>
+            C: <r xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>
+            C: {plain}
+              LookUp { account: user@localhost }
+            L: known
+              S: <success xmlns='…sasl'/>
+              Authenticated { account: user@localhost }
+        "#]],
+    );
 }

@@ -21,20 +21,20 @@ fn from_the_first_byte_to_the_last() {
          X: close",
         expect![[r#"
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
             C: {starttls}
               S: <proceed xmlns='…tls'/>
               StartTls
             T: binding
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/></sasl-channel-binding></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/><channel-binding type='tls-server-end-point'/></sasl-channel-binding>[limits]</stream:features>
             C: {plain}
               LookUp { account: user@localhost }
             L: known
               S: <success xmlns='…sasl'/>
               Authenticated { account: user@localhost }
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
             C: <iq type='set' id='b' to='localhost'><bind xmlns='…bind'><resource>phone</resource></bind></iq>
               Bind { resource: "phone" }
             B: phone
@@ -61,12 +61,12 @@ fn without_waiting_for_answers() {
          X: close",
         expect![[r#"
             C: {header}{plain}{header}{bind}<presence/></stream:stream>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/></sasl-channel-binding></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256-PLUS SCRAM-SHA-1-PLUS SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication><sasl-channel-binding xmlns='urn:xmpp:sasl-cb:0'><channel-binding type='tls-exporter'/><channel-binding type='tls-server-end-point'/></sasl-channel-binding>[limits]</stream:features>
               LookUp { account: user@localhost }
             L: known
               S: <success xmlns='…sasl'/>
               Authenticated { account: user@localhost }
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
               Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
             B: laptop
               S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/laptop</jid></bind></iq>
@@ -88,12 +88,12 @@ fn tls_1_2_offers_no_binding() {
          C: {header}",
         expect![[r#"
             C: {header}{starttls}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
               S: <proceed xmlns='…tls'/>
               StartTls
             T: none
             C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication></stream:features>
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication>[limits]</stream:features>
         "#]],
     );
 }
@@ -104,19 +104,19 @@ fn without_tls_passwords_travel_only_where_they_may() {
         Way::Optional,
         "C: {header}{plain}",
         expect![[r#"
-        C: {header}{plain}
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1</mechanism></mechanisms></stream:features>
-          S: <failure xmlns='…sasl'><encryption-required/><text xml:lang='en'>use STARTTLS first</text></failure>
-    "#]],
+            C: {header}{plain}
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1</mechanism></mechanisms>[limits]</stream:features>
+              S: <failure xmlns='…sasl'><encryption-required/><text xml:lang='en'>use STARTTLS first</text></failure>
+        "#]],
     );
     check(
         Way::Dev,
         "C: {header}{plain}",
         expect![[r#"
-        C: {header}{plain}
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms></stream:features>
-          LookUp { account: user@localhost }
-    "#]],
+            C: {header}{plain}
+              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms>[limits]</stream:features>
+              LookUp { account: user@localhost }
+        "#]],
     );
 }
 
@@ -148,7 +148,7 @@ fn what_follows_starttls_is_never_used() {
     let whole = play(Way::Plain, "C: {header}{starttls}{header}\nT: binding\nC: {header}", usize::MAX);
     expect![[r#"
         C: {header}{starttls}{header}
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
           S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>no data may follow &lt;starttls/&gt; until TLS is established</text></stream:error></stream:stream>
           Close
         T: binding
@@ -158,7 +158,7 @@ fn what_follows_starttls_is_never_used() {
     let bytes = play(Way::Plain, "C: {header}{starttls}<\nT: binding\nC: {header}", 1);
     expect![[r#"
         C: {header}{starttls}<
-          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls></stream:features>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
           S: <proceed xmlns='…tls'/>
           StartTls
           Close

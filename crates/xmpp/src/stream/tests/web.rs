@@ -11,7 +11,7 @@ fn each_element_is_a_message_of_its_own() {
         expect![[r#"
             W: <?xml version='1.0'?>{open}
               S: <open xmlns='…framing' id='jAraVd_ytrEAiN6GxaVjZciL' from='localhost' version='1.0' xml:lang='en'/>
-              S: <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication></stream:features>
+              S: <stream:features><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms><authentication xmlns='urn:xmpp:sasl:2'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism><inline><sm xmlns='urn:xmpp:sm:3'/><bind xmlns='urn:xmpp:bind:0'><inline><feature var='urn:xmpp:csi:0'/><feature var='urn:xmpp:sm:3'/></inline></bind></inline></authentication>[limits]</stream:features>
             W: {plain}
               LookUp { account: user@localhost }
             W: {open}
@@ -19,7 +19,7 @@ fn each_element_is_a_message_of_its_own() {
               S: <success xmlns='…sasl'/>
               Authenticated { account: user@localhost }
               S: <open xmlns='…framing' id='b9KACm8eNRbqdUbMj3Q78YKW' from='localhost' version='1.0' xml:lang='en'/>
-              S: <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/></stream:features>
+              S: <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
             W: {bind}
               Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
             B: phone
