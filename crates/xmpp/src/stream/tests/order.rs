@@ -80,7 +80,7 @@ fn without_waiting_for_answers() {
 }
 
 #[test]
-fn tls_1_2_offers_no_binding() {
+fn tls_without_a_type_of_binding_offers_no_plus() {
     check(
         Way::Plain,
         "C: {header}{starttls}
