@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, FullJid, Message as MessageStanza, Nick, StanzaName,
-    StanzaWriter, ns,
+    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, FullJid, Jid, Message as MessageStanza, Nick,
+    StanzaName, StanzaWriter, ns,
 };
 
 use crate::change::{Actor, Change};
@@ -104,30 +104,45 @@ fn approve(
     if !allows {
         return Ok(Outcome::Nothing);
     }
-    let visitor = who_asked(existing, form)?;
-    if visitor.role >= Role::Participant {
+    let give =
+        |visitor: &Occupant| Element::new("item", ns::MUC_ADMIN).with("nick", visitor.nick.as_str()).with("role", "participant");
+    let visitors = who_asked(existing, form)?.into_iter().filter(|occupant| occupant.role < Role::Participant);
+    let items: Vec<Element> = visitors.map(give).collect();
+    if items.is_empty() {
         // Another moderator was faster.
         return Ok(Outcome::Nothing);
     }
-    let item = Element::new("item", ns::MUC_ADMIN).with("nick", visitor.nick.as_str()).with("role", "participant");
     let asker = admin::asker(room, existing, request, &context.service);
     let actor = Actor { nick: Some(moderator.nick.clone()), jid: request.session.jid.clone() };
-    Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &[&item])?)))
+    Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?)))
 }
 
-/// The occupant that a submitted form names. The JID counts before the nick, which may have another bearer by now.
-fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<&'a Arc<Occupant>, Refusal> {
-    let jid = form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty());
-    let nick = match jid {
+/// The occupants that a submitted form names. The JID counts before the nick, which may have another bearer by now.
+fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occupant>, Refusal> {
+    let nick = form.get(NICK_VAR)?.map(Field::value).transpose()?;
+    let occupants = match form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty()) {
         Some(jid) => {
-            let jid = FullJid::parse(jid).map_err(|cause| FormError::new(JID_VAR, format!("must be a full JID: {cause}")))?;
-            existing.sessions.get(&jid).cloned()
+            let jid = Jid::parse(jid).map_err(|cause| FormError::new(JID_VAR, format!("must be a JID: {cause}")))?;
+            of_account(existing, &jid, nick.and_then(|nick| Nick::parse(nick).ok()).as_ref())
         }
         None => {
-            let nick = form.get(NICK_VAR)?.ok_or_else(|| FormError::new(NICK_VAR, "is missing"))?.value()?;
-            Some(Nick::parse(nick).map_err(nickname::refusal)?)
+            let nick = Nick::parse(nick.ok_or_else(|| FormError::new(NICK_VAR, "is missing"))?).map_err(nickname::refusal)?;
+            existing.occupants.get(&nick).map(Arc::as_ref).into_iter().collect()
         }
     };
-    let occupant = nick.and_then(|nick| existing.occupants.get(&nick));
-    occupant.ok_or_else(|| Refusal::item_not_found("§8.6: the user who requested voice is no longer in the room"))
+    if occupants.is_empty() {
+        return Err(Refusal::item_not_found("§8.6: the user who requested voice is no longer in the room"));
+    }
+    Ok(occupants)
+}
+
+/// The visitor may have reconnected or changed its nick since it asked. If the account has several nicks, the session or else the
+/// nick tells which one asked. If neither does, the approval is for all of them.
+fn of_account<'a>(existing: &'a Existing, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
+    let account = jid.to_bare();
+    let all: Vec<&Occupant> = existing.occupants.values().map(Arc::as_ref).filter(|occupant| occupant.jid == account).collect();
+    let bearer = |nick: &Nick| all.iter().copied().find(|occupant| occupant.nick == *nick);
+    let of_session = jid.to_full().and_then(|jid| existing.sessions.get(&jid));
+    let asker = of_session.into_iter().chain(nick).find_map(bearer);
+    asker.map_or(all, |asker| vec![asker])
 }

@@ -1,6 +1,7 @@
 //! A visitor asks for voice (§7.13), and a moderator gives it (§8.6).
 
 use crate::stage::{Stage, admin, check, configure, join};
+use conclave_muc::Role;
 use expect_test::expect;
 
 /// A moderated room with a second moderator and a visitor.
@@ -93,7 +94,7 @@ fn a_bad_form_is_refused() {
         form("vic", &[("muc#role", "moderator")]),
         form("mod", &[ROLE, ALLOW]),
         form("mod", &[ROLE, VIC, ("muc#request_allow", "maybe")]),
-        form("mod", &[ROLE, ("muc#jid", "vic@h"), ALLOW]),
+        form("mod", &[ROLE, ("muc#jid", "@h"), ALLOW]),
         form("mod", &[ROLE, ("muc#jid", "gone@h/1"), ALLOW]),
         form("mod", &[ROLE, ("muc#roomnick", "Gone"), ALLOW]),
         "vic: <message to='r@c' id='v'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:other</value></field></x></message>".to_owned(),
@@ -106,10 +107,46 @@ fn a_bad_form_is_refused() {
             vic < <message from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>muc#role must be participant: no other role can be requested</text></error></message>
             mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#roomnick is missing</text></error></message>
             mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#request_allow must be 0, 1, false or true</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#jid must be a full JID: "vic@h" is not a JID: the resource is missing</text></error></message>
+            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#jid must be a JID: "@h" is not a JID: nodepart empty despite the presence of a @</text></error></message>
             mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
             mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
             vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be http://jabber.org/protocol/muc#request</text></error></message>
         "#]],
     );
+}
+
+/// The participants after `meanwhile` has happened and a moderator has approved Vic's request, with this JID in the form.
+fn heard_after(meanwhile: &str, jid: &str) -> Vec<String> {
+    let mut stage = moderated();
+    stage.play(&format!("{}{meanwhile}", form("vic", &[ROLE])));
+    stage.play(&form("mod", &[ROLE, ("muc#jid", jid), ("muc#roomnick", "Vic"), ALLOW]));
+    let occupants = stage.room.state().unwrap().occupants;
+    occupants.values().filter(|occupant| occupant.role == Role::Participant).map(|occupant| occupant.nick.to_string()).collect()
+}
+
+#[test]
+fn an_approval_follows_the_account_to_another_session_or_nick() {
+    for jid in ["vic@h/1", "vic@h"] {
+        assert_eq!(heard_after("", jid), ["Vic"]);
+        assert_eq!(heard_after(&format!("vic: GONE\n{}", join("vic/2", "Vic")), jid), ["Vic"]);
+        assert_eq!(heard_after(&format!("vic: GONE\n{}", join("vic/2", "Victor")), jid), ["Victor"]);
+    }
+}
+
+#[test]
+fn an_approval_never_goes_to_another_bearer_of_the_nick() {
+    let taken = format!("vic: GONE\n{}", join("eve", "Vic"));
+    for jid in ["vic@h/1", "vic@h"] {
+        assert!(heard_after(&taken, jid).is_empty());
+        assert_eq!(heard_after(&format!("{taken}{}", join("vic/2", "Victor")), jid), ["Victor"]);
+    }
+}
+
+#[test]
+fn of_two_nicks_of_one_account_the_one_that_asked_gets_voice() {
+    let second = join("vic/2", "Second");
+    assert_eq!(heard_after(&second, "vic@h"), ["Vic"]);
+    assert_eq!(heard_after(&format!("vic: <presence to='r@c/Victor'/>\n{}", join("vic/2", "Vic")), "vic@h/1"), ["Victor"]);
+    assert_eq!(heard_after(&format!("{second}vic: GONE\n{}", join("vic/3", "Vic")), "vic@h/1"), ["Vic"]);
+    assert_eq!(heard_after(&format!("{second}vic: GONE\n{}", join("vic/3", "Third")), "vic@h/1"), ["Second", "Third"]);
 }
