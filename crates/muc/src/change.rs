@@ -100,6 +100,9 @@ pub enum Change {
     Private(Private),
     /// §8, §9: roles and affiliations change. The items apply all together or not at all.
     Moderate(Moderation),
+    /// §9, §10: every item of a set repeats an affiliation as it is. Nothing changes, and only the sender gets its result. It is
+    /// logged so that a retry cannot undo a later change. Since feature level 6.
+    Reaffirm(Vec<Item>),
     /// A loss of voice ends by itself. Since feature level 4.
     Unmute(Unmute),
     /// §7.10: an account reserves a nick.

@@ -285,6 +285,7 @@ impl Room {
             Change::Subject { said, text } => subject::apply(self, said, text, entry),
             Change::Private(private) => private_message::apply(self, private),
             Change::Moderate(moderation) => audit::apply(self, moderation, entry),
+            Change::Reaffirm(_) => Vec::new(),
             Change::Unmute(unmute) => timed::apply(self, unmute),
             Change::Register { jid, nick, affiliation } => register::apply(self, jid, nick, *affiliation),
             Change::Unregister { jid } => register::apply_removal(self, jid),

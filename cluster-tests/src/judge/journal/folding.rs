@@ -155,7 +155,9 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         },
         // No traffic of the runs asks for a loss of voice that ends.
         Change::Unmute(_) => other("unmute"),
-        Change::Moderate(Moderation { items, .. }) => Deed::Moderate { items: items.iter().map(standing).collect() },
+        Change::Moderate(Moderation { items, .. }) | Change::Reaffirm(items) => {
+            Deed::Moderate { items: items.iter().map(standing).collect() }
+        }
         Change::Register { jid, nick, .. } => Deed::Register { jid: jid.to_string(), nick: nick.to_string() },
         Change::Unregister { jid } => Deed::Unregister { jid: jid.to_string() },
         Change::Configure(configuration) => Deed::Configure {

@@ -12,7 +12,7 @@ use conclave_muc::{ClockTime, Listing, ListingDetails, Origin, RoomOrder, RoomPa
 use conclave_xmpp::result_set::{PageRequest, Place};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Stanza, Timestamp};
 
-use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, session};
+use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, changes_of_level_6, session};
 
 fn entry(change: ShardChange) -> ShardEntry {
     ShardEntry {
@@ -38,12 +38,9 @@ fn entries_survive_their_encoding() {
         iq: iq.map(Into::into),
         presence: iq.map(Into::into),
     };
-    for change in changes()
-        .into_iter()
-        .chain(changes_of_level_3())
-        .chain(changes_of_level_4())
-        .chain([conclave_muc::Change::TrimHistory(conclave_xmpp::Timestamp(7))])
-    {
+
+    for change in changes().into_iter().chain(changes_of_level_3()).chain(changes_of_level_4()).chain(changes_of_level_6()) {
+
         for origin in [None, Some(origin(None)), Some(origin(Some("id")))] {
             let entry = entry(ShardChange::Room { room: bare("r@c"), origin, change: change.clone() });
             assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)).as_ref(), Ok(&entry));

@@ -32,6 +32,9 @@ const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
 /// A room accepts this many affiliations regardless of their total size.
 const AFFILIATES_ANY_LENGTH: usize = 2000;
 
+/// The feature level from which nodes can read [`Change::Reaffirm`].
+const REAFFIRM_SINCE: u32 = 6;
+
 /// The sender of an admin request. Its authority counts even if it is not in the room; its role counts only in the room.
 pub(crate) struct Asker<'a> {
     pub jid: BareJid,
@@ -79,8 +82,22 @@ pub(crate) fn decide(
     let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: request.session.jid.clone() };
     let ends = items.iter().map(|item| timed::end_of(item, context)).collect::<Result<Vec<_>, _>>()?;
     let items: Vec<_> = items.into_iter().zip(ends).collect();
-    let moderation = judge(room, &asker, actor, &items).map_err(RefusedSet::repeating_items)?;
-    Ok(Outcome::Log(Change::Moderate(moderation)))
+    let Judged { news, repeated } = judge(room, &asker, actor, &items).map_err(RefusedSet::repeating_items)?;
+    Ok(Outcome::Log(if !news.items.is_empty() {
+        Change::Moderate(news)
+    } else if context.service.feature_level >= REAFFIRM_SINCE {
+        Change::Reaffirm(repeated)
+    } else {
+        Change::Moderate(Moderation { items: repeated, ..news })
+    }))
+}
+
+/// A set of items that no rule refuses.
+struct Judged {
+    /// The items that the room carries out and announces.
+    news: Moderation,
+    /// The items that repeat an affiliation as it is.
+    repeated: Vec<Item>,
 }
 
 /// The refusal of a set of items.
@@ -109,26 +126,23 @@ impl From<Refusal> for RefusedSet<'_> {
 /// Judges a set of items that no client sent as such. All of them last.
 pub(crate) fn decide_items(room: &Room, asker: &Asker, actor: Actor, items: &[&Element]) -> Result<Moderation, Refusal> {
     let lasting: Vec<_> = items.iter().map(|item| (*item, None)).collect();
-    judge(room, asker, actor, &lasting).map_err(|refused| refused.why)
+    judge(room, asker, actor, &lasting).map(|judged| judged.news).map_err(|refused| refused.why)
 }
 
 /// Judges each item, which may have an end, in the room as the items before it leave it. The sender keeps the authority and the role that it had before
 /// the set. A refused item does not end the judgement, so that the sender learns of all items at fault.
-fn judge<'a>(
-    room: &Room,
-    asker: &Asker,
-    actor: Actor,
-    items: &[(&'a Element, Option<End>)],
-) -> Result<Moderation, RefusedSet<'a>> {
+fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Option<End>)]) -> Result<Judged, RefusedSet<'a>> {
     if items.len() > ITEMS_MAX {
         return Err(Refusal::too_much(format!("the request may have at most {ITEMS_MAX} items")).into());
     }
     let mut folded = room.clone();
     let mut moderation = Moderation { actor: Some(actor), items: Vec::new(), is_noted: true };
+    let mut repeated = Vec::new();
     let mut refused: Option<RefusedSet> = None;
     for (element, end) in items {
         let Some(existing) = folded.existing.as_deref() else { break };
         match decide_item(existing, asker, element, *end) {
+            Ok(item) if affiliation_change::changes_nothing(existing, &item) => repeated.push(item),
             Ok(item) => {
                 let alone = Moderation { items: vec![item.clone()], actor: moderation.actor.clone(), is_noted: false };
                 apply(&mut folded, &alone);
@@ -141,7 +155,7 @@ fn judge<'a>(
         return Err(refused);
     }
     check_whole(room, &folded)?;
-    Ok(moderation)
+    Ok(Judged { news: moderation, repeated })
 }
 
 /// Checks what no single item can break.

@@ -34,6 +34,16 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     Ok(with_consequences(existing, asker.service, jid, affiliation, nick, reason))
 }
 
+/// Whether an item leaves the affiliation and all occupants as they are. Some clients set `none` before each invitation, and an
+/// announcement of that would tell of a membership that nobody has lost.
+pub(crate) fn changes_nothing(existing: &Existing, item: &Item) -> bool {
+    let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return false };
+    let after = Affiliate { affiliation: *affiliation, nick: nick.clone(), reason: reason.clone(), until: *until };
+    let is_stored = existing.affiliates.get(jid).map_or(*affiliation == Affiliation::None, |before| **before == after);
+    let has_role = |(nick, role): &(Nick, Role)| existing.occupants.get(nick).is_some_and(|occupant| occupant.role == *role);
+    is_stored && evicted.is_none() && roles.iter().all(has_role)
+}
+
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
     if *jid == asker.jid {
         return Err(Refusal::conflict("§9.1: you cannot ban yourself"));

@@ -410,3 +410,33 @@ fn a_set_that_is_too_large_can_be_read_and_is_not_accepted() {
     }
     assert!(stage.play(&admin("owner", "")).contains("<bad-request/>"));
 }
+
+#[test]
+fn an_affiliation_that_stays_as_it_is_is_not_announced() {
+    let mut stage = Stage::opened();
+    stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
+    let given = "<item jid='ann@h' affiliation='member'/><item jid='mel@h' affiliation='admin' nick='Mel'/>\
+                 <item jid='bad@h' affiliation='outcast'><reason>spam</reason></item><item jid='far' affiliation='outcast'/>";
+    stage.play(&(admin("owner", given) + &join("ann", "Ann")));
+    let repeated = [
+        given,
+        "<item jid='gus@h' affiliation='none'><reason>welcome</reason></item>",
+        "<item jid='gus@far' affiliation='none'/>",
+        "<item jid='bad@h' affiliation='outcast'/>",
+        "<item nick='Owner' affiliation='owner'/>",
+    ];
+    for items in repeated {
+        assert_eq!(stage.play(&admin("owner", items)), "owner < <iq from='r@c' id='a' type='result'/>\n", "{items}");
+    }
+    let news = [
+        "<item jid='mel@h' affiliation='admin' nick='Melanie'/>",
+        "<item jid='bad@h' affiliation='outcast'><reason>floods</reason></item>",
+        "<item jid='bad@h' affiliation='outcast'><ends xmlns='urn:conclave:moderation:1' after='60'/></item>",
+        "<item jid='bad@h' affiliation='outcast'/>",
+        "<item jid='gus@h' affiliation='none'/><item jid='gus@h' affiliation='member'/><item jid='gus@h' affiliation='member'/>",
+    ];
+    for items in news {
+        assert_eq!(stage.play(&admin("owner", items)).matches("<item ").count(), 1, "{items}");
+    }
+    assert!(stage.play(&admin("ann", repeated[1])).contains("<forbidden/>"), "the rules still judge it");
+}

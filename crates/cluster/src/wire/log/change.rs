@@ -66,6 +66,10 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             To::NotedModeration(encode_moderation(moderation, level))
         }
         Change::Moderate(moderation) => To::Moderation(encode_moderation(moderation, level)),
+        // No home decides this below level 6.
+        Change::Reaffirm(items) => {
+            To::Reaffirm(proto::Moderation { actor: None, items: items.iter().map(|item| encode_item(item, level)).collect() })
+        }
         // No home decides this below level 4.
         Change::Unmute(unmute) => {
             To::Unmute(proto::Unmute { jid: unmute.jid.to_string(), heard: unmute.heard.iter().map(Nick::to_string).collect() })
@@ -148,6 +152,7 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         From::Private(private) => Change::Private(decode_private(private)?),
         From::Moderation(moderation) => Change::Moderate(decode_moderation(moderation, false)?),
         From::NotedModeration(moderation) => Change::Moderate(decode_moderation(moderation, true)?),
+        From::Reaffirm(moderation) => Change::Reaffirm(decode_moderation(moderation, false)?.items),
         From::Unmute(unmute) => Change::Unmute(change::Unmute {
             jid: BareJid::from_stored(&unmute.jid),
             heard: unmute.heard.iter().map(|nick| Nick::from_stored(nick)).collect(),

@@ -237,6 +237,20 @@ pub fn changes_of_level_4() -> Vec<Change> {
     changes.into_iter().chain(changes_of_tokens()).chain(changes_of_looks()).collect()
 }
 
+/// Changes that no home decides below feature level 6.
+pub fn changes_of_level_6() -> Vec<Change> {
+    let item = Item::Affiliation {
+        jid: bare("a@h"),
+        affiliation: Affiliation::Member,
+        nick: Some(nick("A")),
+        reason: None,
+        evicted: None,
+        roles: Vec::new(),
+        until: None,
+    };
+    vec![Change::Reaffirm(vec![item])]
+}
+
 /// Changes of invite tokens.
 fn changes_of_tokens() -> Vec<Change> {
     let token = |left| InviteToken { token: "t".into(), creator: bare("a@h"), until: Timestamp(9), left };
