@@ -2,6 +2,7 @@
 
 mod by_service;
 mod hats;
+mod invitations;
 mod invite_tokens;
 mod moderation;
 mod private;
@@ -20,6 +21,7 @@ use crate::occupant::Seat;
 use crate::role::Role;
 pub use by_service::{Announcement, WholeRoom};
 pub use hats::{Execution, HatChange, HatStep};
+pub use invitations::{Invitations, Invited};
 pub use invite_tokens::{Admission, InviteToken, TokenChange};
 pub use moderation::{Actor, Item, Moderation, Mute, Unmute};
 pub use private::Private;
@@ -75,6 +77,8 @@ pub enum Change {
     Admit(Box<Admission>),
     /// XEP-0488: the invite tokens of the room change. Since feature level 4.
     Token(TokenChange),
+    /// §7.8.2: the room remembers or forgets who invited whom. Since feature level 6.
+    Invite(Invitations),
     /// §7.14: a session leaves, or the room removes it because a stanza to it bounced.
     Leave(Leave),
     /// §7.7: a session changes its presence.

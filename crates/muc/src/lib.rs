@@ -57,6 +57,7 @@ pub use features::audit::{Given, Moderated};
 pub use features::avatar::VCard;
 pub use features::grave::{Grave, KeptArchive};
 pub use features::hats::{Hat, Hats};
+pub use features::invited::Remembered;
 pub use features::private_message::private_undelivered;
 pub use features::relay::RelayedIq;
 pub use features::slow_mode::Speaker;

@@ -20,6 +20,7 @@ use crate::features::audit::Moderated;
 use crate::features::avatar::VCard;
 use crate::features::grave::Grave;
 use crate::features::hats::Hats;
+use crate::features::invited::Remembered;
 use crate::features::relay::RelayedIq;
 use crate::features::slow_mode::Speaker;
 use crate::features::timed::Muted;
@@ -74,6 +75,8 @@ pub(crate) struct Existing {
     pub archive: Option<u64>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
+    /// Who invited whom (§7.8.2).
+    pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
     pub vcard: Option<Arc<VCard>>,
@@ -263,6 +266,7 @@ impl Room {
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
             existing.note_archive(entry);
+            invited::expire(existing, entry.time);
             if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_)) {
                 existing.note_use(entry.time);
             }
@@ -275,6 +279,7 @@ impl Room {
             Change::Join(join) => join::apply(self, join, entry),
             Change::Admit(admission) => invite_token::apply_admission(self, admission, entry),
             Change::Token(change) => return invite_token::apply(self, change, entry),
+            Change::Invite(change) => invited::apply(self, change, entry),
             Change::Leave(leave) => leave::apply(self, leave, entry),
             Change::Presence(seat) => presence::apply(self, seat, entry),
             Change::Rename(rename) => nickname::apply(self, rename, entry),

@@ -14,6 +14,7 @@ use crate::effect::Message;
 use crate::features::audit::Moderated;
 use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
+use crate::features::invited::Remembered;
 use crate::features::slow_mode::Speaker;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
@@ -50,6 +51,8 @@ pub struct RoomState {
     pub archive: Option<u64>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
+    /// Who invited whom (§7.8.2).
+    pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
     /// The room's vCard, with its picture.
@@ -93,6 +96,7 @@ impl Room {
             used: existing.used,
             archive: existing.archive,
             invite_tokens: existing.invite_tokens.clone(),
+            invitations: existing.invitations.clone(),
             created: existing.created,
             vcard: existing.vcard.clone(),
             hats: existing.hats.clone(),
@@ -126,6 +130,7 @@ impl From<RoomState> for Room {
             used: state.used,
             archive: state.archive,
             invite_tokens: state.invite_tokens,
+            invitations: state.invitations,
             created: state.created,
             vcard: state.vcard,
             hats: state.hats,

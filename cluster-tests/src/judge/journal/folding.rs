@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::{Undecodable, log};
 use conclave_cluster::{Frame, Incarnation, Shard};
-use conclave_muc::change::{Item, Moderation, Said};
+use conclave_muc::change::{Invitations, Item, Moderation, Said};
 use conclave_muc::{Change, Effect, Role, RoomConfig, SeatChange, What};
 use conclave_xmpp::{Attachment, Fragment, Timestamp, ns, stanza_text};
 
@@ -158,6 +158,10 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         Change::Moderate(Moderation { items, .. }) | Change::Reaffirm(items) => {
             Deed::Moderate { items: items.iter().map(standing).collect() }
         }
+        Change::Invite(Invitations { memberships: Some(memberships), .. }) => {
+            Deed::Moderate { items: memberships.items.iter().map(standing).collect() }
+        }
+        Change::Invite(_) => other("invite"),
         Change::Register { jid, nick, .. } => Deed::Register { jid: jid.to_string(), nick: nick.to_string() },
         Change::Unregister { jid } => Deed::Unregister { jid: jid.to_string() },
         Change::Configure(configuration) => Deed::Configure {

@@ -1,7 +1,8 @@
 //! Letters of rooms to accounts. The accounts may have other homes, so the node takes the letters there.
 //!
 //! A letter leaves when the change that it belongs to is committed. It is not in the log, and neither is the request for it: if the
-//! home dies first, the edge repeats the request, and the next home writes the letter again.
+//! home dies first, the edge repeats the request, and the next home writes the letter again. The change is not logged again, because
+//! the room finds that it has been made.
 
 use conclave_muc::{Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Stanza};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use conclave_muc::effect::Message;
 use conclave_muc::versions::Versions;
-use conclave_muc::{Affiliate, Grave, Hat, Moderated, Occupant, Room, RoomState, Subject, VCard};
+use conclave_muc::{Affiliate, Grave, Hat, Moderated, Occupant, Remembered, Room, RoomState, Subject, VCard};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
 
@@ -25,6 +25,7 @@ const VCARD: &str = "vcard";
 const VERSIONS: &str = "versions";
 const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
+const INVITED: &str = "invited/";
 
 /// Bytes of a JID, a nick or a URI in a key, at most. A key names up to two of them, and the store takes keys of 1024 bytes.
 const NAME_BYTES_MAX: usize = 480;
@@ -54,6 +55,7 @@ pub(crate) fn changes_among(
     difference.of_part(VERSIONS, [&before, &after].map(|state| state.as_ref()?.versions.as_ref()), room::encode_versions);
     difference.of_hats(before.as_ref(), after.as_ref());
     difference.of_moderations(before.as_ref(), after.as_ref());
+    difference.of_invitations([&before, &after].map(|state| state.as_ref().map(|state| &state.invitations)));
     difference.changes
 }
 
@@ -179,6 +181,15 @@ impl Difference<'_> {
         }
     }
 
+    fn of_invitations(&mut self, [before, after]: [Option<&Remembered>; 2]) {
+        if before.zip(after).is_some_and(|(before, after)| before.ptr_eq(after)) {
+            return;
+        }
+        for (number, invited) in differing(before.into_iter().flatten(), after.into_iter().flatten()) {
+            self.put(INVITED, &format!("{number:016x}"), invited.map(|invited| room::encode_invited(invited)));
+        }
+    }
+
     /// The ids are in the order of the numbers.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = |state: Option<&RoomState>| state.map(|state| state.moderated.clone()).unwrap_or_default();
@@ -258,6 +269,7 @@ struct Parts<'a> {
     hats: Vec<(String, Arc<Hat>)>,
     /// By id.
     moderated: BTreeMap<&'a [u8], Arc<Moderated>>,
+    invitations: Remembered,
 }
 
 impl<'a> Parts<'a> {
@@ -285,6 +297,9 @@ impl<'a> Parts<'a> {
             self.hats.push((uri, hat.into()));
         } else if let Some(id) = part.strip_prefix(MODERATED.as_bytes()) {
             self.moderated.insert(id, room::decode_moderated(value)?.into());
+        } else if part.starts_with(INVITED.as_bytes()) {
+            let invited = room::decode_invited(value)?;
+            self.invitations.insert_mut(invited.number, invited.into());
         } else {
             return Err(Undecodable::lacks("a known room record type"));
         }
@@ -308,6 +323,7 @@ impl<'a> Parts<'a> {
             used: head.used,
             archive: head.archive,
             invite_tokens: Arc::new(head.invite_tokens),
+            invitations: self.invitations,
             created: head.created,
             speakers: head.speakers.into_iter().collect(),
             muted: head.muted.into_iter().collect(),

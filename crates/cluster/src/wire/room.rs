@@ -1,6 +1,6 @@
 //! The parts of a room as bytes (`proto/room.proto`). The generated types never leave this file.
 
-use conclave_muc::change::InviteToken;
+use conclave_muc::change::{InviteToken, Invited};
 use conclave_muc::effect::Message as Said;
 use conclave_muc::versions::{AffiliationVersions, Follows, PresenceChange, PresenceVersions, Reaffiliated, Version, Versions};
 use conclave_muc::{
@@ -11,7 +11,7 @@ use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Times
 use prost::Message;
 
 use crate::wire::Undecodable;
-use crate::wire::log::{decode_config, decode_token, encode_config, encode_token};
+use crate::wire::log::{self, decode_config, decode_token, encode_config, encode_token};
 
 #[allow(missing_docs)]
 mod proto {
@@ -121,6 +121,14 @@ pub(crate) fn decode_grave(bytes: &[u8]) -> Decoded<(BareJid, Grave)> {
 
 fn read_token(bytes: &[u8]) -> Decoded<InviteToken> {
     Message::decode(bytes).map(decode_token).map_err(Undecodable::garbled)
+}
+
+pub(crate) fn encode_invited(invited: &Invited) -> Vec<u8> {
+    log::encode_invited(invited).encode_to_vec()
+}
+
+pub(crate) fn decode_invited(bytes: &[u8]) -> Decoded<Invited> {
+    Message::decode(bytes).map(log::decode_invited).map_err(Undecodable::garbled)
 }
 
 pub(crate) fn encode_subject(subject: &Subject) -> Vec<u8> {

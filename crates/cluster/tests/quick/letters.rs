@@ -7,11 +7,14 @@ use conclave_cluster::wire::delivery::ToEdge;
 use conclave_xmpp::{Element, Stanza, ns};
 
 use crate::bench;
-use crate::bench::{Bench, HERE, configure, join, open, session};
+use crate::bench::{Bench, HERE, configure, join, open, say, session};
 
 fn invite(to: &str) -> Element {
-    let invite = Element::new("invite", ns::MUC_USER).with("to", to);
-    let x = Element::new("x", ns::MUC_USER).with_child(invite);
+    through_the_room("invite", to)
+}
+
+fn through_the_room(name: &'static str, to: &str) -> Element {
+    let x = Element::new("x", ns::MUC_USER).with_child(Element::new(name, ns::MUC_USER).with("to", to));
     Element::new("message", ns::CLIENT).with("to", "r@c").with("id", "i").with_child(x)
 }
 
@@ -50,10 +53,31 @@ fn an_invitation_follows_the_membership_that_it_brings() {
     assert_eq!((letters(&sent), bench.log.len()), (1, 0), "he is a member already: {sent:?}");
 }
 
+#[test]
+fn the_next_home_knows_an_invitation_and_answers_its_retry_with_one_letter() {
+    let mut bench = room("0");
+    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
+    let request = Request { session: session("ann"), number: 50, floor: 50, ask };
+    assert!(bench.repeat(&request).is_empty(), "not before the room remembers the invitation");
+    assert_eq!(letters(&bench.commit_all()), 1);
+    assert!(bench.repeat(&request).is_empty(), "the answer is on its way");
+    // The answer was lost with the home, and a later request of the session is in the log.
+    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(say("hi")).unwrap());
+    bench.repeat(&Request { number: 51, ask, ..request.clone() });
+    bench.commit_all();
+    bench.begin_again(10);
+    let sent = bench.repeat(&request);
+    assert_eq!((letters(&sent), sent.len(), bench.log.len()), (1, 1, 0), "{sent:?}");
+    assert!(bench.ask("gus", through_the_room("decline", "r@c/Ann")).concat().contains("<decline from='gus@h'/>"));
+}
+
 /// A home that answered and then died could not carry a letter, and nobody would ask again.
 #[test]
 fn the_letter_travels_in_the_answer() {
     let mut bench = room("0");
+    // The room remembers this invitation already, so the answer waits for no entry.
+    bench.ask("ann", invite("gus@h"));
+    bench.commit_all();
     let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
     let mut out = Vec::new();
     bench.replica.request(

@@ -53,7 +53,7 @@ impl Kept {
         };
         let decided = self.room.decide(&request, &context);
         assert_eq!(self.reread().decide(&request, &context), decided);
-        if let Ok(Outcome::Log(change)) = decided {
+        if let Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) = decided {
             let iq = match &request.what {
                 Asked::Stanza(Stanza::Iq(iq)) => iq.head.id.clone(),
                 _ => None,
@@ -137,6 +137,10 @@ fn admin(item: &str) -> String {
     format!("<iq id='a' type='set' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>")
 }
 
+fn through_the_room(child: &str) -> String {
+    format!("<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'>{child}</x></message>")
+}
+
 /// Stanzas from the creator of the room and from others. Most of them need a rank that only some sessions have, so some are
 /// refused.
 fn stanza() -> impl Strategy<Value = String> {
@@ -177,6 +181,8 @@ fn stanza() -> impl Strategy<Value = String> {
         }),
         1 => text.clone().prop_map(|text| format!("<message to='{ROOM}' type='groupchat'><subject>{text}</subject></message>")),
         1 => nick.clone().prop_map(|nick| format!("<message to='{ROOM}/{nick}' type='chat'><body>psst</body></message>")),
+        2 => who.clone().prop_map(|jid| through_the_room(&format!("<invite to='{jid}'/>"))),
+        2 => nick.clone().prop_map(|nick| through_the_room(&format!("<decline to='{ROOM}/{nick}'/>"))),
         1 => (nick.clone(), role).prop_map(|(nick, role)| admin(&format!("<item nick='{nick}' role='{role}'/>"))),
         1 => nick.clone().prop_map(|nick| admin(&format!("<item nick='{nick}' role='visitor'>{ENDS}</item>"))),
         1 => who.clone().prop_map(|jid| admin(&format!("<item jid='{jid}' affiliation='outcast'>{ENDS}</item>"))),
@@ -324,7 +330,7 @@ proptest! {
 
     #[test]
     fn no_bytes_make_it_panic(
-        part in "(head|grave|subject|affiliate/x|occupant/x|history/x|vcard|hat/x|moderated/x|other)",
+        part in "(head|grave|subject|affiliate/x|occupant/x|history/x|vcard|hat/x|moderated/x|invited/x|other)",
         value: Vec<u8>,
     ) {
         let key = format!("room/{ROOM}\0{part}");

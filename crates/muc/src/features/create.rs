@@ -113,6 +113,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
         used: None,
         archive: None,
         invite_tokens: Default::default(),
+        invitations: Default::default(),
         created: None,
         vcard: None,
         hats: Hats::default(),

@@ -1,10 +1,12 @@
 //! §7.8.2: an invitee declines. The decline comes from outside the room and reaches the inviter through the room.
 
-use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
+use std::collections::BTreeSet;
+
+use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, Timestamp, ns};
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
-use crate::features::{admin, private_message, timed};
+use crate::features::{admin, invited, private_message, timed};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::room::{Existing, Outcome, Room};
@@ -30,9 +32,16 @@ pub(crate) fn decide(
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     let reason = decline.child("reason", ns::MUC_USER).map(Element::text);
     admin::check_reason(reason.as_deref().unwrap_or_default())?;
-    // Strangers may not learn who is in the room, so they get no error if the inviter is not.
-    let Some(inviter) = inviter(room, existing, &to) else { return Ok(Outcome::Nothing) };
-    let reason = reason.filter(|_| may_give_reason(existing, &decliner, context));
+    let inviters = inviters(room, existing, &decliner, &to, context.now);
+    // The audience names sessions, because a nick may change its bearer before the decline leaves.
+    let present = existing.occupants.values().filter(|occupant| inviters.contains(&occupant.jid));
+    let sessions: Vec<_> = present.flat_map(|occupant| &occupant.seats).map(|seat| seat.session.clone()).collect();
+    if sessions.is_empty() {
+        // Strangers may not learn who is in the room, so they get no error if the inviter is not.
+        return Ok(Outcome::Nothing);
+    }
+    // If several accounts have invited under the same nick, the room cannot tell for whom the reason is meant.
+    let reason = reason.filter(|_| inviters.len() == 1 && may_give_reason(existing, &decliner, context));
     let reason = reason.map(|reason| Element::new("reason", ns::MUC_USER).with_text(&reason));
     let declined = Element::new("decline", ns::MUC_USER).with("from", decliner.as_str()).with_children(reason);
     let told = StanzaWriter::new(StanzaName::Message)
@@ -40,26 +49,32 @@ pub(crate) fn decide(
         .attribute_some("id", stanza.head.id.as_deref())
         .element(&Element::new("x", ns::MUC_USER).with_child(declined))
         .finish();
-    Ok(Outcome::Send(vec![Effect::Send { to: Audience::Occupant(inviter), what: What::Stanza(told) }]))
+    Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }]))
 }
 
-/// The room does not remember its invitations, so a reason is a private message from anybody. The room passes it on only if an
-/// occupant of the sender's rank could send one. A password keeps the reasons of strangers out.
+/// A decline can be repeated, so a reason is as good as a private message. The room passes it on only if an occupant of the
+/// sender's rank could send one. A password keeps out the reasons of strangers whom nobody has invited.
 fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -> bool {
     let authority = existing.authority(decliner, &context.service);
-    let could_enter = existing.config.secret.is_none() || authority >= Affiliation::Member;
+    let is_invited = || invited::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
+    let could_enter = existing.config.secret.is_none() || authority >= Affiliation::Member || is_invited();
     let on_entry = could_enter.then(|| timed::role_of(existing, decliner, existing.default_role(authority)));
     let role = existing.occupants_of(decliner).iter().map(|occupant| occupant.role).max().or(on_entry);
     role.is_some_and(|role| private_message::may_send(existing, decliner, role))
 }
 
-/// The occupant that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real
-/// JID in others. Each kind of room takes only what it sent.
-fn inviter(room: &Room, existing: &Existing, to: &Jid) -> Option<Nick> {
-    if to.to_bare() == *room.jid() {
-        let nick = Nick::of(to)?.ok()?;
-        return existing.occupants.get(&nick).map(|occupant| occupant.nick.clone());
+/// The accounts that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real
+/// JID in others. A nick stands only for those who invited the decliner under it, whoever bears it now.
+fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, now: Timestamp) -> BTreeSet<BareJid> {
+    let mut invitations = invited::valid(existing, now).filter(|invited| invited.invitee == *decliner);
+    let account = to.to_bare();
+    if account == *room.jid() {
+        let nick = Nick::of(to).and_then(Result::ok);
+        return invitations
+            .filter(|invited| nick.as_ref() == Some(&invited.nick))
+            .map(|invited| invited.inviter.clone())
+            .collect();
     }
-    let account = Some(to.to_bare()).filter(|_| existing.config.non_anonymous)?;
-    existing.occupants.values().find(|occupant| occupant.jid == account).map(|occupant| occupant.nick.clone())
+    let is_known = existing.config.non_anonymous || invitations.any(|invited| invited.inviter == account);
+    is_known.then_some(account).into_iter().collect()
 }

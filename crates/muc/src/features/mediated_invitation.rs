@@ -4,9 +4,9 @@ use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message as MessageStanza, MessageKind, StanzaError, ns};
 
 use crate::affiliation::Affiliation;
-use crate::change::{Actor, Change, Moderation};
+use crate::change::{Actor, Moderation};
 use crate::features::admin::{self, Asker};
-use crate::features::invitation;
+use crate::features::{invitation, invited};
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
@@ -40,8 +40,10 @@ pub(crate) fn decide(
     let authority = |jid: &BareJid| existing.authority(jid, &context.service);
     let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
     let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
-    let invited: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
-    let first = memberships(room, existing, inviter, &invited, request, context)?;
+    let sent: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
+    let memberships = memberships(room, existing, inviter, &sent, request, context)?;
+    let invitees = sent.iter().map(|invitation| invitation.to.to_bare()).collect();
+    let first = invited::decide(existing, inviter, invitees, memberships, context);
     let letter = |invitation: &Invitation| {
         let error = undelivered(invitation, stanza, request);
         let (message, undelivered) = match is_withheld(invitation) {
@@ -86,7 +88,7 @@ fn memberships(
     invitations: &[&Invitation],
     request: &Request,
     context: &Context,
-) -> Result<Option<Change>, Refusal> {
+) -> Result<Option<Moderation>, Refusal> {
     let membership = |invitation: &Invitation| invitation::membership(existing, &invitation.to.to_bare(), &context.service);
     let items = invitations.iter().filter_map(|invitation| membership(invitation).transpose());
     let items = items.collect::<Result<Vec<Element>, _>>()?;
@@ -103,7 +105,7 @@ fn memberships(
     let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
     let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
     // Members must not be able to push the deeds of moderators out of the list of moderations.
-    Ok(Some(Change::Moderate(Moderation { is_noted: is_admin, ..moderation })))
+    Ok(Some(Moderation { is_noted: is_admin, ..moderation }))
 }
 
 /// The invitation as the invited person gets it. Clients that do not know §7.8.2 show the body or the older element.

@@ -19,6 +19,7 @@
 //! | §7.2.2-7.2.4, §7.7 | presence, and which presences each viewer sees | `presence` |
 //! | §7.8.2, §7.13, §8.6 | messages to the room itself | `to_room` |
 //! | §7.8.2, §7.9 | invitations by occupants | `mediated_invitation` |
+//! | §7.8.2 | who invited whom | `invited` |
 //! | XEP-0488 | tokens that let people in | `invite_token` |
 //! | §7.8.2 | the answer of a person who does not come | `decline` |
 //! | XEP-0452 | messages that mention absent members | `mention` |
@@ -77,6 +78,7 @@ pub(crate) mod history;
 pub(crate) mod idle;
 pub(crate) mod invitation;
 pub(crate) mod invite_token;
+pub(crate) mod invited;
 pub(crate) mod join;
 pub(crate) mod leave;
 pub(crate) mod mediated_invitation;

@@ -1,6 +1,7 @@
 //! Invitations through the room and answers to them (§7.8.2), also out of a one-to-one chat (§7.9).
 
 use crate::stage::{Stage, admin, check, configure, join};
+use conclave_xmpp::BareJid;
 use expect_test::expect;
 
 fn invite(who: &str, invites: &str) -> String {
@@ -156,7 +157,7 @@ fn bad_invitations_are_refused_as_a_whole() {
 #[test]
 fn who_declines_tells_the_inviter_through_the_room() {
     let mut stage = Stage::opened();
-    stage.play(&join("ann", "Ann"));
+    stage.play(&(join("ann", "Ann") + &invite("ann", "<invite to='gus@h'/>")));
     check(
         &mut stage,
         &decline("gus", "r@c/Ann"),
@@ -164,7 +165,7 @@ fn who_declines_tells_the_inviter_through_the_room() {
         ann < <message from='r@c' id='i'><x #='user'><decline from='gus@h'><reason>too busy</reason></decline></x></message>
     "#]],
     );
-    check(&mut stage, &decline("gus", "ann@h"), &expect![[""]]);
+    check(&mut stage, &decline("hen", "ann@h"), &expect![[""]]);
     check(&mut stage, &decline("gus", "r@c/Nobody"), &expect![[""]]);
     stage.play(&configure(&[("muc#roomconfig_whois", "anyone")]));
     check(
@@ -234,9 +235,112 @@ fn a_participant_cannot_tell_a_banned_person_from_an_absent_one() {
 fn a_decline_is_no_way_around_the_rule_for_private_messages() {
     let mut stage = Stage::opened();
     stage.play(&configure(&[("muc#roomconfig_allowpm", "participants"), ("muc#roomconfig_moderatedroom", "1")]));
+    stage.play(&invite("owner", "<invite to='gus@h'/>"));
     assert!(stage.play(&decline("gus", "r@c/Owner")).contains("<decline from='gus@h'/>"));
     stage.play(&admin("owner", "<item jid='gus@h' affiliation='member'/>"));
     assert!(stage.play(&decline("gus", "r@c/Owner")).contains("too busy"));
     stage.play(&configure(&[("muc#roomconfig_allowpm", "anyone"), ("muc#roomconfig_roomsecret", "moon")]));
-    assert!(stage.play(&decline("eve", "r@c/Owner")).contains("<decline from='eve@h'/>"));
+    stage.play(&configure(&[("muc#roomconfig_whois", "anyone"), ("muc#roomconfig_moderatedroom", "0")]));
+    assert!(stage.play(&decline("eve", "owner@h")).contains("<decline from='eve@h'/>"));
+    stage.play(&invite("owner", "<invite to='eve@h'/>"));
+    assert!(stage.play(&decline("eve", "owner@h")).contains("too busy"), "an invitation brings the password");
+}
+
+const DAY_MS: u64 = 86_400_000;
+
+/// Ann has invited Gus under the nick Ann.
+fn invited() -> Stage {
+    let mut stage = Stage::opened();
+    stage.play(&(join("ann", "Ann") + &invite("ann", "<invite to='gus@h/2'/>")));
+    stage
+}
+
+/// The sessions that get a decline.
+fn told(stage: &mut Stage, who: &str, to: &str) -> Vec<String> {
+    stage.play(&decline(who, to)).lines().map(|line| line.split_once(" < ").unwrap().0.to_owned()).collect()
+}
+
+fn remembered(stage: &Stage) -> usize {
+    stage.room.state().unwrap().invitations.size()
+}
+
+#[test]
+fn a_decline_follows_the_account_that_invited_and_not_its_nick() {
+    let mut stage = invited();
+    stage.play(&format!("ann: <presence to='r@c/Anna'/>\n{}", join("eve", "Ann")));
+    assert_eq!(told(&mut stage, "gus", "r@c/Ann"), ["ann"]);
+    assert_eq!(told(&mut stage, "gus", "ann@h/1"), ["ann"]);
+    stage.play("ann: GONE");
+    assert!(told(&mut stage, "gus", "r@c/Ann").is_empty());
+    stage.play(&join("ann/2", "Annie"));
+    assert_eq!(told(&mut stage, "gus", "r@c/Ann"), ["ann/2"]);
+}
+
+#[test]
+fn a_nick_gets_no_decline_without_an_invitation() {
+    let mut stage = invited();
+    assert!(told(&mut stage, "hen", "r@c/Ann").is_empty());
+    assert!(told(&mut stage, "gus", "r@c/Owner").is_empty());
+    assert!(told(&mut stage, "gus", "r@c").is_empty());
+}
+
+#[test]
+fn who_takes_the_nick_and_invites_the_same_person_does_not_get_the_reason() {
+    let mut stage = invited();
+    stage.play(&format!("ann: <presence to='r@c/Anna'/>\n{}{}", join("eve", "Ann"), invite("eve", "<invite to='gus@h'/>")));
+    assert_eq!(told(&mut stage, "gus", "r@c/Ann"), ["eve", "ann"]);
+    assert!(!stage.play(&decline("gus", "r@c/Ann")).contains("too busy"));
+}
+
+#[test]
+fn an_invitation_is_remembered_for_a_week_after_its_last_repeat() {
+    let mut stage = invited();
+    stage.now = stage.now.plus(DAY_MS);
+    stage.play(&invite("ann", "<invite to='gus@h'/><invite to='gus@h/3'/>"));
+    assert_eq!(remembered(&stage), 1);
+    stage.now = stage.now.plus(7 * DAY_MS - 1);
+    assert_eq!(told(&mut stage, "gus", "r@c/Ann"), ["ann"]);
+    stage.now = stage.now.plus(1);
+    assert!(told(&mut stage, "gus", "r@c/Ann").is_empty());
+    stage.play(&join("bob", "Bob"));
+    assert_eq!(remembered(&stage), 0);
+}
+
+#[test]
+fn an_inviter_who_fills_the_list_pushes_out_only_its_own_invitations() {
+    let mut stage = invited();
+    for number in 0..300 {
+        let nick = format!("Eve{}", number / 10);
+        stage.play(&(join("eve", &nick) + &invite("eve", &format!("<invite to='guest{number}@h'/>"))));
+    }
+    stage.play(&invite("ann", "<invite to='hen@h'/>"));
+    assert_eq!(remembered(&stage), 256);
+    assert_eq!([told(&mut stage, "gus", "r@c/Ann"), told(&mut stage, "hen", "r@c/Ann")], [["ann"], ["ann"]]);
+    assert!(told(&mut stage, "guest45", "r@c/Eve4").is_empty());
+    assert_eq!(told(&mut stage, "guest46", "r@c/Eve4"), ["eve"]);
+}
+
+#[test]
+fn the_invitations_by_and_for_a_deleted_account_are_forgotten() {
+    for deleted in ["ann@h", "gus@h"] {
+        let mut stage = invited();
+        stage.play(&invite("owner", "<invite to='hen@h'/>"));
+        while let Some(change) = stage.room.forgetting(&BareJid::parse(deleted).unwrap()) {
+            stage.happen(change);
+        }
+        stage.play(&join("ann", "Ann"));
+        assert!(told(&mut stage, "gus", "r@c/Ann").is_empty());
+        assert_eq!(told(&mut stage, "hen", "r@c/Owner"), ["owner"]);
+    }
+}
+
+#[test]
+fn below_feature_level_6_the_room_remembers_no_invitation() {
+    let mut stage = Stage::opened();
+    stage.service.feature_level = 5;
+    stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
+    let sent = stage.play(&invite("owner", "<invite to='gus@h'/>"));
+    assert!(sent.contains("affiliation='member'") && sent.contains("invited you"), "{sent}");
+    assert_eq!(remembered(&stage), 0);
+    assert!(told(&mut stage, "gus", "r@c/Owner").is_empty());
 }

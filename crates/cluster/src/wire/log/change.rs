@@ -6,6 +6,7 @@ use conclave_muc::{ClockTime, Seat};
 use conclave_xmpp::{Attachment, BareJid, Fragment, MessageKind, Nick, Timestamp};
 
 use super::configuration::{decode_config, encode_config, read_role, role};
+use super::invitations::{decode_invitations, encode_invitations};
 use super::invite_tokens::{decode_token_change, encode_token_change};
 use super::items::{
     decode_affiliation, decode_item, decode_moderation, decode_nick_role, encode_affiliation, encode_item, encode_moderation,
@@ -66,7 +67,8 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             To::NotedModeration(encode_moderation(moderation, level))
         }
         Change::Moderate(moderation) => To::Moderation(encode_moderation(moderation, level)),
-        // No home decides this below level 6.
+        // No home decides this or the next one below level 6.
+        Change::Invite(change) => To::Invitations(encode_invitations(change, level)),
         Change::Reaffirm(items) => {
             To::Reaffirm(proto::Moderation { actor: None, items: items.iter().map(|item| encode_item(item, level)).collect() })
         }
@@ -152,6 +154,7 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         From::Private(private) => Change::Private(decode_private(private)?),
         From::Moderation(moderation) => Change::Moderate(decode_moderation(moderation, false)?),
         From::NotedModeration(moderation) => Change::Moderate(decode_moderation(moderation, true)?),
+        From::Invitations(change) => Change::Invite(decode_invitations(change)?),
         From::Reaffirm(moderation) => Change::Reaffirm(decode_moderation(moderation, false)?.items),
         From::Unmute(unmute) => Change::Unmute(change::Unmute {
             jid: BareJid::from_stored(&unmute.jid),

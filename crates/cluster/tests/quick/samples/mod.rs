@@ -248,7 +248,12 @@ pub fn changes_of_level_6() -> Vec<Change> {
         roles: Vec::new(),
         until: None,
     };
-    vec![Change::Reaffirm(vec![item])]
+    let invited = Invited { number: 3, inviter: bare("ann@h"), nick: nick("Ann"), invitee: bare("a@h"), until: Timestamp(9) };
+    let invite = |is_noted| {
+        let memberships = Some(Moderation { actor: None, items: vec![item.clone()], is_noted });
+        Change::Invite(Invitations { memberships, remembered: vec![invited.clone()], forgotten: vec![1, 2] })
+    };
+    vec![invite(true), invite(false), Change::Invite(Invitations::default()), Change::Reaffirm(vec![item])]
 }
 
 /// Changes of invite tokens.

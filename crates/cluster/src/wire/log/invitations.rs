@@ -1,0 +1,44 @@
+//! Remembered invitations, in entries and in the state of a room.
+
+use conclave_muc::change::{Invitations, Invited};
+use conclave_xmpp::{BareJid, Nick, Timestamp};
+
+use super::items::{decode_moderation, encode_moderation};
+use super::{Decoded, proto};
+
+pub(crate) fn encode_invited(invited: &Invited) -> proto::Invited {
+    proto::Invited {
+        number: invited.number,
+        inviter: invited.inviter.to_string(),
+        nick: invited.nick.to_string(),
+        invitee: invited.invitee.to_string(),
+        until_ms: invited.until.0,
+    }
+}
+
+pub(crate) fn decode_invited(invited: proto::Invited) -> Invited {
+    Invited {
+        number: invited.number,
+        inviter: BareJid::from_stored(&invited.inviter),
+        nick: Nick::from_stored(&invited.nick),
+        invitee: BareJid::from_stored(&invited.invitee),
+        until: Timestamp(invited.until_ms),
+    }
+}
+
+pub(super) fn encode_invitations(change: &Invitations, level: u32) -> proto::Invitations {
+    proto::Invitations {
+        memberships: change.memberships.as_ref().map(|memberships| encode_moderation(memberships, level)),
+        is_noted: change.memberships.as_ref().is_some_and(|memberships| memberships.is_noted),
+        remembered: change.remembered.iter().map(encode_invited).collect(),
+        forgotten: change.forgotten.clone(),
+    }
+}
+
+pub(super) fn decode_invitations(change: proto::Invitations) -> Decoded<Invitations> {
+    Ok(Invitations {
+        memberships: change.memberships.map(|memberships| decode_moderation(memberships, change.is_noted)).transpose()?,
+        remembered: change.remembered.into_iter().map(decode_invited).collect(),
+        forgotten: change.forgotten,
+    })
+}

@@ -1,0 +1,103 @@
+//! §7.8.2: the room remembers who invited whom. A decline names the inviter by a nick, which may have another bearer by then.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Timestamp};
+use rpds::RedBlackTreeMapSync;
+
+use crate::change::{Change, Entry, Invitations, Invited, Moderation};
+use crate::effect::Effect;
+use crate::features::audit;
+use crate::occupant::Occupant;
+use crate::request::Context;
+use crate::room::{Existing, Room};
+
+/// The feature level from which nodes can read [`Change::Invite`].
+const SINCE: u32 = 6;
+
+/// Invitations that a room remembers, at most: enough for a whole department. They are in memory on three nodes.
+const REMEMBERED_MAX: usize = 256;
+
+/// For how long a room remembers an invitation, in milliseconds: a week. Only people who are online get one, so most answer at once.
+const LASTS_MS: u64 = 7 * 24 * 3_600_000;
+
+/// The same invitation within this many milliseconds changes nothing: an hour. So a retry after a failover logs no second entry.
+const REPEAT_MS: u64 = 3_600_000;
+
+/// The invitations of a room by their numbers, and so the oldest first.
+pub type Remembered = RedBlackTreeMapSync<u64, Arc<Invited>>;
+
+/// The invitations that have not expired, the oldest first.
+pub(crate) fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &Invited> {
+    existing.invitations.values().map(Arc::as_ref).filter(move |invited| now < invited.until)
+}
+
+/// The change that has to be committed before the letters to `invitees` leave.
+pub(crate) fn decide(
+    existing: &Existing,
+    inviter: &Occupant,
+    invitees: BTreeSet<BareJid>,
+    memberships: Option<Moderation>,
+    context: &Context,
+) -> Option<Change> {
+    let until = context.now.plus(LASTS_MS);
+    let is_of_inviter = |invited: &Invited| invited.inviter == inviter.jid && invited.nick == inviter.nick;
+    let is_recent = |invited: &&Invited| is_of_inviter(invited) && until < invited.until.plus(REPEAT_MS);
+    let recent: BTreeSet<&BareJid> = valid(existing, context.now).filter(is_recent).map(|invited| &invited.invitee).collect();
+    let invitees: Vec<BareJid> = invitees.into_iter().filter(|invitee| !recent.contains(invitee)).collect();
+    if invitees.is_empty() || context.service.feature_level < SINCE {
+        return memberships.map(Change::Moderate);
+    }
+    let (replaced, kept): (Vec<&Invited>, Vec<&Invited>) =
+        valid(existing, context.now).partition(|invited| is_of_inviter(invited) && invitees.contains(&invited.invitee));
+    let first = existing.invitations.last().map_or(1, |(number, _)| number + 1);
+    let invited =
+        |(invitee, number)| Invited { number, inviter: inviter.jid.clone(), nick: inviter.nick.clone(), invitee, until };
+    let remembered: Vec<Invited> = invitees.into_iter().zip(first..).map(invited).collect();
+    let evicted = evicted(kept.into_iter().chain(&remembered).collect());
+    let forgotten = replaced.iter().map(|invited| invited.number).chain(evicted).collect();
+    Some(Change::Invite(Invitations { memberships, remembered, forgotten }))
+}
+
+/// The numbers of the invitations beyond the limit. The account with the most invitations loses its oldest, so nobody can push
+/// out those of an account that has fewer.
+fn evicted(all: Vec<&Invited>) -> Vec<u64> {
+    let mut counts: BTreeMap<&BareJid, usize> = BTreeMap::new();
+    // An invitation's rank is the number of those of its inviter that are at least as new.
+    let mut ranked = Vec::new();
+    for invited in all.into_iter().rev() {
+        let count = counts.entry(&invited.inviter).or_default();
+        *count += 1;
+        ranked.push((*count, invited.number));
+    }
+    // The sort is stable, so the newer of two with the same rank stays.
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().skip(REMEMBERED_MAX).map(|(_, number)| number).collect()
+}
+
+/// The change that forgets all invitations by and for a deleted account; `None` if there are none.
+pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
+    let concerned = existing.invitations.values().filter(|invited| invited.inviter == *account || invited.invitee == *account);
+    let forgotten: Vec<u64> = concerned.map(|invited| invited.number).collect();
+    (!forgotten.is_empty()).then(|| Change::Invite(Invitations { forgotten, ..Invitations::default() }))
+}
+
+pub(crate) fn apply(room: &mut Room, change: &Invitations, entry: &Entry) -> Vec<Effect> {
+    if let Some(existing) = room.existing.as_deref_mut() {
+        for invited in &change.remembered {
+            existing.invitations.insert_mut(invited.number, Arc::new(invited.clone()));
+        }
+        for number in &change.forgotten {
+            existing.invitations.remove_mut(number);
+        }
+    }
+    change.memberships.iter().flat_map(|memberships| audit::apply(room, memberships, entry)).collect()
+}
+
+/// Drops the invitations that have expired. They expire in the order of their numbers, because the times of entries never go back.
+pub(crate) fn expire(existing: &mut Existing, now: Timestamp) {
+    while let Some(number) = existing.invitations.first().filter(|(_, oldest)| oldest.until <= now).map(|(number, _)| *number) {
+        existing.invitations.remove_mut(&number);
+    }
+}
