@@ -463,7 +463,7 @@ impl Existing {
     /// configuration that it has.
     pub fn is_locked(&self, context: &Context) -> bool {
         if self.locked_until.is_some() {
-            return self.awaits_configuration(context.now);
+            return self.is_locked_at(context.now);
         }
         // A room created at feature level 1 does not store when it opens. The service's setting decides, but it may have changed
         // since the room was created. Only owners can enter a locked room, so any other occupant shows that the room has opened.
@@ -475,8 +475,14 @@ impl Existing {
 
     /// Whether the room is still locked: it was neither configured nor unlocked by its timeout. This ignores the service's
     /// setting, so a room created at feature level 1 waits until it is configured.
-    pub fn awaits_configuration(&self, now: Timestamp) -> bool {
+    pub fn is_locked_at(&self, now: Timestamp) -> bool {
         self.locked.is_some() && self.locked_until.is_none_or(|until| now < until)
+    }
+
+    /// Whether the room has to be configured, or else is destroyed when its creator leaves (§10.1.3). A room that is persistent
+    /// from the start stays.
+    pub fn awaits_configuration(&self, now: Timestamp) -> bool {
+        self.is_locked_at(now) && !self.config.persistent
     }
 
     /// All occupants whose affiliation comes from `jid`: those of this account or, if `jid` is a domain, those of its accounts

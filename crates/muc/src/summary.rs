@@ -1,6 +1,6 @@
 //! A summary of a room for the people who run the service, and its current seating for a new sender of effects.
 
-use conclave_xmpp::{BareJid, Nick};
+use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::effect::SeatChange;
@@ -36,11 +36,11 @@ impl Room {
     }
 
     /// The summary for the people who run the service. It shows no password.
-    pub fn summary(&self) -> Summary {
+    pub fn summary(&self, now: Timestamp) -> Summary {
         let Some(existing) = self.existing.as_deref() else { return Summary::default() };
         let config = &existing.config;
         let traits = [
-            ("locked", existing.locked.is_some()),
+            ("locked", existing.is_locked_at(now)),
             ("hidden", !config.public),
             ("members-only", config.members_only),
             ("moderated", config.moderated),

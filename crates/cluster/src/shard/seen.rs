@@ -19,11 +19,17 @@ impl Shard {
         self.directory.page(query)
     }
 
-    /// One room, or all rooms, as administrators see them.
+    /// One room, or all rooms, as administrators see them at the time of the newest entry.
     pub fn room_lines(&self, one: Option<&BareJid>) -> Vec<RoomLine> {
+        self.room_lines_at(one, self.time)
+    }
+
+    /// The same at the present time. A room opens by itself without an entry.
+    pub fn room_lines_at(&self, one: Option<&BareJid>, now: Timestamp) -> Vec<RoomLine> {
+        let line = |room| room_line(room, now.max(self.time));
         match one {
-            Some(jid) => self.rooms.get(jid).map(room_line).into_iter().collect(),
-            None => self.rooms.values().map(room_line).collect(),
+            Some(jid) => self.rooms.get(jid).map(line).into_iter().collect(),
+            None => self.rooms.values().map(line).collect(),
         }
     }
 
@@ -62,8 +68,8 @@ impl Shard {
     }
 }
 
-fn room_line(room: &Room) -> RoomLine {
-    let line = room.summary();
+fn room_line(room: &Room, now: Timestamp) -> RoomLine {
+    let line = room.summary(now);
     RoomLine {
         jid: room.jid().to_string(),
         occupants: room.occupant_count() as u64,

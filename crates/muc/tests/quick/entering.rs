@@ -48,7 +48,9 @@ fn a_lock_that_nobody_lifts_opens_by_itself() {
     stage.play(&join("owner", "Owner"));
     stage.now = Timestamp(stage.now.0 + 299_999);
     assert!(stage.play(&join("ann", "Ann")).contains("item-not-found"));
+    assert_eq!(stage.room.summary(stage.now).traits, ["locked", "hidden"]);
     stage.now = Timestamp(stage.now.0 + 2);
+    assert_eq!(stage.room.summary(stage.now).traits, ["hidden"]);
     assert!(stage.play(&join("ann", "Ann")).contains("code='110'"));
 }
 

@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use crate::running::Running;
+use crate::dev_process::within;
+use crate::running::{LIMIT, Running};
 use expect_test::expect;
 
 /// Runs the words as typed after `conclave`, at one of the nodes. Returns whether the command succeeded, its output, and what it said
@@ -195,4 +196,15 @@ fn text_that_xml_does_not_allow_reaches_no_client() {
     let (done, _, error) = typed(&server, 1, "room kick pit Ada --reason a\u{1}b");
     assert!(!done && error.contains("a character that XML does not allow"), "{error}");
     owner.say("pit", "still here");
+}
+
+/// Nothing happens in the room meanwhile, so no entry tells its shard the time.
+#[test]
+fn a_room_that_has_opened_by_itself_is_not_shown_as_locked() {
+    let server = Running::start_with(&[("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "1")]);
+    let mut owner = server.bind("user", "spade");
+    owner.enter("shed", "Ada");
+    for words in ["room show shed", "room list"] {
+        within(LIMIT, "the room is shown as open", || typed(&server, 1, words).1.contains("temporary, hidden").then_some(()));
+    }
 }
