@@ -35,6 +35,8 @@ x-settings: &settings
   CONCLAVE_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
   CONCLAVE_CERTIFICATE: /tls/fullchain.pem
   CONCLAVE_KEY: /tls/key.pem
+  # New rooms stay when their last occupant leaves.
+  CONCLAVE_ROOM_DEFAULTS: persistentroom=1
 
 services:
   node1:

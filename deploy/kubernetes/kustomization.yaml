@@ -19,3 +19,5 @@ configMapGenerator:
   - name: conclave
     literals:
       - CONCLAVE_DOMAIN=example.org
+      # New rooms stay when their last occupant leaves.
+      - CONCLAVE_ROOM_DEFAULTS=persistentroom=1

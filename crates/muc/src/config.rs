@@ -1,5 +1,7 @@
 //! A room's configuration (§10.2, §16.5.3), and the fields of its form in form order.
 
+mod defaults;
+
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::features::{
@@ -8,6 +10,7 @@ use crate::features::{
 };
 use crate::request::Service;
 use crate::role::Role;
+pub use defaults::RoomDefaults;
 
 /// Everything that an owner can choose.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -224,12 +227,6 @@ pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataF
 }
 
 impl RoomConfig {
-    /// The configuration of a new room.
-    pub(crate) fn at_creation(service: &Service) -> RoomConfig {
-        let kept = HISTORY_DEFAULT.min(service.history_max);
-        RoomConfig { history_length: kept, default_history: kept, ..RoomConfig::default() }
-    }
-
     /// Whether everybody may enter, without a password.
     pub(crate) fn is_open_to_all(&self) -> bool {
         !self.members_only && self.secret.is_none()

@@ -50,7 +50,7 @@ pub mod voice_pace;
 pub use affiliation::{Affiliate, Affiliation};
 pub use change::{Actor, Change, Entry, Origin};
 pub use clock::{ClockTime, End};
-pub use config::RoomConfig;
+pub use config::{RoomConfig, RoomDefaults};
 pub use directory::Directory;
 pub use effect::{Audience, Effect, SeatChange, View, What};
 pub use features::audit::{Given, Moderated};

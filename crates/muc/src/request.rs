@@ -4,6 +4,7 @@ use conclave_xmpp::{Attachment, Condition, Element, Session, Stanza, Timestamp};
 
 use crate::archive::Revision;
 use crate::clock::ClockTime;
+use crate::config::RoomDefaults;
 use crate::refusal::Refusal;
 
 /// One request of a session to a room.
@@ -84,8 +85,11 @@ pub struct Service {
     pub groupchat_bytes_max: usize,
     /// Messages that a room accepts in a second; 0 means any number.
     pub room_messages_per_second: u32,
-    /// Milliseconds after which a room opens with the configuration that it has, if its creator has not configured it.
+    /// Milliseconds after which a room opens with the configuration that it has, if its creator has not configured it. With 0,
+    /// it is open at once.
     pub lock_milliseconds: u64,
+    /// The configuration that new rooms start with.
+    pub room_defaults: RoomDefaults,
     /// The secret that the keys of occupant ids are made with.
     pub secret: [u8; 32],
     /// The feature level of the cluster: all nodes can read everything up to this level.
@@ -111,6 +115,7 @@ impl Default for Service {
             groupchat_bytes_max: usize::MAX,
             room_messages_per_second: 0,
             lock_milliseconds: 0,
+            room_defaults: RoomDefaults::default(),
             secret: [0; 32],
             feature_level: u32::MAX,
             contacts: Default::default(),

@@ -263,6 +263,7 @@ impl Room {
             self.grave = None;
             existing.archive = existing.archive.or(kept);
             if !is_talk {
+                create::list_if_open(existing, entry.time);
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
             existing.note_archive(entry);

@@ -69,6 +69,7 @@ impl HomeTerms {
             groupchat_bytes_max: limits.groupchat_bytes_max,
             room_messages_per_second: limits.room_messages_per_second,
             lock_milliseconds: u64::from(limits.room_lock_seconds_max) * 1000,
+            room_defaults: terms.room_defaults,
             secret,
             feature_level,
             contacts,

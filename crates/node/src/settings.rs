@@ -26,6 +26,7 @@ use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use conclave_muc::RoomDefaults;
 use conclave_xmpp::{BareJid, Contacts};
 
 use crate::logging::LogFormat;
@@ -36,7 +37,7 @@ pub use environment::variable_of;
 pub use flags::SettingFlags;
 pub use limits::Limits;
 pub use network::Network;
-pub use service_terms::{ServiceTerms, check as check_service_setting, service_keys};
+pub use service_terms::{ServiceTerms, check as check_service_setting, check_in_cluster, service_keys};
 
 /// The default data directory of a node.
 pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";
@@ -110,6 +111,8 @@ pub struct Settings {
     pub persistent_rooms: WhoMay,
     /// Who may put a room into the public list.
     pub public_rooms: WhoMay,
+    /// The configuration that new rooms start with.
+    pub room_defaults: RoomDefaults,
     /// Rounds of PBKDF2 that a new password gets (RFC 7677 §4).
     pub password_iterations: u32,
     /// What is logged: a level, or levels by target; see [`crate::logging`].

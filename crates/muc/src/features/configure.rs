@@ -8,7 +8,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Configuration, Destruction, Entry, Moderation};
 use crate::config::{ConfigField, PresenceBroadcast, RoomConfig, fully_named, show_boolean, text_of};
 use crate::effect::{Audience, Effect, SeatChange, What};
-use crate::features::{admin, audit, destroy, history, members_only, presence, rank_lists, role_change};
+use crate::features::{admin, audit, destroy, grave, history, members_only, presence, rank_lists, role_change};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request, Service};
 use crate::role::Role;
@@ -185,11 +185,14 @@ fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nic
 }
 
 /// §10.1.3: if an owner cancels the first configuration of a new room, the room is destroyed. If an admin of the service cancels
-/// it without being an owner, the room stays.
+/// it without being an owner, the room stays. So does a room that is open: others may be in it.
 fn cancelled(existing: &Existing, iq: &Iq, request: &Request, context: &Context) -> Outcome {
     let is_its_own = existing.affiliation(&request.session.jid.to_bare()) == Affiliation::Owner;
     if is_its_own && existing.is_locked(context) {
-        Outcome::Log(Change::Destroy(Destruction::default()))
+        // The room may have got a kept archive, which only a grave keeps for the next one.
+        let keeps_archive = existing.config.keeps_archive && existing.archive.is_some();
+        let grave_until = grave::until(existing, context).filter(|_| keeps_archive);
+        Outcome::Log(Change::Destroy(Destruction { grave_until, ..Destruction::default() }))
     } else {
         answer(request, iq.result(None))
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Nick, Presence, keyed_hash, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, Element, ErrorKind, Nick, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Change, Creation, Entry, Join, Moderation, WholeRoom};
@@ -18,7 +18,8 @@ use crate::room::{Existing, Outcome, Room};
 
 pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, context: &Context) -> Result<Join, Refusal> {
     let service = &context.service;
-    if service.creation_restricted && !service.admins.contains(&seat.session.jid.to_bare()) {
+    let creator = seat.session.jid.to_bare();
+    if service.creation_restricted && !service.admins.contains(&creator) {
         return Err(Refusal::not_allowed("§10.1.1: only service admins may create rooms").by(By::Service));
     }
     check_not_full(context)?;
@@ -29,8 +30,10 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
             Refusal::too_much(format!("a password may have at most {} characters", password::SECRET_CHARS_MAX)).by(By::Service)
         );
     }
-    let lang = stanza.head.lang.as_deref().unwrap_or_default().to_owned();
-    let config = RoomConfig { secret, lang, ..first_config(room, context) };
+    let mut config = RoomConfig { secret, ..first_config(room, &creator, context) };
+    if config.lang.is_empty() {
+        config.lang = stanza.head.lang.as_deref().unwrap_or_default().to_owned();
+    }
     let occupant_key = occupant_key(room, context);
     let locked_until = Some(context.now.plus(service.lock_milliseconds));
     let nick = asked.as_read();
@@ -38,12 +41,18 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     Ok(join::creation((nick, renamed), seat, Creation { config, occupant_key, locked_until, notes_time: true }))
 }
 
-/// A room that gets a kept archive must neither show it to everybody, nor wipe it when its creator leaves.
-fn first_config(room: &Room, context: &Context) -> RoomConfig {
-    let usual = RoomConfig::at_creation(&context.service);
+/// A room that gets a kept archive must neither show it to everybody, nor wipe it when its creator leaves. It ignores the
+/// defaults of the service, which could hide the archive or show its real JIDs.
+fn first_config(room: &Room, creator: &BareJid, context: &Context) -> RoomConfig {
+    let service = &context.service;
     match room.kept_archive(context.now) {
-        Some(_) => RoomConfig { persistent: true, members_only: true, keeps_archive: true, ..usual },
-        None => usual,
+        Some(_) => RoomConfig {
+            persistent: true,
+            members_only: true,
+            keeps_archive: true,
+            ..RoomConfig::default().within_limits(service)
+        },
+        None => RoomConfig::at_creation(service, creator),
     }
 }
 
@@ -71,7 +80,8 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &Request, cont
     let service = &context.service;
     let form = asked.child("x", ns::DATA).ok_or_else(|| Refusal::bad_request("the form is missing"))?;
     let form = fully_named(DataForm::submitted(form, ns::MUC_ROOMCONFIG)?, service)?;
-    let config = RoomConfig { persistent: true, ..first_config(room, context) }.with(&form, service)?;
+    let config =
+        RoomConfig { persistent: true, ..first_config(room, &request.session.jid.to_bare(), context) }.with(&form, service)?;
     if !config.persistent {
         return Err(Refusal::not_acceptable("a room that is created without occupants must be persistent"));
     }
@@ -136,4 +146,12 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
     };
     existing.set_affiliate(&seat.session.jid.to_bare(), owner);
     existing
+}
+
+/// The list of rooms has no clock, and leaves out a room until its lock is gone from the state. Only the defaults of feature level 6
+/// make a room public while it is locked, so entries of earlier levels are not affected.
+pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
+    if existing.config.public && !existing.is_locked_at(now) {
+        existing.locked = None;
+    }
 }

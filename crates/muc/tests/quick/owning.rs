@@ -1,5 +1,7 @@
 //! Requests of owners (§10): configuring a room, choosing whose presence it shows, and destroying it.
 
+mod defaults;
+
 use crate::stage::{Stage, admin, check, configure, join};
 use conclave_muc::{RoomConfig, Service};
 use conclave_xmpp::{DataForm, Field, FormKind, Timestamp};

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
+use conclave_muc::RoomDefaults;
 use conclave_xmpp::sasl::ITERATIONS_DEFAULT;
 use conclave_xmpp::{BareJid, Contacts};
 
@@ -54,6 +55,7 @@ pub(super) struct Draft {
     pub web_chat: String,
     pub persistent_rooms: WhoMay,
     pub public_rooms: WhoMay,
+    pub room_defaults: RoomDefaults,
     pub password_iterations: u32,
     pub log: String,
     pub log_format: LogFormat,
@@ -97,6 +99,7 @@ impl Default for Draft {
             web_chat: String::new(),
             persistent_rooms: WhoMay::default(),
             public_rooms: WhoMay::default(),
+            room_defaults: RoomDefaults::default(),
             password_iterations: ITERATIONS_DEFAULT,
             log: "info".to_owned(),
             log_format: LogFormat::default(),
@@ -178,6 +181,7 @@ impl Draft {
             web_chat: self.web_chat,
             persistent_rooms: self.persistent_rooms,
             public_rooms: self.public_rooms,
+            room_defaults: self.room_defaults,
             password_iterations: self.password_iterations,
             log: self.log,
             log_format: self.log_format,

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use conclave_muc::{RoomDefaults, Service};
 use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN};
 use conclave_xmpp::{BareJid, Contacts};
 
@@ -387,6 +388,20 @@ pub(super) const KEYS: &[Key] = &[
             },
         },
         "Who may list their own rooms in the public room list: anyone or admins [default: anyone]",
+    ),
+    key(
+        "room_defaults",
+        Takes::List {
+            what: "a list of OPTION=VALUE entries as in `conclave room set`, such as \"persistentroom=1\"",
+            set: |draft, list| {
+                // The limits of the service may change, so a room applies them when it is created.
+                draft.room_defaults = RoomDefaults::parse(list, &Service::default()).map_err(|why| why.to_string())?;
+                Ok(())
+            },
+        },
+        "The options that new rooms start with. Their owners can change them, and existing rooms are not affected. \
+         `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and \
+         semi-anonymous]",
     ),
     key(
         "password_iterations",

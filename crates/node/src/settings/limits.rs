@@ -103,5 +103,5 @@ limits! {
     /// instead.
     resume_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no resumption";
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
-    room_lock_seconds_max: u32 = 300, 1..=86_400, "seconds", for_all;
+    room_lock_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no lock", for_all;
 }

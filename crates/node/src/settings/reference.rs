@@ -24,7 +24,7 @@ const TOPICS: &[(&str, &str)] = &[
     ("Failover and replication", "node_silent_ms elect_on_death detach_grace_ms log_entries_kept"),
     ("Admins and permissions", "admins admins_in_rooms room_creation persistent_rooms public_rooms"),
     ("Service information", "contacts web_chat"),
-    ("Rooms and archives", "rooms_max occupants_per_room_max room_lock_seconds_max history_max archive_days"),
+    ("Rooms and archives", "room_defaults rooms_max occupants_per_room_max room_lock_seconds_max history_max archive_days"),
     ("Connections and sessions", "connections_max connections_per_address_max sessions_per_account_max rooms_per_session_max"),
     ("Timeouts", "unauthenticated_seconds_max ping_after_seconds ping_answer_seconds_max resume_seconds_max"),
     ("Stanza sizes", "stanza_bytes_max groupchat_bytes_max unauthenticated_bytes_max depth_max attributes_max"),

@@ -2,6 +2,7 @@
 //! when the cluster is created.
 
 use conclave_cluster::meta::ServiceSettings;
+use conclave_muc::{RoomDefaults, Service};
 use conclave_xmpp::{BareJid, Contacts};
 
 use super::draft::Draft;
@@ -11,7 +12,7 @@ use super::value::Value;
 use super::{AdminsInRooms, Limits, Settings, WhoMay};
 
 /// Keys of the service that are not limits, in the order in which people should read them.
-const KEYS: [&str; 11] = [
+const KEYS: [&str; 12] = [
     "domain",
     "service_domain",
     "detach_grace_ms",
@@ -23,6 +24,7 @@ const KEYS: [&str; 11] = [
     "web_chat",
     "persistent_rooms",
     "public_rooms",
+    "room_defaults",
 ];
 
 /// All keys of the service, in the order in which people should read them.
@@ -46,6 +48,7 @@ pub struct ServiceTerms {
     pub web_chat: String,
     pub persistent_rooms: WhoMay,
     pub public_rooms: WhoMay,
+    pub room_defaults: RoomDefaults,
     pub limits: Limits,
 }
 
@@ -63,6 +66,7 @@ impl Settings {
             web_chat: self.web_chat.clone(),
             persistent_rooms: self.persistent_rooms,
             public_rooms: self.public_rooms,
+            room_defaults: self.room_defaults.clone(),
             limits: self.limits.clone(),
         };
         let mut texts = terms.texts();
@@ -108,6 +112,7 @@ impl ServiceTerms {
             web_chat: draft.web_chat,
             persistent_rooms: draft.persistent_rooms,
             public_rooms: draft.public_rooms,
+            room_defaults: draft.room_defaults,
             limits: draft.limits,
         }
     }
@@ -136,6 +141,7 @@ impl ServiceTerms {
             ("web_chat", self.web_chat.clone()),
             ("persistent_rooms", who(self.persistent_rooms)),
             ("public_rooms", who(self.public_rooms)),
+            ("room_defaults", self.room_defaults.words().join(" ")),
         ];
         let limits = SERVICE_LIMITS.iter().map(|(name, text)| (*name, text(&self.limits)));
         texts.into_iter().chain(limits).map(|(key, text)| (key.to_owned(), text)).collect()
@@ -164,6 +170,24 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
     };
     let text = domain.map(|domain| domain.to_string()).or_else(|| ServiceTerms::of(draft).texts().remove(name));
     text.ok_or_else(|| format!("`{name}` cannot be stored in the cluster"))
+}
+
+/// Checks a value that [`check`] has returned against the cluster that is to keep it: its settings and its feature level.
+pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
+    let is_new = (name == "room_defaults" && !text.is_empty()) || (name, text) == ("room_lock_seconds_max", "0");
+    if is_new && feature_level < RoomDefaults::SINCE_LEVEL {
+        return Err(format!(
+            "`{name}` cannot be {text:?} at the cluster's feature level; `conclave cluster upgrade` raises it once all nodes run \
+             this version"
+        ));
+    }
+    if name != "room_defaults" {
+        return Ok(());
+    }
+    let Limits { occupants_per_room_max, history_max, archive_days, .. } = ServiceTerms::read(service, service).0.limits;
+    let limited = Service { occupants_max: occupants_per_room_max, history_max, archive_days, ..Service::default() };
+    let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
+    RoomDefaults::parse(&words, &limited).map(drop).map_err(|why| format!("`{name}` exceeds a limit of the service: {why}"))
 }
 
 fn find(name: &str) -> Option<&'static Key> {

@@ -158,7 +158,7 @@ fn an_unknown_key_is_named_with_its_place_and_what_there_is() {
         &format!("{MINIMAL}[tls]\nkey = \"x\"\n"),
         expect![[r#"
             the settings cannot be used
-              conclave.toml:4:2: unknown key `tls`; valid keys: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, password_iterations, log, log_format, and the table [limits]"#]],
+              conclave.toml:4:2: unknown key `tls`; valid keys: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, room_defaults, password_iterations, log, log_format, and the table [limits]"#]],
     );
 }
 
@@ -427,6 +427,9 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
         ("web_chat", "https://h/"),
         ("web_chat", "chat.h/{room}"),
         ("web_chat", ""),
+        ("room_defaults", "muc#roomconfig_persistentroom=1  getmemberlist="),
+        ("room_defaults", "whois=all"),
+        ("room_lock_seconds_max", "0"),
         ("rooms_max", "007"),
         ("rooms_max", "0"),
         ("rooms_max", "ten"),
@@ -451,14 +454,35 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
         `web_chat` cannot be "https://h/"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}"
         `web_chat` cannot be "chat.h/{room}"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}"
         web_chat = ""
+        room_defaults = "persistentroom=1 getmemberlist="
+        `room_defaults` cannot be ["whois=all"] (muc#roomconfig_whois must be one of: moderators, anyone); it takes a list of OPTION=VALUE entries as in `conclave room set`, such as "persistentroom=1"
+        room_lock_seconds_max = "0"
         rooms_max = "7"
         `rooms_max` cannot be "0"; it takes a number from 1 to 10000000 (rooms)
         `rooms_max` cannot be "ten"; it takes a number from 1 to 10000000 (rooms)
         `detach_grace_ms` cannot be ""; it takes a number from 0 to 3600000 (milliseconds)
         domain = "example.org"
         `log` is a per-node setting: change it in the node's settings file and restart the node
-        unknown setting `limits.rooms_max`; the service settings are domain, service_domain, detach_grace_ms, node_silent_ms, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, groupchat_bytes_max, sessions_per_account_max, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, room_lock_seconds_max
+        unknown setting `limits.rooms_max`; the service settings are domain, service_domain, detach_grace_ms, node_silent_ms, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, room_defaults, groupchat_bytes_max, sessions_per_account_max, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, room_lock_seconds_max
     "#]].assert_eq(&all);
+}
+
+#[test]
+fn settings_for_new_rooms_must_fit_the_cluster_s_level_and_limits() {
+    let service = load(MINIMAL, &[], &[]).settings().of_the_service();
+    for (key, new, old) in [("room_defaults", "historylength=100", ""), ("room_lock_seconds_max", "0", "1")] {
+        assert!(check_in_cluster(key, new, &service, 5).unwrap_err().contains("conclave cluster upgrade"));
+        assert_eq!((check_in_cluster(key, old, &service, 5), check_in_cluster(key, new, &service, 6)), (Ok(()), Ok(())));
+    }
+    let refusal = check_in_cluster("room_defaults", "historylength=101", &service, 6).unwrap_err();
+    assert!(refusal.ends_with("historylength must be an integer from 0 to 100"), "{refusal}");
+}
+
+#[test]
+fn the_example_of_the_package_makes_rooms_persistent() {
+    let example =
+        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/debian/conclave.toml")).unwrap();
+    assert_eq!(load(&example, &[], &[]).settings().room_defaults.words(), ["persistentroom=1"]);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use conclave_cluster::meta::{MetaDone, MetaRequest, ServiceSettings};
 use conclave_node::Node;
-use conclave_node::settings::{check_service_setting, service_keys};
+use conclave_node::settings::{check_in_cluster, check_service_setting, service_keys};
 
 use super::listener::later;
 use super::{Answer, Ask, Reason, SettingLine};
@@ -11,7 +11,9 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
     let Ask::Set { key, value } = ask else {
         return Answer::Settings { settings: lines(node.cluster.meta().borrow().service().clone()) };
     };
-    match check_service_setting(&key, &value) {
+    let meta = node.cluster.meta().borrow().clone();
+    let fits = |to: String| check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map(|()| to);
+    match check_service_setting(&key, &value).and_then(fits) {
         Ok(to) => later(Box::pin(set(node, key, to.clone())), |from| Answer::Set { from, to }).await,
         Err(text) => Answer::Refused { reason: Reason::Invalid, text },
     }

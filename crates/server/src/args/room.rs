@@ -29,7 +29,7 @@ pub enum RoomCommand {
     Create {
         /// garden or garden@conference.example.org
         room: String,
-        /// Options as in `conclave room set`; omitted options take their defaults, and the room is persistent by default
+        /// Options as in `conclave room set`; omitted options follow the setting `room_defaults`, but the room is always persistent
         #[arg(value_name = "OPTION=VALUE", value_parser = pair)]
         options: Vec<(String, String)>,
         /// The first owner; without one, only service admins can manage the room

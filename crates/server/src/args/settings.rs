@@ -22,7 +22,7 @@ pub enum SettingsCommand {
     Set {
         /// The name of the setting
         key: String,
-        /// The new value. `admins` takes a space-separated list of accounts; "" clears it
+        /// The new value. Lists, such as `admins` and `room_defaults`, are separated by spaces; "" clears a list
         #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
         values: Vec<String>,
     },

@@ -10,7 +10,8 @@ use expect_test::expect;
 /// on standard error.
 fn typed(server: &Running, node: usize, words: &str) -> (bool, String, String) {
     let (command, rest) = words.split_once(' ').unwrap();
-    let words = rest.split(' ').map(|word| word.replace('_', " "));
+    // The names of settings have underscores of their own.
+    let words = rest.split(' ').map(|word| if command == "settings" { word.to_owned() } else { word.replace('_', " ") });
     let output = Command::new(env!("CARGO_BIN_EXE_conclave"))
         .args([command, "--dir"])
         .arg(server.dir().join(format!("node{node}")))
@@ -207,4 +208,30 @@ fn a_room_that_has_opened_by_itself_is_not_shown_as_locked() {
     for words in ["room show shed", "room list"] {
         within(LIMIT, "the room is shown as open", || typed(&server, 1, words).1.contains("temporary, hidden").then_some(()));
     }
+}
+
+#[test]
+fn a_client_that_sends_no_form_gets_the_room_that_the_operator_chose() {
+    let server = Running::start_with(&[("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0")]);
+    let (done, _, error) = typed(&server, 1, "settings set room_defaults maxusers=1001");
+    assert!(!done && error.contains("maxusers must be an integer from 0 to 1000"), "{error}");
+    assert!(typed(&server, 1, "settings set room_defaults persistentroom=1 publicroom=1").0);
+    // The homes learn of the setting a moment after the cluster has committed it.
+    let mut probes = (0..).map(|number| format!("probe{number}"));
+    within(LIMIT, "the defaults are in force", || {
+        let probe = probes.next()?;
+        typed(&server, 1, &format!("room create {probe}"));
+        typed(&server, 1, &format!("room show {probe}")).1.contains("persistent\n").then_some(())
+    });
+    let (mut owner, mut guest) = (server.bind("user", "spade"), server.bind("user2", "rake"));
+    owner.enter("shed", "Ada");
+    guest.enter("shed", "Bob");
+    guest.send("<iq type='get' id='l' to='conference.localhost'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>");
+    guest.until("jid='shed@conference.localhost'");
+    for client in [&mut guest, &mut owner] {
+        client.send("<presence type='unavailable'/>");
+    }
+    within(LIMIT, "the room is empty", || {
+        typed(&server, 1, "room show shed").1.contains("0 occupants; persistent\n").then_some(())
+    });
 }

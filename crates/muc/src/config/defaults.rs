@@ -1,0 +1,81 @@
+//! The configuration that the operator has chosen for new rooms. Some clients never send the form, so their rooms keep it.
+
+use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
+
+use super::{RoomConfig, fully_named, short_name};
+use crate::request::Service;
+
+/// The fields that can have no default, each with the reason.
+const WITHOUT_DEFAULT: [(&[&str], &str); 2] = [
+    (&["roomname", "roomdesc", "contactjid"], "it describes a single room"),
+    (&["roomsecret", "passwordprotectedroom"], "a creator would not know the password of its own room"),
+];
+
+/// The options of new rooms that differ from the built-in ones.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct RoomDefaults {
+    /// Each as `OPTION=VALUE`, with the short name.
+    words: Vec<String>,
+    config: RoomConfig,
+}
+
+impl RoomDefaults {
+    /// The feature level from which the defaults apply. Below it, a room would depend on the version of its home.
+    pub const SINCE_LEVEL: u32 = 6;
+
+    /// Reads words of the form `OPTION=VALUE`, and checks them as a room of this service checks its form. An option that is given
+    /// several times has several values.
+    pub fn parse(words: &[String], service: &Service) -> Result<RoomDefaults, FormError> {
+        let pairs = words.iter().map(String::as_str).map(pair).collect::<Result<Vec<_>, _>>()?;
+        let mut form = DataForm::new(FormKind::Submit, ns::MUC_ROOMCONFIG);
+        for (name, value) in &pairs {
+            match form.fields.iter_mut().find(|field| field.var == *name) {
+                Some(field) => field.values.push((*value).to_owned()),
+                None => form.fields.push(Field::new(FieldKind::TextMulti, name, value)),
+            }
+        }
+        let config = RoomConfig::default().with(&fully_named(form, service)?, service)?;
+        Ok(RoomDefaults { words: pairs.iter().map(|(name, value)| format!("{name}={value}")).collect(), config })
+    }
+
+    /// The words that [`RoomDefaults::parse`] reads. None has a space.
+    pub fn words(&self) -> &[String] {
+        &self.words
+    }
+}
+
+fn pair(word: &str) -> Result<(&str, &str), FormError> {
+    let (name, value) = word.split_once('=').ok_or_else(|| FormError::new(word, "is not of the form OPTION=VALUE"))?;
+    let name = short_name(name);
+    if let Some((_, why)) = WITHOUT_DEFAULT.iter().find(|(names, _)| names.contains(&name)) {
+        return Err(FormError::forbidden(name, format!("can have no default: {why}")));
+    }
+    if !value.chars().all(|char| char.is_ascii_graphic()) {
+        return Err(FormError::new(name, "must have a value of ASCII characters without spaces"));
+    }
+    Ok((name, value))
+}
+
+impl RoomConfig {
+    /// The configuration of a new room. The defaults give its creator nothing that the service would refuse in the form.
+    pub(crate) fn at_creation(service: &Service, creator: &BareJid) -> RoomConfig {
+        let applies = service.feature_level >= RoomDefaults::SINCE_LEVEL;
+        let mut config = if applies { service.room_defaults.config.clone() } else { RoomConfig::default() };
+        let is_admin = service.admins.contains(creator);
+        config.persistent &= is_admin || !service.persistence_restricted;
+        config.public &= is_admin || !service.publicity_restricted;
+        config.within_limits(service)
+    }
+
+    /// The service may have lowered a limit since the defaults were set.
+    pub(crate) fn within_limits(self, service: &Service) -> RoomConfig {
+        let days_max = if service.archive_days == 0 { u32::MAX } else { service.archive_days };
+        RoomConfig {
+            history_length: self.history_length.min(service.history_max),
+            default_history: self.default_history.min(service.history_max),
+            max_users: self.max_users.min(service.occupants_max),
+            archive_days: self.archive_days.min(days_max),
+            ..self
+        }
+    }
+}
