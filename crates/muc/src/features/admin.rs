@@ -142,7 +142,7 @@ fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Op
     for (element, end) in items {
         let Some(existing) = folded.existing.as_deref() else { break };
         match decide_item(existing, asker, element, *end) {
-            Ok(item) if affiliation_change::changes_nothing(existing, &item) => repeated.push(item),
+            Ok(item) if affiliation_change::is_no_news(existing, &item) => repeated.push(item),
             Ok(item) => {
                 let alone = Moderation { items: vec![item.clone()], actor: moderation.actor.clone(), is_noted: false };
                 apply(&mut folded, &alone);

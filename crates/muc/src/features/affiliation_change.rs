@@ -34,14 +34,16 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     Ok(with_consequences(existing, asker.service, jid, affiliation, nick, reason))
 }
 
-/// Whether an item leaves the affiliation and all occupants as they are. Some clients set `none` before each invitation, and an
-/// announcement of that would tell of a membership that nobody has lost.
-pub(crate) fn changes_nothing(existing: &Existing, item: &Item) -> bool {
+/// Whether an item leaves the affiliation as it is, and nobody needs to hear of it. Some clients set `none` before each invitation,
+/// and an announcement of that would tell of a membership that nobody has lost. If an occupant is given an affiliation that it has,
+/// its presence is sent again, as on other servers: clients wait for it.
+pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return false };
     let after = Affiliate { affiliation: *affiliation, nick: nick.clone(), reason: reason.clone(), until: *until };
     let is_stored = existing.affiliates.get(jid).map_or(*affiliation == Affiliation::None, |before| **before == after);
     let has_role = |(nick, role): &(Nick, Role)| existing.occupants.get(nick).is_some_and(|occupant| occupant.role == *role);
-    is_stored && evicted.is_none() && roles.iter().all(has_role)
+    let shows_nobody = roles.is_empty() || (*affiliation == Affiliation::None && roles.iter().all(has_role));
+    is_stored && evicted.is_none() && shows_nobody
 }
 
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {

@@ -255,8 +255,9 @@ fn members_only_removes_strangers_and_lost_members() {
     );
     check(
         &mut stage,
-        &admin("owner", "<item jid='ann@h' affiliation='none'/>"),
+        &admin("owner", "<item jid='ann@h' affiliation='member'/><item jid='ann@h' affiliation='none'/>"),
         &expect![[r#"
+        owner < <message from='r@c'><x #='user'><item jid='ann@h' affiliation='member'/></x></message>
         owner < <message from='r@c'><x #='user'><status code='321'/><item jid='ann@h' affiliation='none'/></x></message>
         owner < <iq from='r@c' id='a' type='result'/>
     "#]],
@@ -417,13 +418,12 @@ fn an_affiliation_that_stays_as_it_is_is_not_announced() {
     stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
     let given = "<item jid='ann@h' affiliation='member'/><item jid='mel@h' affiliation='admin' nick='Mel'/>\
                  <item jid='bad@h' affiliation='outcast'><reason>spam</reason></item><item jid='far' affiliation='outcast'/>";
-    stage.play(&(admin("owner", given) + &join("ann", "Ann")));
+    stage.play(&admin("owner", given));
     let repeated = [
         given,
         "<item jid='gus@h' affiliation='none'><reason>welcome</reason></item>",
         "<item jid='gus@far' affiliation='none'/>",
         "<item jid='bad@h' affiliation='outcast'/>",
-        "<item nick='Owner' affiliation='owner'/>",
     ];
     for items in repeated {
         assert_eq!(stage.play(&admin("owner", items)), "owner < <iq from='r@c' id='a' type='result'/>\n", "{items}");
@@ -439,4 +439,6 @@ fn an_affiliation_that_stays_as_it_is_is_not_announced() {
         assert_eq!(stage.play(&admin("owner", items)).matches("<item ").count(), 1, "{items}");
     }
     assert!(stage.play(&admin("ann", repeated[1])).contains("<forbidden/>"), "the rules still judge it");
+    stage.play(&(configure(&[("muc#roomconfig_membersonly", "0")]) + &join("eve", "Eve")));
+    assert!(!stage.play(&admin("owner", "<item nick='Eve' affiliation='none'/>")).contains("<presence"));
 }
