@@ -278,7 +278,7 @@ impl Home {
             Ask::Unreadable => self.tell(asking, Verdict::Unreadable, out),
             Ask::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
             Ask::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
-            Ask::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines(one.as_ref())), out),
+            Ask::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out),
             Ask::Search(search) => self.tell(asking, Verdict::Found(shard.found(search, context.now)), out),
             Ask::Sessions(which) => self.tell(asking, Verdict::Sessions(shard.bound(which)), out),
             Ask::EndSessions(sessions) => self.end_sessions(shard, sessions, asking, out),

@@ -40,7 +40,6 @@ fn entries_survive_their_encoding() {
     };
 
     for change in changes().into_iter().chain(changes_of_level_3()).chain(changes_of_level_4()).chain(changes_of_level_6()) {
-
         for origin in [None, Some(origin(None)), Some(origin(Some("id")))] {
             let entry = entry(ShardChange::Room { room: bare("r@c"), origin, change: change.clone() });
             assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)).as_ref(), Ok(&entry));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, Timestamp, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
@@ -32,7 +32,7 @@ pub(crate) fn decide(
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     let reason = decline.child("reason", ns::MUC_USER).map(Element::text);
     admin::check_reason(reason.as_deref().unwrap_or_default())?;
-    let inviters = inviters(room, existing, &decliner, &to, context.now);
+    let inviters = inviters(room, existing, &decliner, &to, context);
     // The audience names sessions, because a nick may change its bearer before the decline leaves.
     let present = existing.occupants.values().filter(|occupant| inviters.contains(&occupant.jid));
     let sessions: Vec<_> = present.flat_map(|occupant| &occupant.seats).map(|seat| seat.session.clone()).collect();
@@ -65,11 +65,15 @@ fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -
 
 /// The accounts that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real
 /// JID in others. A nick stands only for those who invited the decliner under it, whoever bears it now.
-fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, now: Timestamp) -> BTreeSet<BareJid> {
-    let mut invitations = invited::valid(existing, now).filter(|invited| invited.invitee == *decliner);
+fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
+    let mut invitations = invited::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
     let account = to.to_bare();
     if account == *room.jid() {
         let nick = Nick::of(to).and_then(Result::ok);
+        if context.service.feature_level < invited::SINCE {
+            // The room remembers no invitation, and the nick's bearer is nearly always the inviter.
+            return nick.and_then(|nick| existing.occupants.get(&nick)).map(|bearer| bearer.jid.clone()).into_iter().collect();
+        }
         return invitations
             .filter(|invited| nick.as_ref() == Some(&invited.nick))
             .map(|invited| invited.inviter.clone())

@@ -14,7 +14,7 @@ use crate::request::Context;
 use crate::room::{Existing, Room};
 
 /// The feature level from which nodes can read [`Change::Invite`].
-const SINCE: u32 = 6;
+pub(crate) const SINCE: u32 = 6;
 
 /// Invitations that a room remembers, at most: enough for a whole department. They are in memory on three nodes.
 const REMEMBERED_MAX: usize = 256;

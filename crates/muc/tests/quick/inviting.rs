@@ -342,5 +342,5 @@ fn below_feature_level_6_the_room_remembers_no_invitation() {
     let sent = stage.play(&invite("owner", "<invite to='gus@h'/>"));
     assert!(sent.contains("affiliation='member'") && sent.contains("invited you"), "{sent}");
     assert_eq!(remembered(&stage), 0);
-    assert!(told(&mut stage, "gus", "r@c/Owner").is_empty());
+    assert_eq!(told(&mut stage, "gus", "r@c/Owner").len(), 1, "a decline goes by the nick");
 }

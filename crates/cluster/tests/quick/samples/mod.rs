@@ -253,7 +253,13 @@ pub fn changes_of_level_6() -> Vec<Change> {
         let memberships = Some(Moderation { actor: None, items: vec![item.clone()], is_noted });
         Change::Invite(Invitations { memberships, remembered: vec![invited.clone()], forgotten: vec![1, 2] })
     };
-    vec![invite(true), invite(false), Change::Invite(Invitations::default()), Change::Reaffirm(vec![item])]
+    vec![
+        invite(true),
+        invite(false),
+        Change::Invite(Invitations::default()),
+        Change::Reaffirm(vec![item]),
+        Change::TrimHistory(Timestamp(7)),
+    ]
 }
 
 /// Changes of invite tokens.
