@@ -25,6 +25,7 @@ use crate::journal::keeper::Keeper;
 use crate::journal::{Journal, telling};
 use crate::metrics::Metrics;
 use crate::session::binding::Rebindings;
+use crate::session::ended::EndedSessions;
 use crate::session::handle::SessionHandle;
 use crate::session::table::SessionTable;
 use crate::session::tally::{Numbered, Turn};
@@ -50,6 +51,8 @@ pub struct Hub {
     pub service_domain: BareJid,
     /// The sessions of this node.
     pub sessions: Arc<SessionTable>,
+    /// The resumable sessions that have ended here.
+    pub ended: EndedSessions,
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
     /// The sessions that can go on at other nodes.
@@ -87,6 +90,7 @@ impl Hub {
             domain,
             service_domain,
             sessions,
+            ended: EndedSessions::default(),
             metrics,
             journal,
             peers,

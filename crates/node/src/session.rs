@@ -8,6 +8,7 @@ pub mod arriving;
 pub mod asking_as;
 pub mod binding;
 mod departing;
+pub mod ended;
 pub mod handle;
 pub(crate) mod kept;
 pub mod requests;

@@ -5,8 +5,8 @@
 
 mod claiming;
 
+use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, VecDeque};
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -29,10 +29,6 @@ use crate::connection::why_ended;
 use crate::pace::{Meter, Pace};
 pub(crate) use claiming::Unclaimed;
 
-/// For how long, and of how many ended sessions, the count is remembered. By it, a client that comes too late repeats nothing.
-const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
-const REMEMBERED_MAX: usize = 100_000;
-
 /// The sessions of this node that can be resumed.
 pub struct Parking {
     /// Tokens are made with this. It is the same on all nodes.
@@ -52,10 +48,6 @@ pub struct Parking {
 struct Table {
     /// The way to the last holder of each session, and since when the session is parked.
     holders: HashMap<u64, (oneshot::Sender<Successor>, Option<Instant>)>,
-    /// How many stanzas of each ended session were handled.
-    handled: HashMap<u64, u64>,
-    /// These sessions, in the order of their ends.
-    ended: VecDeque<(Instant, u64)>,
 }
 
 /// The way to a connection that wants the session.
@@ -199,15 +191,7 @@ impl Drop for Ticket {
         if self.handle.why_ended() == Some(End::Moved) {
             return;
         }
-        let Table { handled, ended, .. } = &mut *self.place.parking.table();
-        handled.insert(self.place.session, self.tally.handled());
-        ended.push_back((Instant::now(), self.place.session));
-        while let Some((_, oldest)) =
-            ended.front().filter(|(at, _)| ended.len() > REMEMBERED_MAX || at.elapsed() > REMEMBERED_FOR)
-        {
-            handled.remove(oldest);
-            ended.pop_front();
-        }
+        self.place.parking.hub.ended.note(self.place.session, self.tally.handled());
     }
 }
 

@@ -1,5 +1,6 @@
 //! How a node fetches a session snapshot (parcel): from the node that holds the session, or else from that node's standby.
 
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,9 @@ use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::journal::decode;
 use conclave_raft::{Channel, Node, NodeId};
 use conclave_xmpp::Session;
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
@@ -21,6 +24,10 @@ use crate::session::arriving::NotResumed;
 
 /// Timeout for a node's answer. The snapshot of a session with a long queue has some megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// Timeout for the count of an ended session: a few round trips between distant nodes. A client waits for it only if a node is
+/// silent, meta has not noticed yet, and no other node knows the count.
+const COUNT_MAX: Duration = Duration::from_millis(500);
 
 /// The other nodes of the cluster, and this node's own part as a standby.
 #[derive(Clone)]
@@ -94,6 +101,15 @@ impl Peers {
             (Err(Unreachable), Ok(None)) if living.contains(&holder) => Err(NotResumed::NotNow),
             (_, kept) => Ok(kept?),
         }
+    }
+
+    /// How many stanzas of a session were handled, if it has ended at another living node that says so in time.
+    pub async fn handled(&self, session: u64) -> Option<u64> {
+        let me = self.me.borrow().node;
+        let others: Vec<u32> = self.meta.borrow().incarnations().nodes().filter(|node| *node != me).collect();
+        let ask = |node| async move { self.client(node).ok()?.count(wire::Ended { session }).await.ok()?.into_inner().handled };
+        let mut counts = others.into_iter().map(ask).collect::<FuturesUnordered<_>>().filter_map(ready);
+        timeout(COUNT_MAX, counts.next()).await.ok()?
     }
 
     async fn ask(&self, node: u32, wanted: &wire::Wanted) -> Result<Given, Unreachable> {

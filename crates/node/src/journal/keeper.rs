@@ -197,6 +197,10 @@ impl keeper_server::Keeper for Keeper {
         self.give_to(request.into_inner()).await.map(Response::new)
     }
 
+    async fn count(&self, request: Request<wire::Ended>) -> Result<Response<wire::Counted>, Status> {
+        Ok(Response::new(wire::Counted { handled: self.hub()?.ended.handled(request.into_inner().session) }))
+    }
+
     async fn inherit(&self, request: Request<wire::Bequest>) -> Result<Response<wire::Nothing>, Status> {
         let from = caller(&request)?;
         let sessions = request.into_inner().sessions.into_iter().map(read).collect::<Result<_, _>>()?;

@@ -52,7 +52,7 @@ impl Parking {
         let is_overtaken = |handle: &Arc<SessionHandle>| {
             handle.session.id == session && handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has))
         };
-        if !self.table().handled.contains_key(&session) && self.hub.sessions.of(account).iter().any(is_overtaken) {
+        if self.hub.ended.handled(session).is_none() && self.hub.sessions.of(account).iter().any(is_overtaken) {
             return Err(Unclaimed::Gone(None));
         }
         let (parking, account, claim) = (self.clone(), account.clone(), Claim { has, given_up: CancellationToken::new() });
@@ -60,7 +60,11 @@ impl Parking {
         let claimed =
             tokio::spawn(async move { parking.get(&account, session, &claim).await.map(|parked| Claimed(Some(parked))) });
         let Ok(Ok(claimed)) = timeout(CLAIM_MAX, claimed).await else { return Err(Unclaimed::NotNow) };
-        claimed?.0.take().ok_or(Unclaimed::NotNow)
+        match claimed {
+            Ok(mut claimed) => claimed.0.take().ok_or(Unclaimed::NotNow),
+            Err(Unclaimed::Gone(None)) => Err(Unclaimed::Gone(self.hub.peers.handled(session).await)),
+            Err(unclaimed) => Err(unclaimed),
+        }
     }
 
     /// Parks the sessions of nodes that stop, until this node stops.
@@ -88,7 +92,7 @@ impl Parking {
 
     async fn get(self: &Arc<Self>, account: &BareJid, session: u64, claim: &Claim) -> Result<Box<Parked>, Unclaimed> {
         let (place, mut here) = self.take(session).await;
-        let gone = || Unclaimed::Gone(self.table().handled.get(&session).copied());
+        let gone = || Unclaimed::Gone(self.hub.ended.handled(session));
         here.take_if(|parked| parked.session.handle().is_ended()).into_iter().for_each(|parked| drop(parked.end()));
         let may_be_elsewhere = match &here {
             Some(parked) => parked.session.handle().is_kept(),
