@@ -1,4 +1,4 @@
-//! The server's answers to sessions that ask their own account (RFC 6120 §10.3).
+//! The server's answers to sessions that ask their own account (RFC 6120 §10.3), or discover another one.
 
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, PresenceKind, StanzaError, ns};
 
@@ -16,6 +16,13 @@ pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
         (IqKind::Set, "session", ns::SESSION) => Ok(None),
         _ => Err(StanzaError::new(Condition::ServiceUnavailable)),
     }
+}
+
+/// Answers a request for the items of another account; `None` for any other IQ. No account shows its sessions to others, so the
+/// list is empty. It is the same if there is no such account, so that nobody can find out which accounts exist (XEP-0030 §8).
+pub fn items_of_another(iq: &Iq) -> Option<Element> {
+    let query = iq.payload().filter(|query| iq.kind == IqKind::Get && query.is("query", ns::DISCO_ITEMS))?;
+    Some(Element::new("query", ns::DISCO_ITEMS).with_some("node", query.attribute("node")))
 }
 
 fn info() -> Element {

@@ -4,6 +4,7 @@
 //! Of two sessions, the newer one comes later in the log. Rooms have other logs and cannot see that order. So a session that
 //! takes over a full JID always has a higher id than the former holder.
 
+mod presences;
 mod receivers;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use crate::vcard::VCards;
 
+pub use presences::Unannounced;
 pub use receivers::relayed;
 
 /// All bound sessions of the accounts of one shard, as committed. A clone shares all memory that neither side changes later.

@@ -18,6 +18,7 @@ mod late_repeats;
 mod letters;
 mod lives;
 mod lookups;
+mod presences;
 mod proposing;
 mod questions;
 mod reading;
@@ -56,6 +57,7 @@ use deleted_accounts::DeletedAccounts;
 use detached_sessions::DetachedSession;
 use endings::Endings;
 use grace::Grace;
+use presences::Presences;
 
 pub use lookups::LookingUp;
 use lookups::Lookups;
@@ -116,6 +118,7 @@ pub struct Home {
     pace: RoomPace,
     voice_pace: VoicePace,
     questions: RelayedIqs,
+    presences: Presences,
     /// Questions to archives that are not answered yet: the id of the session, and the number of its request.
     reading: BTreeSet<(u64, u64)>,
     lookups: Lookups,
@@ -170,6 +173,7 @@ impl Home {
             pace: RoomPace::default(),
             voice_pace: VoicePace::default(),
             questions: RelayedIqs::default(),
+            presences: Presences::of(shard),
             reading: BTreeSet::new(),
             lookups: Lookups::default(),
             next_trim: 0,
@@ -350,6 +354,8 @@ impl Home {
             let settled = self.questions.changed(room, is_there);
             self.settle(settled, out);
         }
+        self.note_availability(shard, &entry.change, out);
+        self.announce_availability(shard, out);
         self.release(shard, out);
         true
     }
@@ -375,6 +381,7 @@ impl Home {
     /// is the same moment by the shard's clock, which tells how long bans last.
     pub fn tick(&mut self, shard: &Shard, now: u64, (time, clock): (Timestamp, ClockTime), out: &mut Vec<Output>) {
         (self.time, self.clock) = (self.time.max(time), clock);
+        self.announce_availability(shard, out);
         self.end_detached_sessions(shard, now, out);
         self.absent.tick(now, self.settings.grace_ms);
         self.clear_deleted_accounts(shard, now, out);
@@ -395,7 +402,7 @@ impl Home {
     pub fn can_rest(&self, ms: u64) -> bool {
         let waits = !self.grace.is_empty() || !self.detached_sessions.is_empty() || self.absent.nodes().next().is_some();
         let ends_soon = self.endings.next().is_some_and(|end| end <= self.clock.plus(ms));
-        self.in_flight() == 0 && !waits && !ends_soon && self.deleted_accounts.is_empty()
+        self.in_flight() == 0 && !waits && !ends_soon && self.deleted_accounts.is_empty() && self.presences.is_empty()
     }
 
     /// The barrier that the home asked for has passed or failed.

@@ -40,8 +40,13 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
         return requests.reply(domain::answer(&stanza, &hub.service_domain, &hub.service().contacts, wall_clock()));
     }
     let is_own = to.to_bare() == requests.handle().session.jid.to_bare();
-    if to.resource().is_none() && is_own && matches!(stanza, Stanza::Iq(_)) {
-        return for_account(requests, stanza).await;
+    if let (Stanza::Iq(iq), None) = (&stanza, to.resource()) {
+        if is_own {
+            return for_account(requests, stanza).await;
+        }
+        if let Some(items) = own::items_of_another(iq) {
+            return requests.reply(Some(iq.result(Some(&items))));
+        }
     }
     requests.ask_user(to, stanza).await;
 }
@@ -68,7 +73,8 @@ async fn for_account(requests: &mut Requests, stanza: Stanza) {
 /// An unavailable presence without `to` also leaves all rooms.
 async fn own_presence(requests: &mut Requests, presence: &Presence) {
     if let Some(priority) = own::priority(presence) {
-        requests.set_priority(priority).await;
+        // In a box, so that the task of each connection does not grow by it.
+        Box::pin(requests.broadcast(presence.clone(), priority)).await;
     }
     if presence.kind == PresenceKind::Unavailable {
         requests.leave_rooms(&presence.payloads_alone()).await;

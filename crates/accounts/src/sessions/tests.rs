@@ -75,7 +75,7 @@ fn routes(sessions: &BoundSessions, addresses: &[&str]) -> String {
         let stanza = stanza(name, *kind);
         out += &format!("{:<22}", format!("{name} {}", kind.unwrap_or("")));
         for address in addresses {
-            let receivers = sessions.receivers(&Jid::parse(address).unwrap(), &stanza);
+            let receivers = sessions.receivers(&session("bob@h/desk", 99), &Jid::parse(address).unwrap(), &stanza);
             let names: Vec<&str> = receivers.iter().filter_map(|bound| bound.session.jid.resource()).collect();
             let cell = match BoundSessions::unreachable(&stanza) {
                 _ if !names.is_empty() => names.join(" "),
@@ -109,7 +109,7 @@ fn stanzas_reach_the_sessions_that_they_are_for() {
     ]);
     // The columns: the account, a session with a negative priority, an unavailable session, and a session that does not exist.
     expect![[r#"
-        message               | one zero      | minus         | none          | one zero
+        message               | one zero      | minus         | none          | !
         message chat          | one zero      | minus         | none          | one zero
         message headline      | one zero      | minus         | none          | .
         message groupchat     | !             | minus         | none          | !
@@ -150,6 +150,85 @@ fn sessions_that_take_no_messages_receive_none_of_the_account() {
         message error         | .             | .
         presence              | minus         | ."#]]
     .assert_eq(&text(&negative));
+}
+
+/// Three sessions of one account, by way of two attachments. `mute` has sent no presence.
+fn desk_phone_and_mute() -> BoundSessions {
+    let (desk, phone) = ("ada@h/desk", "ada@h/phone");
+    after(&[
+        bind(desk, 1, 1),
+        bind(phone, 2, 2),
+        bind("ada@h/mute", 3, 2),
+        presence(desk, 1, Some(5)),
+        presence(phone, 2, Some(0)),
+    ])
+}
+
+fn resources<'a>(sessions: impl IntoIterator<Item = &'a Session>) -> String {
+    sessions.into_iter().filter_map(|session| session.jid.resource()).collect::<Vec<_>>().join(" ")
+}
+
+fn receivers(from: &Session, to: &str, stanza: &Stanza) -> String {
+    resources(desk_phone_and_mute().receivers(from, &Jid::parse(to).unwrap(), stanza).iter().map(|bound| &bound.session))
+}
+
+#[test]
+fn a_room_reaches_the_account_by_way_of_a_session_that_is_gone() {
+    assert_eq!(receivers(&session("r@c/administration", 9), "ada@h/gone", &stanza("message", None)), "desk phone");
+}
+
+#[test]
+fn a_session_gets_its_own_unavailable_presence_and_a_replaced_one_reaches_nobody() {
+    assert_eq!(receivers(&session("ada@h/mute", 3), "ada@h", &stanza("presence", Some("unavailable"))), "desk mute phone");
+    assert_eq!(receivers(&session("ada@h/phone", 2), "ada@h", &stanza("presence", None)), "desk phone");
+    assert_eq!(receivers(&session("ada@h/phone", 1), "ada@h", &stanza("presence", None)), "");
+}
+
+#[test]
+fn the_server_announces_each_change_of_availability_that_no_client_does() {
+    let (phone, attachment) = (session("ada@h/phone", 2), Attachment(2));
+    let bound = |id, priority| SessionChange::Bound { session: session("ada@h/phone", id), attachment, priority, replaces: None };
+    let (unbound, ended) = (SessionChange::Unbound { session: phone.clone() }, SessionChange::Ended { attachment });
+    let resumable = SessionChange::Resumable { session: phone.clone(), moves: 0, shards: 1 };
+    let cases = [
+        ("ends", vec![unbound.clone()]),
+        ("is replaced", vec![bound(4, None)]),
+        ("loses its node", vec![ended.clone()]),
+        ("may be resumed", vec![resumable.clone(), ended.clone()]),
+        ("is not resumed", vec![resumable, ended.clone(), unbound.clone()]),
+        ("is bound again", vec![ended, bound(2, Some(-1))]),
+        ("has said so", vec![SessionChange::Priority { session: phone, priority: None }, unbound]),
+    ];
+    let mut text = String::new();
+    for (name, changes) in cases {
+        let mut sessions = desk_phone_and_mute();
+        text += &format!("{name}\n");
+        for change in changes {
+            let before = sessions.clone();
+            sessions.apply(&change);
+            for unannounced in sessions.unannounced(&before, &change) {
+                assert_eq!(before.announcement(&unannounced), None, "{name}: it is dropped if the change is undone");
+                let (to, presence) = sessions.announcement(&unannounced).unwrap();
+                text += &format!("  {}: {presence:?}\n", resources(&to));
+            }
+        }
+    }
+    expect![[r#"
+        ends
+          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
+        is replaced
+          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
+        loses its node
+          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
+        may be resumed
+        is not resumed
+          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
+        is bound again
+          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
+          desk: <presence to='TO' from='ada@h/phone'><priority>-1</priority></presence>
+        has said so
+    "#]]
+    .assert_eq(&text);
 }
 
 /// Rooms have other logs. They tell by the ids which of two sessions came later.

@@ -150,7 +150,7 @@ impl Home {
     ) {
         let request = asking.request;
         self.time = self.time.max(now);
-        let receivers = self.ahead.sessions(shard).receivers(to, stanza);
+        let receivers = self.ahead.sessions(shard).receivers(&request.session, to, stanza);
         if receivers.is_empty() {
             return self.answer_user(BoundSessions::unreachable(stanza), asking, out);
         }

@@ -14,7 +14,7 @@ use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::journal::{Cover, numbers};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
-use conclave_xmpp::{BareJid, Element, Encoded, Jid, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Presence, Stanza, StanzaError};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
@@ -143,14 +143,18 @@ impl Requests {
         drop(self.ask(shard, Ask::User(to, stanza)).await);
     }
 
-    /// Changes the priority of the session's presence; nothing if the session is unavailable. Returns when that is in force for all that the client says next.
-    pub async fn set_priority(&self, priority: Option<i8>) {
-        let session = self.handle.session.clone();
-        let shard = self.hub.shard_of(&session.jid.to_bare());
+    /// Sets the session's priority, which is `None` if it becomes unavailable, and sends the presence to the sessions of its account
+    /// (RFC 6121 §4.2.2, §4.4.2, §4.5.2). Returns when that is in force for all that the client says next.
+    pub async fn broadcast(&self, presence: Presence, priority: Option<i8>) {
+        let (turn, session) = (self.turn().await, self.handle.session.clone());
+        let account = session.jid.to_bare();
+        let shard = self.hub.shard_of(&account);
         self.handle.standing().priority = priority;
         self.handle.change_cover(|cover| cover.priority = priority);
-        // If it fails, the session is reached as before.
-        let _ = self.ask(shard, Ask::Session(SessionRequest::Presence { session, priority })).await.await;
+        // A repeat of the priority does no harm, so it leaves the stanza's number to the presence. The home answers both in order.
+        drop(self.hub.ask(&self.handle, shard, Ask::Session(SessionRequest::Presence { session, priority }), Turn::default()));
+        // If it fails, the edge tells the client.
+        let _ = self.hub.ask(&self.handle, shard, Ask::User(account.into(), Stanza::Presence(presence)), turn).await;
     }
 
     /// The session ends: no other node may resume it, and it leaves all rooms. Private messages that its client has not read go
@@ -175,7 +179,7 @@ impl Requests {
 
     /// Leaves all rooms. Returns when that is committed, or after `LEAVE_MAX`.
     pub async fn leave_rooms(&mut self, presence: &[Element]) {
-        // The stanza's own number may be taken by its priority.
+        // The stanza's own number may be taken by its broadcast to the account.
         let numbered = self.routed.upgrade().and_then(|stanza| stanza.numbered());
         let numbered = numbered.map(|numbered| Numbered { number: numbered.number + 1, ..numbered });
         // This has to be carried out in any case, so it does not wait for requests that have not.

@@ -1,0 +1,71 @@
+//! The presences that the server writes in the name of a session, for the other sessions of its account (RFC 6121 §4).
+//!
+//! Of a session's last presence, only the priority is stored. So these presences have no `show`, `status` or capabilities.
+
+use conclave_xmpp::{Element, Encoded, FullJid, Session, StanzaName, StanzaWriter, ns};
+
+use super::{BoundSession, BoundSessions, SessionChange};
+
+/// A session has become available or unavailable without sending a presence.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Unannounced {
+    /// The session.
+    pub session: Session,
+    /// False if it has ended. True if it is bound again, because its node was wrongly declared dead.
+    pub is_available: bool,
+}
+
+impl BoundSessions {
+    /// The sessions whose availability has changed without a presence of their own, when `change` made this state of `before`.
+    /// A detached session stays available, because its client may resume it.
+    pub fn unannounced(&self, before: &BoundSessions, change: &SessionChange) -> Vec<Unannounced> {
+        let sessions = match change {
+            SessionChange::Bound { session, .. } | SessionChange::Unbound { session } => vec![session.clone()],
+            SessionChange::Ended { attachment } => before.of_attachment(*attachment),
+            _ => Vec::new(),
+        };
+        let changed = |session: &Session| match (before.available(&session.jid), self.available(&session.jid)) {
+            (Some(former), None) => Some(Unannounced { session: former.session.clone(), is_available: false }),
+            (None, Some(bound)) => Some(Unannounced { session: bound.session.clone(), is_available: true }),
+            _ => None,
+        };
+        sessions.iter().filter_map(changed).collect()
+    }
+
+    /// The presence that makes up for the missing one (§4.5.2), and its receivers. There is none if the account has no other
+    /// available session, or if the availability of the full JID has changed again.
+    pub fn announcement(&self, unannounced: &Unannounced) -> Option<(Vec<Session>, Encoded)> {
+        let jid = &unannounced.session.jid;
+        let priority = self.holder(jid).and_then(|bound| bound.priority);
+        let to: Vec<Session> = self.available_beside(jid).map(|bound| bound.session.clone()).collect();
+        (priority.is_some() == unannounced.is_available && !to.is_empty()).then(|| (to, presence(jid, priority)))
+    }
+
+    /// If `change` is the initial presence of a session: that session, and the presences of its account's other available
+    /// sessions (§4.2.2: an account is subscribed to its own presence).
+    pub fn introductions(&self, before: &BoundSessions, change: &SessionChange) -> Option<(&BoundSession, Vec<Encoded>)> {
+        let SessionChange::Priority { session, .. } = change else { return None };
+        let newcomer = self.available(&session.jid).filter(|_| before.available(&session.jid).is_none())?;
+        let others = self.available_beside(&session.jid).map(|other| presence(&other.session.jid, other.priority));
+        Some((newcomer, others.collect()))
+    }
+
+    fn available(&self, jid: &FullJid) -> Option<&BoundSession> {
+        self.holder(jid).filter(|bound| bound.is_available())
+    }
+
+    fn available_beside(&self, jid: &FullJid) -> impl Iterator<Item = &BoundSession> {
+        let sessions = self.accounts.get(&jid.to_bare()).into_iter().flat_map(|sessions| sessions.values());
+        sessions.filter(move |bound| bound.is_available() && bound.session.jid != *jid)
+    }
+}
+
+fn presence(from: &FullJid, priority: Option<i8>) -> Encoded {
+    let writer = StanzaWriter::new(StanzaName::Presence).attribute("from", from.as_str());
+    let writer = match priority {
+        None => writer.attribute("type", "unavailable"),
+        Some(0) => writer,
+        Some(priority) => writer.element(&Element::new("priority", ns::CLIENT).with_text(&priority.to_string())),
+    };
+    writer.finish()
+}
