@@ -18,12 +18,14 @@ mod late_repeats;
 mod letters;
 mod lives;
 mod lookups;
+mod parked;
 mod presences;
 mod proposing;
 mod questions;
 mod reading;
 mod refused;
 mod resuming;
+mod shared_whispers;
 mod undelivered;
 mod vcards;
 
@@ -57,10 +59,13 @@ use deleted_accounts::DeletedAccounts;
 use detached_sessions::DetachedSession;
 use endings::Endings;
 use grace::Grace;
+use lookups::Lookups;
 use presences::Presences;
+use shared_whispers::SharedWhispers;
 
 pub use lookups::LookingUp;
-use lookups::Lookups;
+
+pub use parked::parking_notice;
 pub use reading::Reading;
 pub use refused::Refused;
 
@@ -118,6 +123,9 @@ pub struct Home {
     pace: RoomPace,
     voice_pace: VoicePace,
     questions: RelayedIqs,
+    /// The ids of parked sessions that share a nick, each with its node.
+    parked: BTreeMap<u64, u32>,
+    shared_whispers: SharedWhispers,
     presences: Presences,
     /// Questions to archives that are not answered yet: the id of the session, and the number of its request.
     reading: BTreeSet<(u64, u64)>,
@@ -173,6 +181,8 @@ impl Home {
             pace: RoomPace::default(),
             voice_pace: VoicePace::default(),
             questions: RelayedIqs::default(),
+            parked: BTreeMap::new(),
+            shared_whispers: SharedWhispers::default(),
             presences: Presences::of(shard),
             reading: BTreeSet::new(),
             lookups: Lookups::default(),
@@ -267,7 +277,12 @@ impl Home {
             // The request is in the log already. The edge gets its frame in any case, because it attends from its last frame on.
             return self.done(asking, out);
         }
+        if matches!(request.ask, Ask::Room(..) | Ask::LeaveRooms(_) | Ask::Resume(_)) {
+            // The session has a connection again, has ended, or goes to another node.
+            self.parked.remove(&session);
+        }
         match &request.ask {
+            Ask::Room(_, stanza) if parked::says_parked(stanza) => self.note_parked(shard, asking, out),
             Ask::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
                 Some(account) => self.tell(asking, Verdict::AskAccount(account), out),
                 None => self.ask_room(shard, (room, stanza), revisions, asking, context, out),
@@ -333,7 +348,11 @@ impl Home {
         if let ShardChange::Room { room, change: Change::Moderate(_), .. } = &entry.change {
             shard.rooms.get(room).into_iter().for_each(|room| self.endings.note(room));
         }
+        if let ShardChange::Room { room, change: Change::Private(private), .. } = &entry.change {
+            shard.rooms.get(room).into_iter().for_each(|room| self.shared_whispers.note(room, private));
+        }
         if let ShardChange::Ended(attachment) = entry.change {
+            self.parked.retain(|_, node| *node != attachment.node());
             self.begin_graces(shard, folded.rooms.iter(), index, now);
             let had = self.last_heard.get(&attachment).copied().unwrap_or(Some(index));
             let bound = shard.sessions.of_attachment(attachment);

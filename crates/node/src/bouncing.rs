@@ -1,5 +1,7 @@
 //! Stanzas that a session could not take go back to their senders.
 
+mod invitations;
+
 use std::sync::{Arc, Weak};
 
 use conclave_cluster::delivery::request::{Ask, Request};
@@ -45,7 +47,8 @@ pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>
     errors
 }
 
-/// Sends each stanza back as an error, in the name of the session that did not take it.
+/// Sends each stanza back as an error, in the name of the session that did not take it. For an invitation, the room tells the
+/// inviter.
 pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) {
     let unanswered = Arc::new(Semaphore::new(UNANSWERED_MAX));
     while let Some(Bounce { session, stanza, why }) = bounces.recv().await {
@@ -55,14 +58,27 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         if why == Undelivered::Crowded {
             hub.metrics.refused.count(Refused::Crowded);
         }
-        let Some((sender, error)) = Stanza::from_text(&stanza).ok().and_then(|stanza| bounced(stanza, why)) else { continue };
+        let Ok(stanza) = Stanza::from_text(&stanza) else { continue };
+        let back = invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
+            let (sender, error) = bounced(stanza, why)?;
+            Some(WayBack { from: session.jid, at: sender.to_bare(), ask: Ask::User(Jid::from(sender), error) })
+        });
+        let Some(WayBack { from, at, ask }) = back else { continue };
+        // With the id and a number of the node's: the session's own are the connection's to give.
         let number = hub.sessions.next_id();
-        let shard = hub.shard_of(&sender.to_bare());
-        // In the session's name, but with a number of the node's: the session's own are the connection's to give.
-        let session = Session { jid: session.jid, id: hub.own.id };
-        let request = Request { session, generation: 0, number, floor: number, ask: Ask::User(Jid::from(sender), error) };
-        hub.put(shard, PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
+
+        let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, ask };
+        hub.put(hub.shard_of(&at), PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
     }
+}
+
+/// The request that carries an error back.
+struct WayBack {
+    /// The node asks in this name.
+    from: FullJid,
+    /// It asks the shard of this account or room.
+    at: BareJid,
+    ask: Ask,
 }
 
 fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {

@@ -17,6 +17,7 @@ use conclave_node::journal::bequeathing::MOVES_MAX;
 use conclave_node::metrics::SessionEnd;
 use conclave_node::session::OpenSession;
 use conclave_node::session::handle::{End, SessionHandle};
+use conclave_node::session::requests::ParkingNotices;
 use conclave_node::session::tally::Tally;
 use conclave_xmpp::management;
 use tokio::runtime::Handle;
@@ -152,12 +153,16 @@ impl Parked {
     async fn wait(mut self: Box<Self>) {
         let (handle, time) = (self.session.handle().clone(), Duration::from_secs(self.ticket.seconds.into()));
         debug!(session = %handle.session.jid, "parked");
+        let mut notices = ParkingNotices::of(&self.session.requests);
         tokio::select! {
             biased;
             _ = handle.ended() => {}
             () = self.ticket.is_claimed() => {}
             () = sleep(time) => {}
+            never = notices.send() => match never {},
         }
+        // The next holder may park the session again, and its notices have to follow these.
+        drop(notices);
         match self.ticket.place.successor.take() {
             // A successor waits for the session until the process ends.
             Some(successor) => drop(successor.send(self)),

@@ -38,7 +38,11 @@ impl Home {
         self.time = self.time.max(context.now);
         let at_entry = Context { now: self.time, clock: self.clock, ..context.clone() };
         let judged = self.judged(shard, room);
+
+        let is_delivered = self.shared_whispers.bounces_in_vain(room, stanza, request);
         match judged.decide(&conclave_muc::Request { revisions, ..request.as_room_request(at, stanza.clone()) }, &at_entry) {
+            Ok(Outcome::Send(_)) if is_delivered => self.done(asking, out),
+
             // A repeat that comes too late.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
@@ -74,9 +78,10 @@ impl Home {
             },
             Outcome::Letters { first, letters } => self.send_letters(shard, (room, stanza), (first, letters), asking, out),
             Outcome::Send(effects) => self.answer(room, effects, asking, out),
-            Outcome::Ask(iq) => {
+            Outcome::Ask(chosen) => {
+                let iq = self.redirected(shard, (room, stanza), &chosen).unwrap_or(*chosen);
                 let question = Effect::answer(&iq.asked, iq.stanza.clone());
-                let (is_new, given_up) = self.questions.ask(room, *iq, request.number, at);
+                let (is_new, given_up) = self.questions.ask(room, iq, request.number, at);
                 let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Relayed };
                 let question = is_new.then_some(question).into_iter().collect();
                 self.push_soft(room.clone(), question, vec![(answer, at)], Some((request.session.clone(), at)));

@@ -41,12 +41,16 @@ impl RelayedIqs {
     /// Notes a question. Returns whether it is new, because a repeat of an open question must not be asked again. Also returns
     /// the oldest question, if that is given up for this one.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
-        let open = self.open.entry(room.clone()).or_default().entry(iq.asked.jid.clone()).or_default();
-        if let Some(same) = open.iter_mut().find(|question| question.number == number && question.iq.asker.id == iq.asker.id) {
+        let of_room = self.open.entry(room.clone()).or_default();
+        // The room may choose another session of the account for the repeat, and two sessions must not carry out one `set`.
+        let of_account = of_room.iter_mut().filter(|(asked, _)| asked.local() == iq.asked.jid.local());
+        let mut asked = of_account.flat_map(|(_, open)| open);
+        if let Some(same) = asked.find(|question| question.number == number && question.iq.asker.id == iq.asker.id) {
             // The client may have resumed its session at another node.
             same.at = at;
             return (false, None);
         }
+        let open = of_room.entry(iq.asked.jid.clone()).or_default();
         let oldest = if open.len() >= OPEN_MAX { open.pop_front() } else { None };
         open.push_back(Question { iq, number, at });
         (true, oldest.map(unanswered))
@@ -145,6 +149,15 @@ mod tests {
         (1..=2).for_each(|number| drop(questions.ask(&room, question(7), number, AT)));
         let answered = [(); 3].map(|()| questions.answered(&room, &asked, "7").map(|settled| settled.number));
         assert_eq!(answered, [Some(1), Some(2), None]);
+    }
+
+    #[test]
+    fn a_repeat_does_not_go_to_a_second_session_of_the_account() {
+        let (mut questions, room) = (RelayedIqs::default(), BareJid::parse("r@c").unwrap());
+        let other = Session { jid: FullJid::parse("b@h/2").unwrap(), id: 2 };
+        assert_eq!(questions.ask(&room, question(3), 3, AT), (true, None));
+        assert_eq!(questions.ask(&room, RelayedIq { asked: other, ..question(3) }, 3, AT), (false, None));
+        assert_eq!(questions.changed(&room, |_| false).len(), 1);
     }
 
     #[test]

@@ -57,7 +57,7 @@ fn an_invitation_follows_the_membership_that_it_brings() {
 fn the_next_home_knows_an_invitation_and_answers_its_retry_with_one_letter() {
     let mut bench = room("0");
     let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
-    let request = Request { session: session("ann"), number: 50, floor: 50, ask };
+    let request = Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask };
     assert!(bench.repeat(&request).is_empty(), "not before the room remembers the invitation");
     assert_eq!(letters(&bench.commit_all()), 1);
     assert!(bench.repeat(&request).is_empty(), "the answer is on its way");

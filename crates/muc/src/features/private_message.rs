@@ -9,6 +9,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Private};
 use crate::config::{AllowPm, ConfigField, unknown_choice};
 use crate::effect::{Audience, Effect, What};
+use crate::occupant::Seat;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::cleaned_message;
@@ -71,24 +72,36 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     })))
 }
 
-/// Passes an error that answers a private message on to the sender of that message. Nothing is logged.
+/// Passes an error that answers a private message on to the sender of that message. An error of the service itself says that an
+/// invitation was not delivered, and comes from the room's own address. Nothing is logged.
 pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &Request) -> Outcome {
-    let Some((existing, sender)) = room.occupant_of(&request.session) else { return Outcome::Nothing };
+    let from = match room.nick_of(&request.session) {
+        Some(nick) => room.jid().with_nick(nick).to_string(),
+        None if room.is_asked_by_its_service(request) => room.jid().to_string(),
+        None => return Outcome::Nothing,
+    };
     let error = stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
-    let Some(error) = error.filter(|_| existing.occupants.contains_key(to)) else { return Outcome::Nothing };
-    let error = error_from(room.jid(), &sender.nick, stanza.head.id.as_deref(), error);
+    let Some(error) = error.filter(|_| !room.seats_of(to).is_empty()) else { return Outcome::Nothing };
+    let error = error_from(&from, stanza.head.id.as_deref(), error);
     Outcome::Send(vec![Effect::Send { to: Audience::Occupant(to.clone()), what: What::Stanza(error) }])
+}
+
+impl Room {
+    /// The sessions that get a private message to a nick.
+    pub fn seats_of(&self, nick: &Nick) -> &[Seat] {
+        self.existing.as_deref().and_then(|existing| existing.occupants.get(nick)).map_or(&[], |occupant| &occupant.seats)
+    }
 }
 
 /// The error for the sender of a private message if the receiver's connection broke and nobody knows whether the message arrived.
 pub fn private_undelivered(room: &BareJid, private: &Private) -> Encoded {
     let error = StanzaError::wait("the recipient has just disconnected; whether the stanza was delivered is not known");
-    error_from(room, &private.to, private.id.as_deref(), &error.to_element())
+    error_from(room.with_nick(&private.to).as_str(), private.id.as_deref(), &error.to_element())
 }
 
-fn error_from(room: &BareJid, nick: &Nick, id: Option<&str>, error: &Element) -> Encoded {
+fn error_from(from: &str, id: Option<&str>, error: &Element) -> Encoded {
     StanzaWriter::new(StanzaName::Message)
-        .attribute("from", room.with_nick(nick).as_str())
+        .attribute("from", from)
         .attribute_some("id", id)
         .attribute("type", "error")
         .element(error)

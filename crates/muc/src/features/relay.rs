@@ -41,18 +41,35 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &Request, conte
     let Some(seat) = target.seats.iter().rfind(|seat| seat.detached.is_none()) else {
         return Err(Refusal::new(Condition::RecipientUnavailable, "the recipient is disconnected; try again later"));
     };
-    let id = mark(existing, &request.session.jid, &seat.session.jid) + iq.head.id.as_deref().unwrap_or_default();
-    let asked = RelayedIq {
-        asker: request.session.clone(),
-        asked: seat.session.clone(),
+    Ok(Outcome::Ask(Box::new(question(room, (existing, sender), iq, &request.session, &seat.session))))
+}
+
+fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, asker: &Session, asked: &Session) -> RelayedIq {
+    let id = mark(existing, &asker.jid, &asked.jid) + iq.head.id.as_deref().unwrap_or_default();
+    RelayedIq {
+        asker: asker.clone(),
+        asked: asked.clone(),
         stanza: relayed(room, sender, iq, &id),
         id,
         unanswered: Stanza::Iq(iq.clone()).error_reply(&StanzaError::new(Condition::RecipientUnavailable)),
-    };
-    Ok(Outcome::Ask(Box::new(asked)))
+    }
 }
 
 impl Room {
+    /// The same question to a connected session of the nick, if the room has chosen a parked one (XEP-0198). No log says which
+    /// sessions are parked, so the room cannot know. If no session is connected, the question waits for the chosen one.
+    pub fn redirected(&self, iq: &Iq, chosen: &RelayedIq, is_parked: impl Fn(&Session) -> bool) -> Option<RelayedIq> {
+        let (_, target) = self.occupant_of(&chosen.asked).filter(|_| is_parked(&chosen.asked))?;
+        let seat = target.seats.iter().rfind(|seat| seat.detached.is_none() && !is_parked(&seat.session))?;
+        let (existing, sender) = self.occupant_of(&chosen.asker)?;
+        Some(question(self, (existing, sender), iq, &chosen.asker, &seat.session))
+    }
+
+    /// Whether a session is in the room under the same nick as another one.
+    pub fn shares_nick(&self, session: &Session) -> bool {
+        self.occupant_of(session).is_some_and(|(_, occupant)| occupant.seats.len() > 1)
+    }
+
     /// The account of the occupant to whom another occupant sends a get. The account answers for its vCard, also while its client
     /// is disconnected. If the session may not ask, the result is `None`, and [`Room::decide`] has the refusal.
     pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {

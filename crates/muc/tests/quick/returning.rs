@@ -6,7 +6,7 @@ use conclave_xmpp::Attachment;
 use expect_test::expect;
 use proptest::prelude::*;
 
-use crate::stage::{JOIN, Stage, admin, check, configure, join};
+use crate::stage::{JOIN, SERVICE, Stage, admin, check, configure, join};
 
 /// `owner` sees real JIDs, `bob` does not, and `ann` is detached.
 fn with_detached_ann() -> Stage {
@@ -403,4 +403,17 @@ proptest! {
             prop_assert_eq!(told(&sent, &name, "Zoe"), if returns { (0, 0) } else { (1, 0) }, "{} of\n{}", name, sent);
         }
     }
+}
+
+#[test]
+fn only_the_service_can_tell_an_inviter_in_the_name_of_the_room_that_an_invitation_is_lost() {
+    let error = "<error type='wait'><recipient-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+    let tell = |who: &str, nick: &str| format!("{who}: <message to='r@c/{nick}' id='1' type='error'>{error}</message>\n");
+    check(
+        &mut Stage::opened(),
+        &[tell(SERVICE, "Owner"), tell(SERVICE, "Nobody"), tell("eve", "Owner")].concat(),
+        &expect![[r#"
+            owner < <message from='r@c' id='1' type='error'><error type='wait'><recipient-unavailable/></error></message>
+        "#]],
+    );
 }

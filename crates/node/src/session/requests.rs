@@ -1,5 +1,6 @@
 //! What a session asks of the homes, in the order in which its client said it.
 
+mod parked;
 mod vcards;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,7 @@ use crate::bouncing;
 use crate::hub::{Answer, Hub};
 use crate::journal::Mode;
 use crate::metrics::Refused;
+pub use parked::ParkingNotices;
 
 /// The way of a session's stanzas into the node.
 pub struct Requests {
