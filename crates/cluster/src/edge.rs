@@ -3,6 +3,7 @@
 
 mod astray;
 pub mod driver;
+mod replies;
 mod sessions;
 mod shutdown;
 
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::sessions::SessionRequest;
 use conclave_muc::{Audience, SeatChange, Seats, View};
-use conclave_xmpp::{BareJid, Condition, Session, StanzaError, StanzaName};
+use conclave_xmpp::{BareJid, Condition, Encoded, Session, StanzaError, StanzaName};
 
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
@@ -18,6 +19,8 @@ use crate::delivery::request::{Ask, Request};
 use crate::delivery::{EncodedFrame, Part, Views};
 use crate::planted;
 use astray::Astray;
+use replies::Reply;
+pub use replies::crowded;
 pub use sessions::Sessions;
 
 /// Milliseconds for which an edge waits for the answer to a request. Then it tells the session itself that the outcome is
@@ -103,6 +106,8 @@ pub struct Edge<H> {
 struct Waiting {
     request: Request,
     since: u64,
+    /// Whether frames were lost for good since then.
+    has_missed_frames: bool,
 }
 
 impl<H: Clone> Edge<H> {
@@ -153,7 +158,7 @@ impl<H: Clone> Edge<H> {
         let place = self.next;
         self.next += 1;
         self.places.insert(key, place);
-        self.waiting.insert(place, Waiting { request, since: now });
+        self.waiting.insert(place, Waiting { request, since: now, has_missed_frames: false });
         if self.attends {
             self.send(place, out);
         }
@@ -174,6 +179,7 @@ impl<H: Clone> Edge<H> {
             // An edge without any frame has no session to tell.
             if self.have.is_some() {
                 self.astray.get_or_insert_with(Astray::new).take(&mut self.rooms);
+                self.waiting.values_mut().for_each(|waiting| waiting.has_missed_frames = true);
             }
             self.rooms.clear();
             // Another replica may have sent later frames meanwhile. They must not be folded again.
@@ -227,32 +233,16 @@ impl<H: Clone> Edge<H> {
             sessions.seated(&handle, &room, false);
         }
         let unseated = self.hears_that_it_is_unseated(frame);
+        let reply = self.judge_reply(frame, sessions);
+        let unwanted = reply.filter(|reply| !reply.is_wanted);
         for (room, parts) in &frame.sections {
+            let parts = parts.iter().filter(|part| unwanted.is_none_or(|reply| reply.in_room(part).is_none()));
             self.deliver_room(room, parts, frame.index.is_some(), sessions);
         }
         if unseated {
             self.begin_again(sessions);
         }
-        for direct in &frame.direct {
-            match direct {
-                // The session is on another node, whose edge gets this stanza, too.
-                Direct::Stanza { node, .. } if *node != self.node => {}
-                Direct::Stanza { session, bytes, .. } => {
-                    let send = if Direct::are_copies(&frame.direct) { Sessions::send_copy } else { Sessions::send_whole };
-                    let why = match sessions.find(session) {
-                        Some(handle) if send(sessions, &handle, bytes) => continue,
-                        Some(_) => Undelivered::Crowded,
-                        None => Undelivered::Gone,
-                    };
-                    out.push(Output::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why }));
-                }
-                Direct::Replaced(session) => sessions.find(session).iter().for_each(|handle| sessions.replaced(handle)),
-                Direct::Ended(session) => sessions.find(session).iter().for_each(|handle| sessions.ended(handle)),
-                Direct::Moved { session, moves } => {
-                    sessions.find(session).iter().for_each(|handle| sessions.moved(handle, *moves))
-                }
-            }
-        }
+        self.deliver_direct(&frame.direct, reply, sessions, out);
         for answer in &frame.answers {
             self.answered(answer, sessions, out);
         }
@@ -295,7 +285,46 @@ impl<H: Clone> Edge<H> {
         out.push(Output::Ask(request));
     }
 
-    fn deliver_room(&mut self, room: &BareJid, parts: &[Part], logged: bool, sessions: &impl Sessions<Handle = H>) {
+    fn deliver_direct(&self, all: &[Direct], reply: Option<Reply>, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
+        for direct in all {
+            let of_reply = reply.and_then(|reply| {
+                let (asker, bytes) = reply.outside(direct)?;
+                Some((asker, Encoded::of_receiver(bytes, asker.jid.as_str())?, reply.is_wanted))
+            });
+            if let Some((asker, stanza, is_wanted)) = of_reply {
+                sessions.find(asker).filter(|_| is_wanted).inspect(|handle| sessions.send(handle, &stanza));
+                continue;
+            }
+            match direct {
+                // The session is on another node, whose edge gets this stanza, too.
+                Direct::Stanza { node, .. } if *node != self.node && *node != Direct::NO_NODE => {}
+                Direct::Stanza { session, node, bytes } => {
+                    let send = if Direct::are_copies(all) { Sessions::send_copy } else { Sessions::send_whole };
+                    let why = match sessions.find(session) {
+                        Some(handle) if send(sessions, &handle, bytes) => continue,
+                        Some(_) => Undelivered::Crowded,
+                        // The stanza waits in the ring until the session is resumed, or the home gives it back.
+                        None if *node == Direct::NO_NODE => continue,
+                        None => Undelivered::Gone,
+                    };
+                    out.push(Output::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why }));
+                }
+                Direct::Replaced(session) => sessions.find(session).iter().for_each(|handle| sessions.replaced(handle)),
+                Direct::Ended(session) => sessions.find(session).iter().for_each(|handle| sessions.ended(handle)),
+                Direct::Moved { session, moves } => {
+                    sessions.find(session).iter().for_each(|handle| sessions.moved(handle, *moves))
+                }
+            }
+        }
+    }
+
+    fn deliver_room<'a>(
+        &mut self,
+        room: &BareJid,
+        parts: impl Iterator<Item = &'a Part>,
+        logged: bool,
+        sessions: &impl Sessions<Handle = H>,
+    ) {
         let mut seats = self.rooms.remove(room).unwrap_or_default();
         for part in parts {
             match part {
@@ -385,11 +414,7 @@ impl<H: Clone> Edge<H> {
                 sessions.find(&request.session).iter().for_each(|handle| sessions.caught_up(handle, std::mem::take(stanzas)));
                 self.nothing_until(*upto, out);
             }
-            (Verdict::Reply(reply), Some(request)) => {
-                if let Some(handle) = sessions.find(&request.session) {
-                    sessions.send(&handle, reply);
-                }
-            }
+            (Verdict::Reply(reply), Some(request)) => replies::relay(&request, reply, sessions),
             (_, Some(request)) if matches!(request.ask, Ask::LeaveRooms(_)) => self.forget_before(&request, sessions, out),
             (Verdict::Unreadable, Some(request)) => {
                 let error =

@@ -176,7 +176,8 @@ mod tests {
     }
 
     fn page(cover: Option<Cover>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<Page> {
-        let backlog = Excerpt { before, end, stanzas: stanzas.iter().copied().cloned().collect(), ..Excerpt::default() };
+        let times = (end - stanzas.len() as u64..end).map(|number| Timestamp(1000 + number)).collect();
+        let backlog = Excerpt { before, end, stanzas: stanzas.iter().copied().cloned().collect(), times, ..Excerpt::default() };
         Some(Page { cover, handled: Handled { count: end, early: vec![before] }, backlog, questions: [].into() })
     }
 

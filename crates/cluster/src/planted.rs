@@ -58,6 +58,8 @@ pub enum Bug {
     ProbeOvertaken,
     /// A resumption does not clear the note that a session has left messages untaken.
     UntakenAfterResume,
+    /// A crowded session is refused the messages of a page one by one.
+    PageTorn,
 }
 
 /// All bugs, by name.
@@ -85,6 +87,7 @@ pub const BUGS: &[(&str, Bug)] = &[
     ("former-node-heard", Bug::FormerNodeHeard),
     ("probe-overtaken", Bug::ProbeOvertaken),
     ("untaken-after-resume", Bug::UntakenAfterResume),
+    ("page-torn", Bug::PageTorn),
 ];
 
 /// Every Nth frame is lost.

@@ -89,7 +89,8 @@ pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
     // Bounded by the permits of the sessions.
     let (inbox, receiver) = mpsc::unbounded_channel();
     let me = *shared.me.borrow();
-    let driver = EdgeDriver::new(shard, me, ShardSessions { table: shared.sessions.clone(), shard }, ticks::now());
+    let sessions = ShardSessions { table: shared.sessions.clone(), shard, time: ticks::wall_clock() };
+    let driver = EdgeDriver::new(shard, me, sessions, ticks::now());
     let task = EdgeTask { shared, shard, driver, leader: None, waiting: BTreeMap::new(), streams: Streams::default() };
     vital::spawn("the edge task of a shard", task.run(receiver));
     inbox
@@ -148,6 +149,7 @@ impl EdgeTask {
     /// A batch of the journal has the stanzas of a step, its answers and the position after it, or none of them.
     fn at_one_moment(&mut self, journal: &Journal, step: impl FnOnce(&mut EdgeTask)) {
         let _moment = journal.moment();
+        self.driver.sessions.time = ticks::wall_clock();
         step(self);
         self.carry_out();
         self.driver.position().inspect(|position| journal.set_position(self.shard, *position));
@@ -164,8 +166,9 @@ impl EdgeTask {
         if let ToEdge::Frame { frame, .. } = &said
             && frame.encoded.index.is_some()
         {
+            let now = std::mem::replace(&mut self.driver.sessions.time, frame.encoded.time);
             // The time from the decision to this edge, by the clocks of two machines.
-            let age = ticks::wall_clock().0.saturating_sub(frame.encoded.time.0);
+            let age = now.0.saturating_sub(frame.encoded.time.0);
             self.shared.metrics.delivery_seconds.observe(Duration::from_millis(age));
         }
         self.driver.hear(link, said, ticks::now());

@@ -2,11 +2,13 @@
 
 mod batch;
 mod outflow;
+mod room;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use conclave_xmpp::Timestamp;
 use conclave_xmpp::backlog::{Amount, Backlog, Excerpt, Outgoing};
 use conclave_xmpp::management::Miscount;
 use tokio::sync::Notify;
@@ -28,6 +30,8 @@ const BURST_FACTOR: usize = 8;
 pub struct Outbound {
     queue: Mutex<Queue>,
     ready: Notify,
+    /// Notified when the room for a page is no longer reserved.
+    released: Notify,
     /// How much may wait for a session that does not read.
     limits: Amount,
     /// Length of the session's escaped JID.
@@ -44,6 +48,8 @@ struct Queue {
     stage: Stage,
     /// When another node got the session's parcel, unless the session was resumed here since.
     given: Option<Instant>,
+    /// When each unanswered query to an archive began, the oldest first.
+    reserved: Vec<Instant>,
 }
 
 #[derive(Debug)]
@@ -57,7 +63,7 @@ enum Stage {
 
 #[derive(Debug, Default)]
 struct Early {
-    by_shard: BTreeMap<Option<u16>, Vec<Outgoing>>,
+    by_shard: BTreeMap<Option<u16>, Vec<(Outgoing, Timestamp)>>,
     amount: Amount,
 }
 
@@ -74,12 +80,13 @@ impl Outbound {
             moved: Instant::now(),
             stage: Stage::Open,
             given: None,
+            reserved: Vec::new(),
         };
-        Outbound { queue: Mutex::new(queue), ready: Notify::new(), limits, to_len }
+        Outbound { queue: Mutex::new(queue), ready: Notify::new(), released: Notify::new(), limits, to_len }
     }
 
-    /// Queues a stanza of a shard, or of this node. Never blocks.
-    pub fn push(&self, shard: Option<u16>, outgoing: Outgoing) -> Result<(), Full> {
+    /// Queues a stanza of a shard, or of this node, which was sent at this time. Never blocks.
+    pub fn push(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<(), Full> {
         let mut queue = self.queue();
         let (before, length, was_ready) = (queue.unread(), outgoing.len_with(self.to_len), queue.is_ready());
         if before.stanzas == 0 {
@@ -94,19 +101,13 @@ impl Outbound {
                 return Err(Full);
             }
             Stage::Arriving(arrived) => {
-                arrived.by_shard.entry(shard).or_default().push(outgoing);
+                arrived.by_shard.entry(shard).or_default().push((outgoing, time));
                 arrived.amount = Amount { stanzas: arrived.amount.stanzas + 1, bytes: arrived.amount.bytes + length };
             }
-            Stage::Open => queue.backlog.push(outgoing),
+            Stage::Open => queue.backlog.push(outgoing, time),
         }
         self.wake(queue, was_ready);
         Ok(())
-    }
-
-    /// Whether the queue is so long that a stanza should be refused if its sender can be told.
-    pub fn is_crowded(&self) -> bool {
-        let unread = self.queue().unread();
-        unread.bytes > self.limits.bytes / 2 || unread.stanzas > self.limits.stanzas / 2
     }
 
     /// The client took a batch, or its connection broke.
@@ -135,10 +136,10 @@ impl Outbound {
         self.queue().given
     }
 
-    /// The client is back with `has` stanzas.
-    pub fn resume(&self, has: u32) -> Result<(), Miscount> {
+    /// The client is back with `has` stanzas, at the server `domain`.
+    pub fn resume(&self, has: u32, domain: &str) -> Result<(), Miscount> {
         let mut queue = self.queue();
-        queue.backlog.resume(has).map(|()| queue.given = None)
+        queue.backlog.resume(has, domain).map(|()| queue.given = None)
     }
 
     /// Begins with the backlog that the session had at another node.
@@ -148,9 +149,9 @@ impl Outbound {
     }
 
     /// A shard has said all that it has sent to the session since that backlog. Some of it may have come already.
-    pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>) {
+    pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>, time: Timestamp) {
         if let Stage::Arriving(arrived) = &mut self.queue().stage {
-            let early = arrived.by_shard.insert(Some(shard), missed);
+            let early = arrived.by_shard.insert(Some(shard), missed.into_iter().map(|stanza| (stanza, time)).collect());
             if planted::is(Bug::NewBeforeOld) {
                 arrived.by_shard.entry(None).or_default().extend(early.unwrap_or_default());
             }
@@ -162,7 +163,7 @@ impl Outbound {
         let mut queue = self.queue();
         if let Stage::Arriving(arrived) = &mut queue.stage {
             let arrived = std::mem::take(&mut arrived.by_shard);
-            arrived.into_values().flatten().for_each(|outgoing| queue.backlog.push(outgoing));
+            arrived.into_values().flatten().for_each(|(outgoing, time)| queue.backlog.push(outgoing, time));
             (queue.stage, queue.moved) = (Stage::Open, Instant::now());
         }
     }
@@ -201,8 +202,7 @@ impl Queue {
 
     fn unread(&self) -> Amount {
         let arrived = if let Stage::Arriving(arrived) = &self.stage { arrived.amount } else { Amount::default() };
-        let all = [self.backlog.waiting(), self.under_way, arrived];
-        Amount { stanzas: all.iter().map(|part| part.stanzas).sum(), bytes: all.iter().map(|part| part.bytes).sum() }
+        self.backlog.waiting().plus(self.under_way).plus(arrived)
     }
 }
 
@@ -214,6 +214,7 @@ mod tests {
     use super::*;
 
     const LIMITS: Amount = Amount { bytes: 200, stanzas: 3 };
+    const TIME: Timestamp = Timestamp(7);
 
     fn whole(text: &str) -> Outgoing {
         Outgoing::Whole(text.to_owned().into())
@@ -230,9 +231,9 @@ mod tests {
     async fn everything_ready_goes_out_in_order_with_the_receiver_spliced_in() {
         let (outbound, mut outflow) = (Outbound::new(LIMITS, 3), Outflow::default());
         let stanza = StanzaWriter::new(StanzaName::Message).attribute("id", "1").finish();
-        outbound.push(None, Outgoing::Stanza(stanza)).unwrap();
+        outbound.push(None, Outgoing::Stanza(stanza), TIME).unwrap();
         outflow.push(&outbound, "<a/>".into());
-        outbound.push(None, whole("<iq/>")).unwrap();
+        outbound.push(None, whole("<iq/>"), TIME).unwrap();
         outflow.ready(&outbound).await;
         assert_eq!(written(&outbound, &mut outflow).await, "<message to='a@b' id='1'/><a/><iq/>");
         assert_eq!(outbound.queue().unread(), Amount::default());
@@ -242,11 +243,11 @@ mod tests {
     async fn a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once() {
         let outbound = Outbound::new(Amount { stanzas: 10, ..LIMITS }, 3);
         outbound.begin_arrival(Excerpt { before: 7, end: 8, stanzas: [whole("1")].into(), ..Excerpt::default() });
-        outbound.push(Some(5), whole("3")).unwrap();
-        outbound.caught_up(5, vec![whole("2"), whole("3")]);
-        outbound.push(Some(5), whole("4")).unwrap();
+        outbound.push(Some(5), whole("3"), TIME).unwrap();
+        outbound.caught_up(5, vec![whole("2"), whole("3")], TIME);
+        outbound.push(Some(5), whole("4"), TIME).unwrap();
         outbound.end_arrival();
-        assert_eq!(outbound.resume(7), Ok(()));
+        assert_eq!(outbound.resume(7, "b"), Ok(()));
         outbound.with(Backlog::prove);
         assert!(written(&outbound, &mut Outflow::default()).await.starts_with("1234<r "));
     }
@@ -254,17 +255,17 @@ mod tests {
     #[tokio::test]
     async fn nothing_is_written_after_another_node_has_the_parcel() {
         let (outbound, mut outflow) = (Outbound::new(LIMITS, 3), Outflow::default());
-        outbound.push(None, whole("<iq/>")).unwrap();
+        outbound.push(None, whole("<iq/>"), TIME).unwrap();
         outflow.push(&outbound, "<a/>".into());
         outbound.give();
         assert_eq!(written(&outbound, &mut outflow).await, "");
-        assert_eq!(outbound.resume(0), Ok(()));
+        assert_eq!(outbound.resume(0, "b"), Ok(()));
         assert_eq!(written(&outbound, &mut outflow).await, "<iq/><a/>");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_queue_is_full_when_nothing_moves_or_when_it_is_far_too_much() {
-        let push = |outbound: &Outbound, bytes| outbound.push(None, whole(&" ".repeat(bytes)));
+        let push = |outbound: &Outbound, bytes| outbound.push(None, whole(&" ".repeat(bytes)), TIME);
         let [stalled, reading] = [(); 2].map(|()| Outbound::new(LIMITS, 3));
         tokio::time::advance(Duration::from_secs(60)).await;
         for outbound in [&stalled, &reading] {

@@ -27,6 +27,8 @@ pub(crate) enum Bug {
     HeirUnkept,
     /// A checkpoint does not wait until the archive is on disk.
     CheckpointAhead,
+    /// The queries of a client do not wait for room in its queue.
+    PageTorn,
 }
 
 /// All bugs, by name.
@@ -40,6 +42,7 @@ const BUGS: &[(&str, Bug)] = &[
     ("held-unkept", Bug::HeldUnkept),
     ("heir-unkept", Bug::HeirUnkept),
     ("checkpoint-ahead", Bug::CheckpointAhead),
+    ("page-torn", Bug::PageTorn),
 ];
 
 /// Whether this bug is planted. In a release build this is always false, and the compiler drops the code of the bugs.

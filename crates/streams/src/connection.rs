@@ -3,6 +3,7 @@
 mod binding;
 mod ending;
 pub(crate) mod handshake;
+mod holding;
 mod managing;
 mod refusals;
 pub mod silence;
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use conclave_node::metrics::{SessionEnd, TurnedAway};
 use conclave_node::session::OpenSession;
+use conclave_node::session::tally::Tally;
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use conclave_xmpp::web_socket::{self, Framing};
@@ -126,8 +128,10 @@ enum Stop {
 /// The event that woke the connection.
 enum Woken {
     Read(usize),
-    /// Frames came with the request for the upgrade.
-    Early,
+    /// Actions may be ready without a read: they had to wait, or frames came with the request for the upgrade.
+    Ready,
+    /// The client has acknowledged nothing for as long as a query waits for that.
+    Unacknowledged,
     Silence(Measure),
     Outgoing,
     Acknowledgement,
@@ -145,7 +149,8 @@ impl Connection {
                     return Ok(Done::Closed);
                 }
                 Woken::Read(_) => self.note_life(),
-                Woken::Early => {}
+                Woken::Ready => {}
+                Woken::Unacknowledged => self.managed.iter_mut().for_each(|managed| managed.ahead.lose_patience()),
                 Woken::Silence(Measure::GiveUp) => {
                     self.farewell = SessionEnd::Lost;
                     // A client that reads a closing tag does not resume.
@@ -198,9 +203,14 @@ impl Connection {
 
     /// Waits for the next event. A client that sends too fast is not read until its pace allows it.
     async fn woken(&mut self) -> io::Result<Woken> {
-        if !self.actions.is_empty() {
-            return Ok(Woken::Early);
+        let is_held = !self.actions.is_empty();
+        // This comes first, so that no pause ends unnoticed between the two.
+        let paced_until = self.paced_until();
+        if is_held && !self.is_held() {
+            return Ok(Woken::Ready);
         }
+        let reads = !is_held || self.reads_ahead();
+        let patience = self.managed.as_mut().filter(|_| is_held).and_then(|managed| managed.ahead.deadline());
         let handle = self.session.as_ref().map(|session| session.handle().clone());
         let (shutdown, deadline) = (&self.terms.shutdown, self.deadline);
         let ended = async {
@@ -216,11 +226,24 @@ impl Connection {
                 None => pending().await,
             }
         };
-        let pause = self.meter.pause();
+        let pause = self.meter.pause().filter(|_| !is_held);
         let outflow = self.session.as_ref().map(|session| (&session.outflow, session.handle().outbound()));
         let outgoing = async {
             match outflow {
                 Some((outflow, outbound)) => outflow.ready(outbound).await,
+                None => pending().await,
+            }
+        };
+        let freed = async {
+            match (outflow.filter(|_| is_held), paced_until) {
+                (Some(_), Some(until)) => sleep_until(until).await,
+                (Some((_, outbound)), None) => outbound.reservation_ends().await,
+                (None, _) => pending().await,
+            }
+        };
+        let unacknowledged = async {
+            match patience {
+                Some(until) => sleep_until(until).await,
                 None => pending().await,
             }
         };
@@ -233,19 +256,25 @@ impl Connection {
                 biased;
                 read = read(&mut self.io, &mut self.stream, &mut self.actions) => read.map(Woken::Read),
                 measure = silence => Ok(Woken::Silence(measure)),
+                () = unacknowledged => Ok(Woken::Unacknowledged),
             }
         };
-        tokio::select! {
-            error = ended => Ok(Woken::End(error)),
-            is_ready = outgoing => Ok(if is_ready { Woken::Outgoing } else { Woken::Claimed }),
-            woken = managing::woken(self.managed.as_deref_mut()) => Ok(woken),
-            woken = read => woken,
+        let woken = tokio::select! {
+            error = ended => Woken::End(error),
+            is_ready = outgoing => if is_ready { Woken::Outgoing } else { Woken::Claimed },
+            woken = managing::woken(self.managed.as_deref_mut()) => woken,
+            woken = read, if reads => woken?,
+            () = freed => Woken::Ready,
+        };
+        if let (Woken::Read(bytes), Some(managed), true) = (&woken, &mut self.managed, is_held) {
+            managed.ahead.count(*bytes);
         }
+        Ok(woken)
     }
 
-    /// Carries out the actions of the stream machine in order, until there are none or the connection ends.
+    /// Carries out the actions of the stream machine in order, until there are none, one has to wait, or the connection ends.
     async fn carry_out(&mut self) -> io::Result<ControlFlow<Stop>> {
-        while let Some(action) = self.actions.pop_front() {
+        while let Some(action) = self.next_action() {
             match action {
                 Action::Send(xml) => self.write(&self.stream.framing().element(xml)).await?,
                 Action::Frame(bytes) => self.write(&bytes).await?,
@@ -293,7 +322,10 @@ impl Connection {
                 Action::Close => return Ok(ControlFlow::Break(Stop::Done(Done::Closed))),
             }
         }
-        self.actions = VecDeque::new();
+        if self.actions.is_empty() {
+            self.actions = VecDeque::new();
+            self.managed.iter_mut().for_each(|managed| managed.ahead.end());
+        }
         Ok(ControlFlow::Continue(()))
     }
 
@@ -304,14 +336,21 @@ impl Connection {
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
-        let (tally, rooms_max) = (self.managed.as_ref().map(|managed| managed.tally.clone()), self.terms.rooms_max);
+        let (asks_for_page, rooms_max) = (holding::asks_for_page(&stanza), self.terms.rooms_max);
+        // The room for a page is reserved until its query is handled, so a query is counted in any case.
+        let tally = self.managed.as_ref().map(|managed| managed.tally.clone());
+        let tally = tally.or_else(|| asks_for_page.then(Arc::<Tally>::default));
         let unhandled = OnceLock::new();
         let mut routed = pin!(async {
             if let Some(tally) = tally {
                 tally.has_room().await;
                 let Some(begun) = tally.begin(Some(&stanza)) else { return };
+                if asks_for_page {
+                    begun.reserve_page(&handle);
+                }
                 requests.routed = Arc::downgrade(unhandled.get_or_init(|| begun));
             }
+            handle.await_answer(&stanza);
             router::route(requests, stanza, rooms_max).await;
         });
         let ended = loop {

@@ -1,7 +1,7 @@
 //! Client state indication (XEP-0352): presences and chat states do not wake a phone that sleeps.
 
 use crate::encoded::{Encoded, StanzaName};
-use crate::{Stanza, ns};
+use crate::{Stanza, Timestamp, ns};
 
 /// Presences that are held back, at most, and their bytes. With more, the client gets them all.
 const HELD_MAX: usize = 1000;
@@ -10,56 +10,59 @@ const HELD_BYTES_MAX: usize = 512 * 1024;
 /// A longer message is not parsed to see whether it is only a chat state.
 const CHAT_STATE_BYTES_MAX: usize = 1024;
 
+/// A presence that is held back, and when it was sent.
+pub type Held = (Encoded, Timestamp);
+
 /// The presences that an inactive client has yet to get: the newest of each occupant, in the order in which they came.
 #[derive(Debug, Default)]
 pub struct HeldBack {
-    presences: Vec<Encoded>,
+    presences: Vec<Held>,
     bytes: usize,
 }
 
 impl HeldBack {
     /// Holds a stanza back, or drops it. False if the client has to get it now, after all that [`HeldBack::release`] gives.
-    pub fn takes(&mut self, stanza: &Encoded) -> bool {
+    pub fn takes(&mut self, stanza: &Encoded, time: Timestamp) -> bool {
         match stanza.name {
-            StanzaName::Presence => self.takes_presence(stanza),
+            StanzaName::Presence => self.takes_presence(stanza, time),
             StanzaName::Message => may_be_chat_state(&stanza.rest) && is_chat_state(&stanza.for_receiver("a@b")),
             StanzaName::Iq => false,
         }
     }
 
-    fn takes_presence(&mut self, presence: &Encoded) -> bool {
+    fn takes_presence(&mut self, presence: &Encoded, time: Timestamp) -> bool {
         let text = str::from_utf8(&presence.rest).unwrap_or_default();
         // Errors and status codes tell of events, such as a kick or the client's own entrance. No later presence repeats them.
         let is_event = text.contains(" type='error'") || text.contains("<status code=");
         let Some(from) = from_occupant(text).filter(|_| !is_event) else { return false };
-        if let Some(at) = self.presences.iter().position(|held| held.rest.starts_with(from.as_bytes())) {
-            self.bytes -= self.presences.remove(at).rest.len();
+        if let Some(at) = self.presences.iter().position(|(held, _)| held.rest.starts_with(from.as_bytes())) {
+            self.bytes -= self.presences.remove(at).0.rest.len();
         }
         let fits = self.presences.len() < HELD_MAX && self.bytes + text.len() <= HELD_BYTES_MAX;
         if fits {
             self.bytes += text.len();
-            self.presences.push(presence.clone());
+            self.presences.push((presence.clone(), time));
         }
         fits
     }
 
     /// The presences, the oldest first.
-    pub fn presences(&self) -> &[Encoded] {
+    pub fn presences(&self) -> &[Held] {
         &self.presences
     }
 
     /// Gives up all presences.
-    pub fn release(&mut self) -> Vec<Encoded> {
+    pub fn release(&mut self) -> Vec<Held> {
         std::mem::take(self).presences
     }
 }
 
 /// Adds a stanza that [`HeldBack`] has taken to a copy of its presences. A chat state is dropped.
-pub(crate) fn keep_newest(presences: &mut Vec<Encoded>, stanza: Encoded) {
+pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     let text = str::from_utf8(&stanza.rest).unwrap_or_default();
     let Some(from) = from_occupant(text).filter(|_| stanza.name == StanzaName::Presence) else { return };
-    presences.retain(|held| !held.rest.starts_with(from.as_bytes()));
-    presences.push(stanza);
+    presences.retain(|(held, _)| !held.rest.starts_with(from.as_bytes()));
+    presences.push((stanza, time));
 }
 
 /// The beginning of an [`Encoded`] up to the end of its `from`, if that has a nick. Rooms write this attribute first.
@@ -89,6 +92,8 @@ mod tests {
     use super::*;
     use crate::{Fragment, StanzaWriter};
 
+    const TIME: Timestamp = Timestamp(7);
+
     fn stanza(name: StanzaName, from: &str, content: &str) -> Encoded {
         StanzaWriter::new(name).attribute("from", from).fragment(&Fragment::from_stored(content)).finish()
     }
@@ -97,10 +102,10 @@ mod tests {
     fn the_newest_presence_of_each_occupant_waits_up_to_a_limit() {
         let mut held = HeldBack::default();
         let presences = [("r@c/A", "<a/>"), ("r@c/AB", ""), ("r@c/A", "<b/>")]
-            .map(|(from, content)| stanza(StanzaName::Presence, from, content));
-        assert!(presences.iter().all(|presence| held.takes(presence)));
+            .map(|(from, content)| (stanza(StanzaName::Presence, from, content), TIME));
+        assert!(presences.iter().all(|(presence, time)| held.takes(presence, *time)));
         assert_eq!(held.release(), presences[1..]);
-        let taken = (0..2 * HELD_MAX).filter(|nick| held.takes(&stanza(StanzaName::Presence, &format!("r@c/{nick}"), "")));
+        let taken = (0..2 * HELD_MAX).filter(|nick| held.takes(&stanza(StanzaName::Presence, &format!("r@c/{nick}"), ""), TIME));
         assert_eq!(taken.count(), HELD_MAX);
     }
 
@@ -115,7 +120,7 @@ mod tests {
             (StanzaName::Presence, "r@c", "", false),
             (StanzaName::Iq, "r@c/A", "", false),
         ] {
-            assert_eq!(HeldBack::default().takes(&stanza(name, from, content)), is_taken, "{content}");
+            assert_eq!(HeldBack::default().takes(&stanza(name, from, content), TIME), is_taken, "{content}");
         }
     }
 }

@@ -1,10 +1,77 @@
 //! Delayed delivery (XEP-0203).
 
 use crate::element::Element;
+use crate::encoded::StanzaName;
 use crate::ns;
 use crate::timestamp::Timestamp;
 
 /// The stamp that `from` puts on what it sends later than it came.
 pub fn delay(from: &str, stamp: Timestamp) -> Element {
     Element::new("delay", ns::DELAY).with("from", from).with("stamp", &stamp.to_string())
+}
+
+/// The text of a stanza with that stamp as its last child. The text may begin anywhere in the start tag. Returns `None` for an
+/// IQ, for a stanza that has a time already, and if the time is not known.
+pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestamp) -> Option<Vec<u8>> {
+    let text = str::from_utf8(text).ok().filter(|_| name != StanzaName::Iq && stamp != Timestamp::default())?;
+    let end = format!("</{}>", name.as_str());
+    let mut out = match text.strip_suffix(&end) {
+        Some(open) if has_time(open) => return None,
+        Some(open) => open.to_owned(),
+        None => format!("{}>", text.strip_suffix("/>")?),
+    };
+    delay(from, stamp).write(&mut out, ns::CLIENT);
+    out.push_str(&end);
+    Some(out.into_bytes())
+}
+
+/// Whether a child is a delay, or a message of an archive, which has its time inside (XEP-0313 §4.2). [`Element::write`] escapes
+/// angle brackets and writes the namespace first, so this needs no parser.
+fn has_time(text: &str) -> bool {
+    let is = |tag: &str, name: &str, namespace: &str| {
+        let declared = tag.strip_prefix(name).and_then(|rest| rest.strip_prefix(" xmlns='"));
+        declared.and_then(|declared| declared.split('\'').next()) == Some(namespace)
+    };
+    let mut depth = 0_usize;
+    for tag in text.split('>').skip(1).filter_map(|piece| Some(piece.split_once('<')?.1)) {
+        if tag.starts_with('/') {
+            depth = depth.saturating_sub(1);
+        } else if depth == 0 && (is(tag, "delay", ns::DELAY) || is(tag, "result", ns::MAM)) {
+            return true;
+        } else if !tag.ends_with('/') {
+            depth += 1;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STAMP: &str = "<delay xmlns='urn:xmpp:delay' from='h' stamp='1970-01-01T00:00:07.000Z'/>";
+
+    fn of(name: StanzaName, text: &str) -> Option<String> {
+        stamped(name, text.as_bytes(), "h", Timestamp(7000)).map(|text| String::from_utf8(text).unwrap())
+    }
+
+    #[test]
+    fn a_message_or_presence_without_a_time_of_its_own_gets_one() {
+        assert_eq!(of(StanzaName::Presence, "' from='r@c/A'/>"), Some(format!("' from='r@c/A'>{STAMP}</presence>")));
+        let forwarded = format!("<a xmlns='b'/><forwarded xmlns='urn:xmpp:forward:0'>{STAMP}</forwarded>");
+        for content in ["<body>a/</body>", "<delay xmlns='urn:xmpp:delay:other'/>", &forwarded] {
+            let stamped = of(StanzaName::Message, &format!("<message to='a@h'>{content}</message>"));
+            assert_eq!(stamped, Some(format!("<message to='a@h'>{content}{STAMP}</message>")));
+        }
+    }
+
+    #[test]
+    fn no_stanza_gets_a_second_time_or_an_unknown_one_and_no_iq_a_second_child() {
+        for content in [STAMP, &format!("<body>a</body><b xmlns='c'><d/></b>{STAMP}"), "<result xmlns='urn:xmpp:mam:2' id='1'/>"]
+        {
+            assert_eq!(of(StanzaName::Message, &format!("'>{content}</message>")), None, "{content}");
+        }
+        assert_eq!(of(StanzaName::Iq, "' type='result'/>"), None);
+        assert_eq!(stamped(StanzaName::Message, b"'/>", "h", Timestamp::default()), None);
+    }
 }

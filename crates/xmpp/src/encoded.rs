@@ -64,6 +64,11 @@ pub enum StanzaName {
 }
 
 impl StanzaName {
+    /// The name of a stanza that [`Encoded::for_receiver`] has written.
+    pub fn of(whole: &[u8]) -> Option<StanzaName> {
+        [StanzaName::Message, StanzaName::Presence, StanzaName::Iq].into_iter().find(|name| whole.starts_with(name.head()))
+    }
+
     /// The element's name.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -98,6 +103,14 @@ impl Encoded {
         let mut escaped = String::new();
         escape_attribute(&mut escaped, to);
         [self.name.head(), escaped.as_bytes(), &self.rest].concat()
+    }
+
+    /// The reverse of [`Encoded::for_receiver`]; `None` if the stanza has another `to`.
+    pub fn of_receiver(whole: &[u8], to: &str) -> Option<Encoded> {
+        let (name, mut escaped) = (StanzaName::of(whole)?, String::new());
+        escape_attribute(&mut escaped, to);
+        let rest = whole.strip_prefix(name.head())?.strip_prefix(escaped.as_bytes())?;
+        rest.starts_with(b"'").then(|| Encoded { name, rest: Bytes::copy_from_slice(rest) })
     }
 
     /// Bytes on the wire for a receiver whose escaped JID has `to` bytes.
@@ -196,6 +209,8 @@ mod tests {
             let expected = format!("<message to='{escaped}' from='r@c/o&apos;n'><body>hi</body></message>");
             assert_eq!(String::from_utf8(encoded.for_receiver(to)).unwrap(), expected);
             assert_eq!(encoded.len_with(escaped.len()), expected.len());
+            let read = |to| Encoded::of_receiver(expected.as_bytes(), to);
+            assert_eq!((read(to), read("a@b")), (Some(encoded.clone()), None));
         }
     }
 

@@ -83,7 +83,8 @@ pub enum Direct {
 }
 
 impl Direct {
-    /// Stands for the node of a session that has none at the moment. Nodes are numbered from 1.
+    /// Stands for the node of a session that has none at the moment. Nodes are numbered from 1. A node that was wrongly taken for
+    /// dead still has the session, and delivers its stanzas.
     pub const NO_NODE: u32 = 0;
 
     /// Whether a frame with these sends one stanza to several sessions of an account.

@@ -1,6 +1,6 @@
 //! The sessions of a node, as an edge sends to them.
 
-use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Session, Stanza};
 
 /// The sessions of this node. The owner of their connections implements this.
@@ -21,6 +21,11 @@ pub trait Sessions {
     /// The same for a stanza that other sessions of the account get, too.
     fn send_copy(&self, to: &Self::Handle, bytes: &[u8]) -> bool {
         self.send_whole(to, bytes)
+    }
+
+    /// Whether the queue of a session takes a reply of this size. If not, the edge refuses the request.
+    fn takes_reply(&self, _to: &Self::Handle, _reply: Amount) -> bool {
+        true
     }
 
     /// Notes that a session has taken or lost a seat in a room. The edge may say the same twice.

@@ -44,7 +44,7 @@ impl Shard {
     }
 
     /// The stanzas that all entries after an index have sent to a session, at whichever node; `None` if the ring does not reach
-    /// back so far.
+    /// back so far. They have waited for the session, so each has the time of its entry as a delay.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
         // A room had its first seating until the first frame that changes it.
@@ -56,6 +56,7 @@ impl Shard {
         }
         let (mut rooms, mut said) = (BTreeMap::<&BareJid, Seats<()>>::new(), Vec::new());
         for frame in frames {
+            let earlier = said.len();
             for section in &frame.sections {
                 let seats = rooms.entry(&section.room).or_insert_with(|| match first.get(&section.room) {
                     Some(before) => seat_of(session, before),
@@ -68,6 +69,11 @@ impl Shard {
                 Direct::Stanza { session: to, bytes, .. } if to == session => Some(whole(bytes.clone().into())),
                 _ => None,
             }));
+            for stanza in &mut said[earlier..] {
+                if let Some(delayed) = stanza.delayed(session.jid.domain(), frame.time) {
+                    *stanza = delayed;
+                }
+            }
         }
         Some(said)
     }

@@ -31,7 +31,11 @@ pub fn encode(batch: &Batch) -> Vec<u8> {
 /// Reads a batch. Each stanza gets memory of its own, so that one old stanza does not hold a whole batch.
 pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
     let batch = proto::Batch::decode(bytes).map_err(Undecodable::garbled)?;
-    let stanzas = batch.stanzas.into_iter().map(decode_stanza).collect::<Decoded<Vec<_>>>()?;
+    let stanzas = batch.stanzas.into_iter().map(|stanza| {
+        let time = Timestamp(stanza.time_ms);
+        Ok((decode_stanza(stanza)?, time))
+    });
+    let stanzas = stanzas.collect::<Decoded<Vec<_>>>()?;
     let pages = batch.pages.into_iter().map(|page| Ok((page.session, decode_page(page, &stanzas)?)));
     Ok(Batch {
         number: batch.number,
@@ -44,25 +48,22 @@ pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
 #[derive(Default)]
 struct Stanzas {
     all: Vec<proto::Stanza>,
-    places: BTreeMap<(*const u8, usize), u32>,
+    places: BTreeMap<(*const u8, usize, Timestamp), u32>,
 }
 
 impl Stanzas {
-    fn place(&mut self, bytes: &Bytes, encode: impl FnOnce() -> proto::Stanza) -> u32 {
-        *self.places.entry((bytes.as_ptr(), bytes.len())).or_insert_with(|| {
-            self.all.push(encode());
+    fn place(&mut self, stanza: &Outgoing, time: Timestamp) -> u32 {
+        let (Outgoing::Stanza(Encoded { rest: bytes, .. }) | Outgoing::Whole(bytes) | Outgoing::Copy(bytes)) = stanza;
+        *self.places.entry((bytes.as_ptr(), bytes.len(), time)).or_insert_with(|| {
+            self.all.push(proto::Stanza { time_ms: time.0, ..encode_stanza(stanza) });
             self.all.len() as u32 - 1
         })
     }
 }
 
 fn encode_page(session: u64, Page { cover, handled, backlog, questions }: &Page, stanzas: &mut Stanzas) -> proto::Page {
-    let place = |stanza: &Outgoing| {
-        let (Outgoing::Stanza(Encoded { rest: bytes, .. }) | Outgoing::Whole(bytes) | Outgoing::Copy(bytes)) = stanza;
-        stanzas.place(bytes, || encode_stanza(stanza))
-    };
-    let numbered = backlog.stanzas.iter().map(place).collect();
-    let held = backlog.held.iter().map(|held| stanzas.place(&held.rest, || encode_stanza(&Outgoing::Stanza(held.clone()))));
+    let numbered = backlog.dated().map(|(stanza, time)| stanzas.place(stanza, time)).collect();
+    let held = backlog.held.iter().map(|(held, time)| stanzas.place(&Outgoing::Stanza(held.clone()), *time));
     let rest_of = |error: &Option<Encoded>| error.as_ref().map(|error| error.rest.clone()).unwrap_or_default();
     proto::Page {
         session,
@@ -79,19 +80,21 @@ fn encode_page(session: u64, Page { cover, handled, backlog, questions }: &Page,
     }
 }
 
-fn decode_page(page: proto::Page, stanzas: &[Outgoing]) -> Decoded<Option<Page>> {
+fn decode_page(page: proto::Page, stanzas: &[(Outgoing, Timestamp)]) -> Decoded<Option<Page>> {
     if page.is_over {
         return Ok(None);
     }
     let at = |place: &u32| stanzas.get(*place as usize).cloned().ok_or_else(|| Undecodable::lacks("a stanza of a page"));
     let held = |place: &u32| match at(place)? {
-        Outgoing::Stanza(presence) => Ok(presence),
-        Outgoing::Whole(_) | Outgoing::Copy(_) => Err(Undecodable::lacks("a deferred presence")),
+        (Outgoing::Stanza(presence), time) => Ok((presence, time)),
+        (Outgoing::Whole(_) | Outgoing::Copy(_), _) => Err(Undecodable::lacks("a deferred presence")),
     };
+    let (numbered, times) = page.stanzas.iter().map(at).collect::<Decoded<_>>()?;
     let backlog = Excerpt {
         before: page.before,
         end: page.end,
-        stanzas: page.stanzas.iter().map(at).collect::<Decoded<_>>()?,
+        stanzas: numbered,
+        times,
         is_held_over: page.is_held_over,
         held: page.held.iter().map(held).collect::<Decoded<_>>()?,
     };
@@ -139,7 +142,7 @@ pub(super) fn encode_stanza(stanza: &Outgoing) -> proto::Stanza {
         Outgoing::Whole(bytes) => Xml::Whole(bytes),
         Outgoing::Copy(bytes) => Xml::Copy(bytes),
     };
-    proto::Stanza { xml: Some(xml) }
+    proto::Stanza { xml: Some(xml), time_ms: 0 }
 }
 
 pub(super) fn decode_stanza(stanza: proto::Stanza) -> Decoded<Outgoing> {

@@ -1,12 +1,16 @@
-//! The archives of rooms at their home: when they begin, and how questions fit into the order of the log.
+//! The archives of rooms at their home: when they begin, and how questions fit into the order of the log. At the edge, a
+//! page is one of the replies that come once and whole.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::edge::{Edge, PATIENCE_MS};
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::replica::driver::{Leader, Moment, Output, ReplicaDriver};
-use conclave_xmpp::{Element, Timestamp, ns};
+use conclave_xmpp::{Element, Jid, Session, Stanza, Timestamp, ns};
 
+use crate::bench::table::Table;
 use crate::bench::*;
 
 #[test]
@@ -136,4 +140,85 @@ fn the_history_of_a_quiet_room_expires_with_the_archive() {
         bench.commit_all();
         assert_eq!(bench.replica.shard().room(&bench.room).unwrap().state().unwrap().history.len(), left, "level {level}");
     }
+}
+
+/// Ann asks by way of an edge. Her room has two messages. The home's answer is the bench's last frame.
+fn asked(ask: impl FnOnce(&Bench) -> Ask) -> (Bench, Edge<Session>, Request) {
+    let (mut bench, mut edge) = (Bench::new(), Edge::new(HERE.node));
+    for stanza in [join("Ann"), open(), say("one"), say("two")] {
+        bench.ask("ann", stanza);
+        bench.commit_all();
+    }
+    let request = Request { session: session("ann"), number: 100, floor: 100, ask: ask(&bench) };
+    edge.joined(Some(1), bench.index, false, 1, &mut Vec::new());
+    edge.ask(request.clone(), 0, &mut Vec::new());
+    bench.repeat(&request);
+    bench.commit_all();
+    (bench, edge, request)
+}
+
+fn of_room(iq: Element) -> impl FnOnce(&Bench) -> Ask {
+    |bench| Ask::Room(bench.room.clone(), Stanza::from_element(iq).unwrap())
+}
+
+fn of_nobody(_: &Bench) -> Ask {
+    Ask::User(Jid::parse("nobody@h/1").unwrap(), Stanza::from_element(ping()).unwrap())
+}
+
+fn page() -> Element {
+    set(Element::new("query", ns::MAM))
+}
+
+/// All that Ann has got when the edge has taken the answer.
+fn replies(bench: &Bench, edge: &mut Edge<Session>, table: &Table) -> Vec<String> {
+    edge.deliver(0, &bench.last_frame, table, &mut Vec::new()).unwrap();
+    assert_eq!(edge.unanswered(), 0);
+    table.texts()
+}
+
+#[track_caller]
+fn assert_only(replies: &[String], text: &str) {
+    assert!(matches!(replies, [one] if one.contains(text)), "{replies:?}");
+}
+
+#[test]
+fn a_crowded_session_gets_its_page_whole_and_the_error_from_a_user_who_is_not_there() {
+    finds("page-torn", || {
+        let table = Table { is_crowded: true, ..Table::default() };
+        let (bench, mut edge, _) = asked(of_room(page()));
+        let page = replies(&bench, &mut edge, &table);
+        assert!(matches!(&page[..], [one, two, end] if one.contains("one") && two.contains("two") && end.contains("<fin")));
+        assert!(page.iter().all(|stanza| stanza.starts_with("Stanza(")), "no part of it goes back: {page:?}");
+        let (bench, mut edge, _) = asked(of_nobody);
+        assert_only(&replies(&bench, &mut edge, &table), "<service-unavailable");
+    });
+}
+
+#[test]
+fn a_reply_for_which_there_is_no_room_becomes_one_error_unless_it_tells_of_a_change() {
+    let form = set(Element::new("query", ns::MUC_OWNER)).with("type", "get");
+    let change = configure("muc#roomconfig_persistentroom", "1");
+    for (iq, expected) in [(page(), "type='wait'"), (form, "type='wait'"), (change, "type='result'")] {
+        let (bench, mut edge, _) = asked(of_room(iq));
+        assert_only(&replies(&bench, &mut edge, &Table { is_full: true, ..Table::default() }), expected);
+    }
+}
+
+#[test]
+fn a_request_that_has_timed_out_gets_no_second_reply() {
+    let change = configure("muc#roomconfig_persistentroom", "1");
+    for (bench, mut edge, _) in [asked(of_room(page())), asked(of_room(ping())), asked(of_room(change)), asked(of_nobody)] {
+        let table = Table::default();
+        edge.tick(PATIENCE_MS, &table, &mut Vec::new());
+        assert_only(&replies(&bench, &mut edge, &table), "type='wait'");
+    }
+}
+
+#[test]
+fn a_request_whose_result_was_in_a_lost_frame_gets_an_error() {
+    let (mut bench, mut edge, request) = asked(of_room(configure("muc#roomconfig_persistentroom", "1")));
+    bench.begin_again(0);
+    edge.joined(Some(2), bench.index, true, 1, &mut Vec::new());
+    bench.repeat(&request);
+    assert_only(&replies(&bench, &mut edge, &Table::default()), "type='wait'");
 }

@@ -1,48 +1,27 @@
 //! A session that goes on at another node: the ring tells it what its edge would have, and its former node is heard no more.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 
 use conclave_accounts::SessionRequest;
+use conclave_cluster::Incarnation;
+use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Ask, Request, Resume};
 use conclave_cluster::edge::Edge;
 use conclave_cluster::home::Output;
-use conclave_cluster::{Incarnation, Sessions};
+use conclave_cluster::replica::Attendance;
+use conclave_cluster::wire::delivery::Attend;
 use conclave_muc::Service;
-use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Attachment, Element, Encoded, Jid, Session, Stanza, ns};
+use conclave_xmpp::{Attachment, Element, Jid, Stanza, ns};
 use proptest::prelude::*;
 
 use crate::bench;
+use crate::bench::table::Table;
 use crate::bench::{Bench, HERE, configure, join, open, say, session};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
 const PEOPLE: [&str; 3] = ["ann", "bob", "dora"];
 const NICKS: [&str; 3] = ["A", "B", "C"];
-
-/// The stanzas that an edge has sent, each with its session.
-#[derive(Default)]
-struct Table(RefCell<Vec<(Session, Outgoing)>>);
-
-impl Sessions for Table {
-    type Handle = Session;
-
-    fn find(&self, session: &Session) -> Option<Session> {
-        Some(session.clone())
-    }
-
-    fn send(&self, to: &Session, stanza: &Encoded) {
-        self.0.borrow_mut().push((to.clone(), Outgoing::Stanza(stanza.clone())));
-    }
-
-    fn send_whole(&self, to: &Session, bytes: &[u8]) -> bool {
-        self.0.borrow_mut().push((to.clone(), Outgoing::Whole(bytes.to_vec().into())));
-        true
-    }
-
-    fn replaced(&self, _: &Session) {}
-}
 
 fn role(nick: &str, role: &str) -> Element {
     let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role);
@@ -77,22 +56,29 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn the_ring_says_what_the_edge_has_sent_after_any_entry(
+    fn the_ring_says_what_the_edge_has_sent_after_any_entry_and_when(
         steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), stanzas()), 1..40)
     ) {
         let mut bench = with_an_open_room();
         for (who, stanza) in steps {
+            bench.context.now = bench.context.now.plus(10);
             bench.ask(who, stanza);
             bench.commit_all();
         }
         let (table, mut edge, mut out) = (Table::default(), Edge::new(HERE.node), Vec::new());
         edge.joined(Some(1), 0, false, 1, &mut out);
-        let mut sent_until = Vec::new();
+        let (mut sent, mut sent_until) = (Vec::new(), Vec::new());
         for frame in &bench.frames {
+            // An edge passes on only the replies that it waits for.
+            for answer in &frame.answers {
+                let session = PEOPLE.map(session).into_iter().find(|session| session.id == answer.session).unwrap();
+                edge.ask(Request { session, number: answer.number, floor: 0, ask: Ask::Unreadable }, 0, &mut out);
+            }
             edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
-            sent_until.push((frame.index.unwrap(), table.0.borrow().len()));
+            let live = table.sent.take().into_iter();
+            sent.extend(live.map(|(to, stanza)| (to, stanza.delayed("h", frame.time).unwrap_or(stanza))));
+            sent_until.push((frame.index.unwrap(), sent.len()));
         }
-        let sent = table.0.take();
         prop_assert!(!sent.is_empty());
         for (after, skipped) in sent_until {
             for session in PEOPLE.map(session) {
@@ -160,11 +146,32 @@ fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
     let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
     bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
     bench.commit_all();
-    let (table, mut edge, mut out) = (Table::default(), Edge::new(THERE.node), Vec::new());
+    let (table, mut edge, mut out) = (Table { is_empty: true, ..Table::default() }, Edge::new(THERE.node), Vec::new());
     edge.joined(Some(1), after, false, 2, &mut out);
     edge.deliver(after, bench.frames.last().unwrap(), &table, &mut out).unwrap();
-    assert_eq!(table.0.take(), [], "the edge does not look for the session");
+    assert!(!out.iter().any(|output| matches!(output, conclave_cluster::edge::Output::Bounce(_))), "{out:?}");
     assert_eq!(bench.replica.shard().said_to(&bob, after).map(|said| said.len()), Some(1));
+}
+
+#[test]
+fn a_node_that_was_wrongly_taken_for_dead_delivers_what_has_waited_for_its_session() {
+    let mut bench = with_a_session_whose_node_has_restarted();
+    let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
+    let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat").with("id", "meanwhile");
+    bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+    bench.commit_all();
+    // The second incarnation is the same process, and still has the session.
+    let (lives, after) = (vec![1, 2], Some(after));
+    let attend = Attend { shard: 0, incarnation: 2, lives, after, away_from_home: false, asked_others: false, astray: false };
+    let joined = bench.replica.attend(Incarnation { number: 2, ..THERE }, &attend, &mut out);
+    let Attendance::Joined { frames, .. } = joined else { panic!("{joined:?}") };
+    let (table, mut edge) = (Table::default(), Edge::new(THERE.node));
+    frames.iter().for_each(|frame| edge.deliver(0, &EncodedFrame::of(frame), &table, &mut Vec::new()).unwrap());
+    bench.sort(std::mem::take(&mut out));
+    bench.commit_all();
+    bench.replica.tick(5000, bench.context.now, &mut out);
+    let (delivered, returned) = (table.texts(), bench.sort(out));
+    assert!(matches!((&delivered[..], &returned[..]), ([one], []) if one.contains("meanwhile")), "{delivered:?} {returned:?}");
 }
 
 #[test]

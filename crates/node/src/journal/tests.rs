@@ -97,8 +97,8 @@ fn the_keeper_has_the_presences_that_are_held_back() {
     let mut bench = Bench::new();
     let presence: Encoded = StanzaWriter::new(StanzaName::Presence).attribute("from", "r@c/A").finish();
     bench.handle.outbound().with(|backlog| backlog.set_active(false));
-    bench.handle.push(Some(0), Outgoing::Stanza(presence.clone()));
+    bench.handle.push_at(Some(0), Outgoing::Stanza(presence.clone()), Timestamp(5));
     bench.journal.set_position(0, 7);
     let parcel = bench.tell().unwrap();
-    assert_eq!((parcel.backlog.held, parcel.cover.shards), (vec![presence], [(0, Some(7))].into()));
+    assert_eq!((parcel.backlog.held, parcel.cover.shards), (vec![(presence, Timestamp(5))], [(0, Some(7))].into()));
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::management;
 use conclave_xmpp::web_socket::Framing;
 use tokio::time::Instant;
@@ -13,6 +13,10 @@ use super::{Batch, Outbound};
 
 /// After so many stanzas the server asks the client. The answer costs a phone energy, and the node as much as several deliveries.
 const ASK_AT: usize = 256;
+
+/// It also asks after this fraction of the queue's limits, because a query to an archive waits for the acknowledgement of earlier
+/// pages.
+const ASK_AT_ONE_IN: usize = 16;
 
 /// With fewer stanzas it asks so long after its last question, so that a quiet session keeps few. It never asks in a packet of its own.
 const ASK_AFTER: Duration = Duration::from_secs(5);
@@ -26,7 +30,7 @@ pub struct Outflow {
     asked_at: Option<Instant>,
     awaits_answer: bool,
     /// Stanzas since that question.
-    unasked: usize,
+    unasked: Amount,
 }
 
 impl Outflow {
@@ -82,19 +86,20 @@ impl Outflow {
         queue.under_way = batch.amount;
         let is_counted = queue.backlog.is_counted();
         drop(queue);
-        if is_counted && self.asks(batch.amount.stanzas, is_urgent) {
+        if is_counted && self.asks(batch.amount, is_urgent, outbound.share(1, ASK_AT_ONE_IN)) {
             batch.push_framed(framing.element(management::REQUEST.to_vec()).into());
         }
         batch
     }
 
     /// Whether a batch of so many stanzas ends with a request for an acknowledgement.
-    fn asks(&mut self, stanzas: usize, is_urgent: bool) -> bool {
-        self.unasked += stanzas;
+    fn asks(&mut self, batch: Amount, is_urgent: bool, unasked_max: Amount) -> bool {
+        self.unasked = self.unasked.plus(batch);
+        let is_much = self.unasked.stanzas >= ASK_AT || !self.unasked.is_within(unasked_max);
         let is_due = || !self.awaits_answer && self.asked_at.is_none_or(|at| at.elapsed() >= ASK_AFTER);
-        let asks = is_urgent || self.unasked >= ASK_AT || (self.unasked > 0 && is_due());
+        let asks = is_urgent || is_much || (self.unasked.stanzas > 0 && is_due());
         if asks {
-            (self.asked_at, self.awaits_answer, self.unasked) = (Some(Instant::now()), true, 0);
+            (self.asked_at, self.awaits_answer, self.unasked) = (Some(Instant::now()), true, Amount::default());
         }
         asks
     }

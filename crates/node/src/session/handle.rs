@@ -1,5 +1,8 @@
 //! A session as others see it: where it is reached, and that it is to end.
 
+mod awaited;
+mod offering;
+
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -7,13 +10,16 @@ use bytes::Bytes;
 use conclave_accounts::rooms::RoomsOfSession;
 use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
-use conclave_xmpp::Session;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::element::escape_attribute;
+use conclave_xmpp::{Session, Timestamp};
 use tokio::sync::{Notify, Semaphore};
 
 use super::kept::Kept;
 use crate::outbound::Outbound;
+use crate::ticks;
+use awaited::Awaited;
+pub(crate) use offering::Taken;
 
 /// A bound session, for everybody who sends to it.
 #[derive(Debug)]
@@ -32,6 +38,7 @@ pub struct SessionHandle {
     rooms: Mutex<RoomsOfSession>,
     /// Noted for every session, because its client may enable resumption while one is open.
     questions: Mutex<Questions>,
+    awaited: Mutex<Awaited>,
     outbound: Outbound,
     /// Only if the session is in the journal of this node.
     pub(super) kept: OnceLock<Box<Kept>>,
@@ -84,6 +91,7 @@ impl SessionHandle {
             standing: Mutex::default(),
             rooms: Mutex::default(),
             questions: Mutex::default(),
+            awaited: Mutex::default(),
             outbound,
             kept: OnceLock::new(),
             end: OnceLock::new(),
@@ -93,7 +101,12 @@ impl SessionHandle {
 
     /// Queues a stanza of a shard, or of this node. A session that lets its queue fill up is ended.
     pub fn push(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing) {
-        if self.outbound.push(shard, outgoing).is_err() {
+        self.push_at(shard, outgoing, ticks::wall_clock());
+    }
+
+    /// The same for a stanza that was sent at this time.
+    pub(crate) fn push_at(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) {
+        if self.outbound.push(shard, outgoing, time).is_err() {
             self.end(End::SlowReader);
         }
         self.touch();
@@ -112,6 +125,10 @@ impl SessionHandle {
     /// Its IQs to other occupants that wait for their answers.
     pub(super) fn questions(&self) -> MutexGuard<'_, Questions> {
         self.questions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn awaited(&self) -> MutexGuard<'_, Awaited> {
+        self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The queue's own end.

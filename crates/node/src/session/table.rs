@@ -7,10 +7,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza};
+use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza, Timestamp};
 
-use crate::metrics::Metrics;
-use crate::session::handle::{End, SessionHandle};
+use crate::metrics::{Metrics, Refused};
+use crate::session::handle::{End, SessionHandle, Taken};
 
 /// The ids of sessions are unique if the numbers of all nodes are below this.
 const NODES_MAX: u64 = 4096;
@@ -124,20 +124,26 @@ impl SessionTable {
 pub struct ShardSessions {
     pub table: Arc<SessionTable>,
     pub shard: u16,
+    /// When the stanzas that the edge delivers at the moment were sent. So no delivery has to read a clock.
+    pub time: Timestamp,
 }
 
 impl ShardSessions {
     fn push(&self, to: &Arc<SessionHandle>, outgoing: Outgoing) {
         self.table.metrics.deliveries.inc();
-        to.push(Some(self.shard), outgoing);
+        to.push_at(Some(self.shard), outgoing, self.time);
     }
 
     fn offer(&self, to: &Arc<SessionHandle>, bytes: &[u8], kind: fn(Bytes) -> Outgoing) -> bool {
-        let takes = !to.outbound().is_crowded();
-        if takes {
-            self.push(to, kind(Bytes::copy_from_slice(bytes)));
+        match to.takes(bytes) {
+            Taken::AsItIs => self.push(to, kind(Bytes::copy_from_slice(bytes))),
+            Taken::Instead(error) => {
+                self.table.metrics.refused.count(Refused::Crowded);
+                self.push(to, error);
+            }
+            Taken::Nothing => return false,
         }
-        takes
+        true
     }
 }
 
@@ -160,6 +166,14 @@ impl conclave_cluster::Sessions for ShardSessions {
         self.offer(to, bytes, Outgoing::Copy)
     }
 
+    fn takes_reply(&self, to: &Arc<SessionHandle>, reply: Amount) -> bool {
+        let takes = to.outbound().takes_reply(reply);
+        if !takes {
+            self.table.metrics.refused.count(Refused::Crowded);
+        }
+        takes
+    }
+
     fn moved(&self, session: &Arc<SessionHandle>, moves: u32) {
         if session.moves().is_some_and(|own| own < moves) {
             session.end(End::Moved);
@@ -167,7 +181,7 @@ impl conclave_cluster::Sessions for ShardSessions {
     }
 
     fn caught_up(&self, session: &Arc<SessionHandle>, stanzas: Vec<Outgoing>) {
-        session.outbound().caught_up(self.shard, stanzas);
+        session.outbound().caught_up(self.shard, stanzas, self.time);
     }
 
     fn seated(&self, session: &Arc<SessionHandle>, room: &BareJid, sits: bool) {
@@ -211,7 +225,8 @@ mod tests {
         let other = table.begin(&account, 0, "phone").unwrap();
         assert!(one.session.id < other.session.id);
         assert_eq!((metrics.sessions.get(), table.len()), (2, 2));
-        assert!(conclave_cluster::Sessions::send_whole(&ShardSessions { table: table.clone(), shard: 0 }, &one, b"<message/>"));
+        let sessions = ShardSessions { table: table.clone(), shard: 0, time: Timestamp::default() };
+        assert!(conclave_cluster::Sessions::send_whole(&sessions, &one, b"<message/>"));
         assert_eq!(metrics.deliveries.get(), 1);
         table.forget(&one);
         table.forget(&one);

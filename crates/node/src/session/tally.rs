@@ -7,6 +7,7 @@ use conclave_cluster::journal::{Handled, numbers};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::Stanza;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::time::Instant;
 
 use super::handle::SessionHandle;
 use crate::planted::{self, Bug};
@@ -44,6 +45,8 @@ pub struct Unhandled {
     before: u64,
     /// Only if the session is in the journal of this node.
     numbered: Option<Numbered>,
+    /// Only for a query to an archive: the session in whose queue it has reserved room, and since when.
+    reserved: OnceLock<(Arc<SessionHandle>, Instant)>,
 }
 
 /// The number and the floor of a request, if its client may send it again at another node.
@@ -83,7 +86,7 @@ impl Tally {
         counts.begun += 1;
         counts.open.insert(before);
         drop(counts);
-        Some(Arc::new(Unhandled { tally: self.clone(), before, numbered })).filter(|_| is_new)
+        Some(Arc::new(Unhandled { tally: self.clone(), before, numbered, reserved: OnceLock::new() })).filter(|_| is_new)
     }
 
     /// How many stanzas have come.
@@ -172,6 +175,11 @@ impl Unhandled {
         self.numbered
     }
 
+    /// Reserves room for a page of an archive in the session's queue, until the stanza is handled.
+    pub fn reserve_page(&self, handle: &Arc<SessionHandle>) {
+        self.reserved.get_or_init(|| (handle.clone(), handle.outbound().reserve()));
+    }
+
     /// The session ends before its last stanza is on its way. The client must not be told that it is handled.
     pub fn give_up(&self) {
         self.tally.counts().given_up = Some(self.before);
@@ -180,6 +188,7 @@ impl Unhandled {
 
 impl Drop for Unhandled {
     fn drop(&mut self) {
+        self.reserved.get().inspect(|(handle, since)| handle.outbound().release(*since));
         let mut counts = self.tally.counts();
         counts.open.remove(&self.before);
         let handled = counts.handled();

@@ -1,5 +1,8 @@
 //! Sessions of the real program that outlive their connections (XEP-0198), and clients that sleep (XEP-0352).
 
+use conclave_node::ticks::wall_clock;
+use conclave_xmpp::Timestamp;
+
 use crate::running;
 use crate::running::{Client, Running};
 
@@ -7,7 +10,7 @@ const NOT_RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "0");
 const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
 const PING: &str = "<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>";
 
-fn attribute(text: &str, name: &str) -> String {
+pub fn attribute(text: &str, name: &str) -> String {
     let (_, rest) = text.split_once(&format!(" {name}='")).unwrap_or_else(|| panic!("no {name} in {text}"));
     rest.split_once('\'').unwrap().0.to_owned()
 }
@@ -21,13 +24,13 @@ fn talk(text: impl std::fmt::Display) -> String {
 }
 
 /// Returns the token.
-fn enable(client: &mut Client) -> String {
+pub fn enable(client: &mut Client) -> String {
     client.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
     client.until("<enabled");
     attribute(&client.until("/>"), "id")
 }
 
-fn resume(server: &Running, user: &str, token: &str, has: usize) -> Client {
+pub fn resume(server: &Running, user: &str, token: &str, has: usize) -> Client {
     let mut client = server.log_in(user);
     client.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='{has}'/>"));
     client
@@ -35,7 +38,7 @@ fn resume(server: &Running, user: &str, token: &str, has: usize) -> Client {
 
 /// How many stanzas the server has handled.
 #[track_caller]
-fn resumed(client: &mut Client) -> usize {
+pub fn resumed(client: &mut Client) -> usize {
     client.until("<resumed");
     attribute(&client.until("/>"), "h").parse().unwrap()
 }
@@ -73,6 +76,28 @@ fn a_hundred_breaks_with_stanzas_under_way_lose_nothing_and_double_nothing() {
         assert_eq!(bodies(&heard), expected);
         assert!(!heard.contains("<presence"), "{heard}");
     }
+}
+
+#[test]
+fn messages_and_presences_that_have_waited_say_once_when_they_were_sent() {
+    let server = Running::start();
+    let (mut desk, mut phone, token) = train(&server);
+    let before = wall_clock();
+    desk.send("<presence to='train@conference.localhost/Desk'><status>away</status></presence>");
+    desk.say("train", "to all");
+    desk.send("<message type='chat' to='user@localhost/phone'><body>to you</body></message>");
+    assert!(!phone.until("to you</body></message>").contains("<delay"));
+    let after = wall_clock();
+    let [first, second] = [(); 2].map(|()| {
+        phone = resume(&server, "user", &token, 0);
+        let heard = phone.until("to you") + &phone.until("</message>");
+        let delays = heard.split("<delay xmlns='urn:xmpp:delay' from='localhost'").skip(1);
+        delays.map(|delay| Timestamp::parse(&attribute(delay, "stamp")).unwrap()).collect::<Vec<_>>()
+    });
+    assert!(first.len() == 3 && first.iter().all(|stamp| (before..=after).contains(stamp)), "{first:?}");
+    assert_eq!(first, second);
+    desk.say("train", "live");
+    assert!(!phone.until("</message>").contains("<delay"));
 }
 
 #[test]

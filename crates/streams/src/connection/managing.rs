@@ -13,6 +13,7 @@ use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
+use super::holding::Ahead;
 use super::refusals::session_ended;
 use super::transfer::read;
 use super::{Connection, Woken};
@@ -33,6 +34,7 @@ pub(super) struct Managed {
     pub tally: Arc<Tally>,
     /// Only if the session can be resumed.
     pub ticket: Option<Ticket>,
+    pub ahead: Ahead,
     /// The number of stanzas before the client's last request, until it is told that they are handled.
     owed: Option<u64>,
     /// How many requests have no answer yet, and until when they may wait.
@@ -43,7 +45,13 @@ pub(super) struct Managed {
 
 impl Managed {
     fn new(tally: Arc<Tally>, ticket: Option<Ticket>) -> Box<Managed> {
-        Box::new(Managed { tally, ticket, owed: None, requests: None, is_unproven: false })
+        Box::new(Managed { tally, ticket, ahead: Ahead::default(), owed: None, requests: None, is_unproven: false })
+    }
+
+    /// The client asks how many of its stanzas are handled. So many of them are `held`, and have not begun.
+    pub fn request(&mut self, held: u64) {
+        self.owed = Some(self.tally.begun() + held);
+        self.requests.get_or_insert_with(|| (0, Instant::now() + ACKNOWLEDGING_MAX)).0 += 1;
     }
 }
 
@@ -83,16 +91,14 @@ impl Connection {
                 self.managed = Some(Managed::new(tally, ticket));
                 self.answer(|stream, out| stream.enabled(enabled, out));
             }
-            (Managing::Request, _, Some(managed)) => {
-                managed.owed = Some(managed.tally.begun());
-                managed.requests.get_or_insert_with(|| (0, Instant::now() + ACKNOWLEDGING_MAX)).0 += 1;
-            }
+            (Managing::Request, _, Some(managed)) => managed.request(0),
             // A count that goes back does no harm, and xmpp.js sends such counts.
-            (Managing::Acknowledged(has), Some(session), _) => {
+            (Managing::Acknowledged(has), Some(session), Some(managed)) => {
                 if let Err(Miscount::High(sent)) = session.handle().outbound().with(|backlog| backlog.acknowledge(has)) {
                     return Err(count_too_high(has, sent));
                 }
                 session.outflow.answered();
+                managed.ahead.note_acknowledgement();
                 session.handle().touch_lightly();
             }
             (Managing::Resume { token, has }, ..) => return Box::pin(self.resume(&token, has)).await,
@@ -180,7 +186,7 @@ impl Connection {
         }
         // The former node of such a session may have written more.
         let has_come = !handle.outbound().with(|backlog| backlog.is_proven());
-        let result = match handle.outbound().resume(has) {
+        let result = match handle.outbound().resume(has, account.domain()) {
             Ok(()) => {
                 let Parked { ticket, mut session, meter } = *parked;
                 let mut managed = Managed::new(tally, Some(ticket));

@@ -5,6 +5,8 @@ use crate::{Fragment, StanzaName, StanzaWriter};
 
 const ROOMY: Amount = Amount { stanzas: 1000, bytes: 1_000_000 };
 
+const UNKNOWN: Timestamp = Timestamp(0);
+
 fn message(number: usize) -> Outgoing {
     Outgoing::Whole(format!("<message id='{number}'/>").into())
 }
@@ -23,11 +25,11 @@ fn counts_fit_between_the_oldest_stanza_that_is_kept_and_the_newest_also_beyond_
     for before in [0, u64::from(u32::MAX) - 2] {
         let mut backlog = Backlog::of(Excerpt { before, ..Excerpt::default() }, 0);
         backlog.prove();
-        (0..5).for_each(|number| backlog.push(message(number)));
+        (0..5).for_each(|number| backlog.push(message(number), UNKNOWN));
         written(&mut backlog, Amount { stanzas: 4, ..ROOMY });
         let answers = [0, 6, 3, 3, 2].map(|has| backlog.acknowledge((before + has) as u32));
         assert_eq!(answers, [Err(Miscount::Low), Err(Miscount::High(before + 5)), Ok(()), Ok(()), Err(Miscount::Low)]);
-        assert_eq!(backlog.resume((before + 3) as u32), Ok(()));
+        assert_eq!(backlog.resume((before + 3) as u32, "h"), Ok(()));
         assert_eq!(written(&mut backlog, ROOMY), [3, 4].map(message));
     }
     assert_eq!(Backlog::new(0).acknowledge(u32::MAX), Err(Miscount::High(0)));
@@ -36,9 +38,9 @@ fn counts_fit_between_the_oldest_stanza_that_is_kept_and_the_newest_also_beyond_
 #[test]
 fn a_withheld_stanza_is_written_when_it_is_released() {
     let mut backlog = Backlog::new(0);
-    backlog.push(message(0));
+    backlog.push(message(0), UNKNOWN);
     backlog.withhold();
-    (1..3).for_each(|number| backlog.push(message(number)));
+    (1..3).for_each(|number| backlog.push(message(number), UNKNOWN));
     assert_eq!(written(&mut backlog, ROOMY), [message(0)]);
     backlog.release(2);
     assert_eq!(written(&mut backlog, ROOMY), [message(1)]);
@@ -48,11 +50,39 @@ fn a_withheld_stanza_is_written_when_it_is_released() {
 #[test]
 fn an_attempt_to_resume_that_the_client_has_given_up_gives_no_number_a_second_meaning() {
     let mut backlog = Backlog::of(Excerpt { before: 4, end: 5, stanzas: [message(4)].into(), ..Excerpt::default() }, 0);
-    backlog.push(message(5));
-    assert_eq!((backlog.resume(4), written(&mut backlog, ROOMY)), (Ok(()), vec![message(4)]));
-    assert_eq!(backlog.resume(6), Err(Miscount::High(5)), "the sixth stanza came from the other node");
+    backlog.push(message(5), UNKNOWN);
+    assert_eq!((backlog.resume(4, "h"), written(&mut backlog, ROOMY)), (Ok(()), vec![message(4)]));
+    assert_eq!(backlog.resume(6, "h"), Err(Miscount::High(5)), "the sixth stanza came from the other node");
     backlog.prove();
     assert_eq!(written(&mut backlog, ROOMY), [message(5)]);
+}
+
+#[test]
+fn what_has_waited_for_a_resumption_has_its_own_time_once_here_and_at_another_node() {
+    let stamps = |backlog: &mut Backlog| -> Vec<String> {
+        let stamps_of = |outgoing| {
+            let (Outgoing::Stanza(Encoded { rest: bytes, .. }) | Outgoing::Whole(bytes) | Outgoing::Copy(bytes)) = outgoing;
+            let stamps = str::from_utf8(&bytes).unwrap().split(" from='h' stamp='1970-01-01T00:00:").skip(1);
+            stamps.map(|rest| &rest[..2]).collect::<String>()
+        };
+        written(backlog, ROOMY).into_iter().map(stamps_of).collect()
+    };
+    let mut backlog = Backlog::new(3);
+    backlog.begin_counting();
+    backlog.push(Outgoing::Whole("<message to='a@h'/>".into()), Timestamp(1000));
+    assert_eq!(stamps(&mut backlog), [""]);
+    backlog.push(Outgoing::Copy("<iq to='a@h'/>".into()), Timestamp(2000));
+    backlog.set_active(false);
+    backlog.push(presence(1, 1), Timestamp(3000));
+    let moved = Backlog::of(backlog.whole(), 3);
+    for mut backlog in [backlog, moved] {
+        backlog.prove();
+        backlog.resume(0, "h").unwrap();
+        backlog.push(presence(2, 2), Timestamp(4000));
+        assert_eq!(stamps(&mut backlog), ["01", "", "03", ""]);
+        backlog.resume(2, "h").unwrap();
+        assert_eq!(stamps(&mut backlog), ["03", "04"]);
+    }
 }
 
 proptest! {
@@ -63,8 +93,8 @@ proptest! {
         let mut kept = backlog.excerpt(true);
         for (number, (step, choice)) in steps.into_iter().enumerate() {
             match step {
-                0 => backlog.push(message(number)),
-                1 | 2 => backlog.push(presence(choice, number)),
+                0 => backlog.push(message(number), Timestamp(number as u64)),
+                1 | 2 => backlog.push(presence(choice, number), Timestamp(number as u64)),
                 3 => backlog.set_active(choice == 0),
                 4 => drop(written(&mut backlog, Amount { stanzas: 6, ..ROOMY })),
                 5 => drop(backlog.acknowledge(backlog.written.saturating_sub(choice.into()) as u32)),
@@ -75,7 +105,7 @@ proptest! {
             }
         }
         let (h, mut moved) = (backlog.before as u32, Backlog::of(backlog.whole(), 3));
-        prop_assert_eq!((backlog.resume(h), moved.resume(h)), (Ok(()), Ok(())));
+        prop_assert_eq!((backlog.resume(h, "h"), moved.resume(h, "h")), (Ok(()), Ok(())));
         moved.prove();
         prop_assert_eq!(moved.waiting(), backlog.waiting());
         prop_assert_eq!(written(&mut moved, ROOMY), written(&mut backlog, ROOMY));

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
+pub mod table;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -27,6 +29,8 @@ pub struct Bench {
     pub number: u64,
     /// The frames of all entries, as edges get them.
     pub frames: Vec<EncodedFrame>,
+    /// The last frame, logged or not.
+    pub last_frame: EncodedFrame,
     kept: Vec<Kept>,
 }
 
@@ -49,8 +53,17 @@ impl Bench {
             Context { now: Timestamp(1_000_000), clock: ClockTime::default(), service: Arc::new(service), rooms_full: false };
         let replica = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level });
         let room = BareJid::parse("r@c").unwrap();
-        let mut bench =
-            Bench { replica, room, context, log: VecDeque::new(), index: 0, number: 0, frames: Vec::new(), kept: Vec::new() };
+        let mut bench = Bench {
+            replica,
+            room,
+            context,
+            log: VecDeque::new(),
+            index: 0,
+            number: 0,
+            frames: Vec::new(),
+            last_frame: EncodedFrame::default(),
+            kept: Vec::new(),
+        };
         let mut out = Vec::new();
         bench.replica.living(Lives::new([(HERE, true)], 1), &mut out);
         bench.replica.begin(HERE, Timestamp(1_000_000), &mut out);
@@ -154,7 +167,8 @@ impl Bench {
                 Output::Propose(entry) => self.log.push_back(entry),
                 Output::Frame(frame) => {
                     delivered.extend(sent(&frame));
-                    self.frames.extend(Some(EncodedFrame::of(&frame)).filter(|frame| frame.index.is_some()));
+                    self.last_frame = EncodedFrame::of(&frame);
+                    self.frames.extend(frame.index.map(|_| self.last_frame.clone()));
                 }
                 Output::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
                 Output::Read(reading) => {

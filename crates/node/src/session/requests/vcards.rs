@@ -8,7 +8,8 @@ use std::sync::Arc;
 use conclave_accounts::vcard::{self, Reader};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Ask;
-use conclave_xmpp::backlog::Outgoing;
+use conclave_cluster::edge::crowded;
+use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Iq, IqKind, Stanza, StanzaError};
 
 use super::Requests;
@@ -60,14 +61,12 @@ fn fetch(hub: &Hub, account: BareJid) -> Answer {
 
 async fn show(handle: &Arc<SessionHandle>, iq: Iq, fetched: Answer, reader: Reader) {
     let result = match fetched.await {
-        // Many pictures at once could overflow the queue of a slow client, and so end its session.
-        _ if handle.outbound().is_crowded() => {
-            Err(StanzaError::wait("too many stanzas are queued for you; read them, then try again"))
-        }
         Ok(Some(Verdict::VCard(kept))) => vcard::show(&iq, kept.as_ref(), reader),
         _ => Err(StanzaError::wait("the nodes that store this vCard cannot be reached at the moment; try again")),
     };
-    answer(handle, iq, result);
+    // Many pictures at once could overflow the queue of a slow client, and so end its session.
+    let fits = |card: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: card.rest.len() });
+    answer(handle, iq, result.and_then(|card| if fits(&card) { Ok(card) } else { Err(crowded()) }));
 }
 
 fn answer(handle: &Arc<SessionHandle>, iq: Iq, result: Result<Encoded, StanzaError>) {

@@ -1,0 +1,49 @@
+//! The sessions of a node, for an edge that takes the bench's frames.
+
+use std::cell::RefCell;
+
+use conclave_cluster::Sessions;
+use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::{Encoded, Session};
+
+#[derive(Default)]
+pub struct Table {
+    /// The stanzas that the edge has sent, each with its session.
+    pub sent: RefCell<Vec<(Session, Outgoing)>>,
+    /// The node has no session.
+    pub is_empty: bool,
+    /// The sessions take no stanzas of other users.
+    pub is_crowded: bool,
+    /// They take no replies, either.
+    pub is_full: bool,
+}
+
+impl Table {
+    /// The stanzas since the last call, as text.
+    pub fn texts(&self) -> Vec<String> {
+        self.sent.take().iter().map(|(_, stanza)| format!("{stanza:?}")).collect()
+    }
+}
+
+impl Sessions for Table {
+    type Handle = Session;
+
+    fn find(&self, session: &Session) -> Option<Session> {
+        (!self.is_empty).then(|| session.clone())
+    }
+
+    fn send(&self, to: &Session, stanza: &Encoded) {
+        self.sent.borrow_mut().push((to.clone(), Outgoing::Stanza(stanza.clone())));
+    }
+
+    fn send_whole(&self, to: &Session, bytes: &[u8]) -> bool {
+        self.sent.borrow_mut().extend((!self.is_crowded).then(|| (to.clone(), Outgoing::Whole(bytes.to_vec().into()))));
+        !self.is_crowded
+    }
+
+    fn takes_reply(&self, _: &Session, _: Amount) -> bool {
+        !self.is_full
+    }
+
+    fn replaced(&self, _: &Session) {}
+}

@@ -1,0 +1,143 @@
+//! Who gets the room in a session's queue (I24). The shares are parts of the queue's limits:
+//!
+//! | Up to | The queue takes |
+//! |---|---|
+//! | a half | stanzas of other users, and the client's next IQ. Its queries to archives wait until their pages fit in here |
+//! | three quarters | long replies, and stanzas whose refusal nobody would hear of |
+//! | the limits | short replies, and the talk of rooms |
+
+use std::time::Duration;
+
+use conclave_xmpp::backlog::Amount;
+use tokio::time::Instant;
+
+use super::Outbound;
+use crate::planted::{self, Bug};
+
+/// The room that is reserved for a page of an archive: 250 messages with 256 KiB of content, their envelopes, and the result.
+const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
+
+/// How long a reservation lasts. A query that takes longer waits for a home, and must not hold up the client's other stanzas until
+/// the edge gives it up.
+const RESERVED_MAX: Duration = Duration::from_millis(1500);
+
+/// A reply of at most so many bytes is never refused, because an error that repeats a long id would be no shorter.
+const SHORT_BYTES_MAX: usize = 4096;
+
+impl Outbound {
+    /// Whether the queue is so long that a stanza should be refused if its sender can be told.
+    pub fn is_crowded(&self) -> bool {
+        !self.queue().unread().is_within(self.share(1, 2))
+    }
+
+    /// Whether the queue takes a stanza whose sender cannot be told of a refusal.
+    pub(crate) fn has_reserve_for(&self, bytes: usize) -> bool {
+        self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
+    }
+
+    /// Whether the queue takes the reply to a request of its client. A reply that is too long for the limits needs a short queue.
+    pub(crate) fn takes_reply(&self, reply: Amount) -> bool {
+        let unread = self.queue().unread();
+        reply.bytes <= SHORT_BYTES_MAX || unread.plus(reply).is_within(self.share(3, 4)) || unread.is_within(self.share(1, 2))
+    }
+
+    /// Whether the client's next IQ may begin.
+    pub fn has_room_for_iq(&self) -> bool {
+        !self.is_crowded() || planted::is(Bug::PageTorn)
+    }
+
+    /// Whether its next query to an archive may. With `keeps_all`, the page must not push an unacknowledged stanza out of the
+    /// backlog, after which the client could not resume.
+    pub fn has_room_for_page(&self, keeps_all: bool) -> bool {
+        let queue = self.queue();
+        let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
+        let pages = (0..=reserved).fold(Amount::default(), |pages, _| pages.plus(PAGE));
+        // Small limits have room for no page, so pages come one at a time.
+        let fits = |used: Amount, max| used.plus(pages).is_within(max) || (reserved == 0 && used.is_within(self.share(1, 4)));
+        let (unread, unacknowledged) = (queue.unread(), queue.backlog.unacknowledged());
+        let has_room = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
+        has_room || planted::is(Bug::PageTorn)
+    }
+
+    /// Waits until a reservation may have ended. Cancel-safe.
+    pub async fn reservation_ends(&self) {
+        let ends = self.queue().reserved.iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
+        // If the last one has run out since the caller looked, the caller looks again after a pause.
+        let _ = tokio::time::timeout_at(ends.unwrap_or_else(|| Instant::now() + RESERVED_MAX), self.released.notified()).await;
+    }
+
+    /// Reserves room for a page. Returns the time, which names the reservation.
+    pub(crate) fn reserve(&self) -> Instant {
+        let now = Instant::now();
+        self.queue().reserved.push(now);
+        now
+    }
+
+    /// The query has its answer.
+    pub(crate) fn release(&self, since: Instant) {
+        let mut queue = self.queue();
+        if let Some(at) = queue.reserved.iter().position(|other| *other == since) {
+            queue.reserved.remove(at);
+        }
+        self.released.notify_one();
+    }
+
+    pub(super) fn share(&self, parts: usize, of: usize) -> Amount {
+        Amount { stanzas: self.limits.stanzas / of * parts, bytes: self.limits.bytes / of * parts }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_xmpp::Timestamp;
+    use conclave_xmpp::backlog::{Backlog, Outgoing};
+
+    use super::*;
+
+    const LIMITS: Amount = Amount { stanzas: 10_000, bytes: 4 * 1024 * 1024 };
+
+    fn fill(outbound: &Outbound, bytes: usize) {
+        outbound.push(None, Outgoing::Whole(vec![b' '; bytes].into()), Timestamp::default()).unwrap();
+    }
+
+    fn reserve_all(outbound: &Outbound) -> Vec<Instant> {
+        std::iter::from_fn(|| outbound.has_room_for_page(true).then(|| outbound.reserve())).take(100).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_pages_in_flight_do_not_crowd_a_queue_and_one_without_a_home_holds_up_no_other() {
+        let outbound = Outbound::new(LIMITS, 3);
+        let reserved = reserve_all(&outbound);
+        assert_eq!(reserved.len(), 4);
+        for since in reserved {
+            fill(&outbound, PAGE.bytes);
+            outbound.release(since);
+            assert!(!outbound.has_room_for_page(true) && !outbound.is_crowded());
+        }
+        let small = Outbound::new(Amount { stanzas: 100, ..LIMITS }, 3);
+        assert_eq!(reserve_all(&small).len(), 1);
+        small.reservation_ends().await;
+        assert_eq!(reserve_all(&small).len(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_page_pushes_out_no_stanza_that_a_resumption_needs() {
+        let outbound = Outbound::new(LIMITS, 3);
+        outbound.with(Backlog::begin_counting);
+        fill(&outbound, LIMITS.bytes / 4 * 3);
+        outbound.with(|backlog| drop(backlog.write_next(LIMITS)));
+        assert_eq!((outbound.has_room_for_page(true), outbound.has_room_for_page(false)), (false, true));
+        outbound.with(|backlog| backlog.acknowledge(1)).unwrap();
+        assert!(outbound.has_room_for_page(true));
+    }
+
+    #[tokio::test]
+    async fn only_a_long_reply_to_a_crowded_session_is_refused() {
+        let (outbound, page) = (Outbound::new(LIMITS, 3), PAGE);
+        assert!(outbound.takes_reply(LIMITS));
+        fill(&outbound, LIMITS.bytes / 2 + 1);
+        assert!(outbound.takes_reply(page) && !outbound.has_room_for_iq());
+        fill(&outbound, LIMITS.bytes / 4);
+        assert!(!outbound.takes_reply(page) && outbound.takes_reply(Amount { stanzas: 1, bytes: SHORT_BYTES_MAX }));
+    }
+}

@@ -1,0 +1,102 @@
+//! Stanzas of other users to a session. They must not fill its queue, or any user could end the session of another.
+
+use conclave_cluster::edge::crowded;
+use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::{Iq, IqKind, Stanza, StanzaName};
+
+use super::SessionHandle;
+
+/// What a session gets of a stanza.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) enum Taken {
+    AsItIs,
+    /// It answers an IQ of the session, and is too long. The session gets this error.
+    Instead(Outgoing),
+    Nothing,
+}
+
+impl SessionHandle {
+    /// Notes a stanza of the client, if another session of this service is to answer it.
+    pub fn await_answer(&self, stanza: &Stanza) {
+        if let Stanza::Iq(iq) = stanza
+            && iq.is_request()
+            && iq.head.to.as_ref().is_some_and(|to| to.resource().is_some() && to.domain() == self.session.jid.domain())
+        {
+            self.awaited().note(iq);
+        }
+    }
+
+    /// Decides what the session gets of a stanza that has its `to`.
+    pub(crate) fn takes(&self, bytes: &[u8]) -> Taken {
+        let is_crowded = self.outbound.is_crowded();
+        let may_be_awaited = StanzaName::of(bytes) == Some(StanzaName::Iq) && !self.awaited().is_empty();
+        if !is_crowded && !may_be_awaited {
+            return Taken::AsItIs;
+        }
+        match Stanza::from_text(bytes) {
+            Ok(Stanza::Iq(iq)) if self.awaited().take(&iq) => self.takes_answer(iq, bytes.len()),
+            _ if !is_crowded => Taken::AsItIs,
+            Ok(stanza) if !can_go_back(&stanza) && self.outbound.has_reserve_for(bytes.len()) => Taken::AsItIs,
+            _ => Taken::Nothing,
+        }
+    }
+
+    fn takes_answer(&self, mut answer: Iq, bytes: usize) -> Taken {
+        if self.outbound.takes_reply(Amount { stanzas: 1, bytes }) {
+            return Taken::AsItIs;
+        }
+        answer.head.to = answer.head.from.take();
+        let request = Stanza::Iq(Iq { kind: IqKind::Get, payloads: Vec::new(), ..answer });
+        request.error_reply(&crowded()).map_or(Taken::Nothing, |error| Taken::Instead(Outgoing::Stanza(error)))
+    }
+}
+
+/// Whether the sender would hear of a refusal. No error answers an error, and a room has no session that could get one.
+fn can_go_back(stanza: &Stanza) -> bool {
+    let is_of_session = stanza.head().from.as_ref().is_some_and(|from| from.resource().is_some());
+    is_of_session && stanza.may_be_answered() && !matches!(stanza, Stanza::Presence(_))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use conclave_xmpp::{FullJid, Session};
+
+    use super::*;
+
+    /// A session that has asked Bob twice, and has so many of its 100,000 bytes in the queue.
+    fn with_unread(bytes: usize) -> Arc<SessionHandle> {
+        let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id: 1 };
+        let handle = Arc::new(SessionHandle::new(session, Amount { stanzas: 100, bytes: 100_000 }));
+        for id in [1, 2] {
+            let request = format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>");
+            handle.await_answer(&Stanza::from_text(request.as_bytes()).unwrap());
+        }
+        handle.push(None, Outgoing::Whole(vec![b' '; bytes].into()));
+        handle
+    }
+
+    #[tokio::test]
+    async fn a_crowded_session_gets_one_answer_to_each_of_its_iqs_and_no_other() {
+        let handle = with_unread(80_000);
+        let takes = |from: &str, id: u8, bytes: usize| {
+            let payload = format!("<q xmlns='q'>{}</q>", "x".repeat(bytes));
+            handle.takes(format!("<iq to='ann@h/1' from='{from}' id='{id}' type='result'>{payload}</iq>").as_bytes())
+        };
+        assert_eq!([takes("eve@h/1", 1, 1), takes("bob@h/1", 3, 1)], [Taken::Nothing, Taken::Nothing]);
+        assert_eq!([takes("bob@h/1", 1, 1), takes("bob@h/1", 1, 1)], [Taken::AsItIs, Taken::Nothing]);
+        let long = format!("{:?}", takes("bob@h/1", 2, 30_000));
+        assert!(long.contains("from='bob@h/1' id='2' type='error'><error type='wait'>"), "{long}");
+    }
+
+    #[tokio::test]
+    async fn what_cannot_go_back_has_a_reserve() {
+        let attributes = ["from='bob@h/1' type='chat'", "from='bob@h/1' type='error'", "from='r@c'"];
+        for (unread, expected) in [(40_000, [true, true, true]), (60_000, [false, true, true]), (80_000, [false; 3])] {
+            let handle = with_unread(unread);
+            let is_taken = |attributes| handle.takes(format!("<message to='ann@h/1' {attributes}/>").as_bytes()) == Taken::AsItIs;
+            assert_eq!(attributes.map(is_taken), expected, "{unread}");
+        }
+    }
+}

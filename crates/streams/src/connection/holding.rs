@@ -1,0 +1,124 @@
+//! An IQ waits until the session's queue has room for its answer (I24). Later stanzas wait behind it, and the connection goes on
+//! writing.
+//!
+//! Without stream management the connection reads nothing meanwhile, so TCP makes the client wait. With it, the room also depends on
+//! acknowledgements, which come behind the IQ. So the connection reads ahead, and takes them out of turn.
+
+use std::time::Duration;
+
+use conclave_xmpp::stream::{Action, Managing};
+use conclave_xmpp::{Stanza, ns};
+use tokio::time::Instant;
+
+use super::Connection;
+
+/// Bytes that the connection reads ahead, at most: about a thousand queries. Beyond them it hears no acknowledgement, and waits for
+/// none.
+const AHEAD_BYTES_MAX: usize = 256 * 1024;
+
+/// How long a query waits for the next acknowledgement. A client that sends none still gets its pages, but may be unable to resume.
+const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(5);
+
+/// What a connection with stream management knows of the actions that wait.
+#[derive(Default)]
+pub(super) struct Ahead {
+    /// Bytes that were read since the first of them had to wait.
+    bytes: usize,
+    patience: Patience,
+}
+
+/// The wait for the client's next acknowledgement.
+#[derive(Default)]
+enum Patience {
+    #[default]
+    Unused,
+    Until(Instant),
+    Over,
+}
+
+impl Ahead {
+    /// The client has acknowledged something.
+    pub fn note_acknowledgement(&mut self) {
+        self.patience = Patience::Unused;
+    }
+
+    /// It has not, in time.
+    pub fn lose_patience(&mut self) {
+        self.patience = Patience::Over;
+    }
+
+    pub fn count(&mut self, bytes: usize) {
+        self.bytes += bytes;
+    }
+
+    /// No action waits any more.
+    pub fn end(&mut self) {
+        self.bytes = 0;
+        if let Patience::Until(_) = self.patience {
+            self.patience = Patience::Unused;
+        }
+    }
+
+    /// When the wait is over. It begins with the first call.
+    pub fn deadline(&mut self) -> Option<Instant> {
+        if let Patience::Unused = self.patience {
+            self.patience = Patience::Until(Instant::now() + ACKNOWLEDGED_WITHIN);
+        }
+        if let Patience::Until(deadline) = self.patience { Some(deadline) } else { None }
+    }
+}
+
+/// Whether a stanza asks an archive for a page (XEP-0313 §4).
+pub(super) fn asks_for_page(stanza: &Stanza) -> bool {
+    matches!(stanza, Stanza::Iq(iq) if iq.is_request() && iq.payload().is_some_and(|payload| payload.is("query", ns::MAM)))
+}
+
+impl Connection {
+    /// The next action that may be carried out.
+    pub(super) fn next_action(&mut self) -> Option<Action> {
+        if !self.is_held() {
+            return self.actions.pop_front();
+        }
+        let managed = self.managed.as_mut()?;
+        let (mut stanzas, mut acknowledged) = (0, None);
+        self.actions.retain(|action| {
+            match action {
+                Action::Manage(Managing::Request) => managed.request(stanzas),
+                // A later count covers an earlier one.
+                Action::Manage(Managing::Acknowledged(has)) => acknowledged = Some(*has),
+                Action::Stanza(_) | Action::Refused(_) => stanzas += 1,
+                _ => {}
+            }
+            !matches!(action, Action::Manage(Managing::Request | Managing::Acknowledged(_)))
+        });
+        acknowledged.map(|has| Action::Manage(Managing::Acknowledged(has)))
+    }
+
+    /// Whether the first action is a stanza that has to wait.
+    pub(super) fn is_held(&self) -> bool {
+        let (Some(Action::Stanza(stanza)), Some(session)) = (self.actions.front(), &self.session) else { return false };
+        let outbound = session.handle().outbound();
+        let has_room = match stanza {
+            _ if asks_for_page(stanza) => outbound.has_room_for_page(self.awaits_acknowledgements()),
+            Stanza::Iq(iq) if iq.is_request() => outbound.has_room_for_iq(),
+            _ => true,
+        };
+        (!has_room || self.paced_until().is_some()) && session.is_heard()
+    }
+
+    /// The rate limit works by not reading. Stanzas that were read ahead have passed it, and wait here instead.
+    pub(super) fn paced_until(&self) -> Option<Instant> {
+        self.managed.as_ref().filter(|managed| managed.ahead.bytes > 0).and_then(|_| self.meter.pause())
+    }
+
+    /// Whether the connection reads while a stanza waits.
+    pub(super) fn reads_ahead(&self) -> bool {
+        let has_ended = matches!(self.actions.back(), Some(Action::Closing | Action::Close | Action::Broken));
+        !has_ended && self.managed.as_ref().is_some_and(|managed| managed.ahead.bytes < AHEAD_BYTES_MAX)
+    }
+
+    fn awaits_acknowledgements(&self) -> bool {
+        let awaits = self.managed.as_ref().map(|managed| (&managed.ticket, &managed.ahead.patience));
+        self.reads_ahead() && matches!(awaits, Some((Some(_), Patience::Unused | Patience::Until(_))))
+    }
+}
