@@ -79,6 +79,7 @@ pub(crate) const PROMISES: &[Promise] = &[
     promise("I20", "recovery", i20_recovery::check).without_journal(),
     promise("I21", "replicas agree", i21_replicas_agree::check),
     promise("I23", "bounded", i23_bounded::check).without_journal(),
+    promise("I24", "one whole answer", i24_answered::check).without_journal(),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

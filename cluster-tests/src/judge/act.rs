@@ -220,6 +220,12 @@ impl Act {
         )
     }
 
+    /// Whether the act is sent as an IQ.
+    pub fn is_iq(&self) -> bool {
+        let is_presence = matches!(self, Act::Enter { .. } | Act::Leave | Act::Rename { .. } | Act::Presence { .. });
+        !is_presence && !self.is_for_all() && !matches!(self, Act::Whisper { .. } | Act::Invite { .. })
+    }
+
     /// Whether the room logs the act with the name of its send: it says something, or takes something back.
     pub fn is_named_in_log(&self) -> bool {
         self.is_for_all() || matches!(self, Act::Whisper { .. } | Act::Moderate { .. })

@@ -127,6 +127,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
+        name: "page-torn",
+        what: "Queries do not wait for room in the queue, and a crowded session is refused the messages of a page one by one.",
+        proofs: &[run("busy_readers", &["client_resets"], 1, &["I24"])],
+    },
+    Planted {
         name: "probe-overtaken",
         what: "The answer to a probe says \"available\" after the occupant has left.",
         proofs: &[Proof::Test { promise: "I14", command: "--test quick a_probe" }],

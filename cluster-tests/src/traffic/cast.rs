@@ -57,6 +57,8 @@ pub enum Habit {
     Sleepy,
     /// Breaks it at the same time as the others do.
     Stormy,
+    /// Asks for many pages of archives at once, and reads them slowly.
+    Greedy,
 }
 
 impl Cast {

@@ -12,6 +12,9 @@ use crate::arena::awaiting::LIMIT;
 /// The address of the service that has the rooms.
 pub const SERVICE: &str = "conference.localhost";
 
+/// The domain of the accounts.
+pub const SERVER: &str = "localhost";
+
 /// A session of an account such as `user@localhost`.
 pub struct Client {
     connection: Connection,
@@ -200,6 +203,12 @@ pub fn is_subject(stanza: &Element) -> bool {
 /// Whether this is the presence of this nick in this room.
 pub fn is_presence_of(stanza: &Element, room: &str, nick: &str) -> bool {
     stanza.is("presence", ns::CLIENT) && stanza.attribute("from") == Some(format!("{room}@{SERVICE}/{nick}").as_str())
+}
+
+/// Whether a room shows a message from before the session's stay (XEP-0045 §7.2.13). A delay from the server only says that the
+/// message has waited for a resumption.
+pub fn is_history(stanza: &Element) -> bool {
+    stanza.child("delay", ns::DELAY).is_some_and(|delay| delay.attribute("from") != Some(SERVER))
 }
 
 /// Whether this says that an occupant has left.

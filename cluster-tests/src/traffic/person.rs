@@ -1,6 +1,7 @@
 //! A person of the play. It has one connection after the other, and does in its rooms what its dice say.
 
 mod breaks;
+mod bursts;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -64,6 +65,7 @@ pub(super) struct Person {
     patience: Duration,
     /// Only if the person resumes its sessions.
     breaks: Option<breaks::Breaks>,
+    bursts: bursts::Bursts,
 }
 
 /// Why a connection is over.
@@ -104,6 +106,7 @@ impl Person {
             next_storm: None,
             patience: Duration::from_secs(10),
             breaks: breaks::Breaks::of(&stage, at),
+            bursts: bursts::Bursts::default(),
             stage,
         }
     }
@@ -120,6 +123,7 @@ impl Person {
         let mut node = 1 + self.at as u32 % 3;
         while let Some(mut session) = self.connect(&stage, node, seats).await {
             let end = self.live_through_breaks(&mut session).await;
+            self.end_burst(&mut session);
             node = session.node;
             let why = match &end {
                 End::Cut(why) => format!("cut off: {why}"),
@@ -218,6 +222,9 @@ impl Person {
                 return Err(end);
             }
         }
+        if !session.sends.have_pages() {
+            self.end_burst(session);
+        }
         session.keep_alive(self.patience).await.map_err(End::Cut)?;
         match self.stage.phase() {
             Phase::Over => return Err(End::Over),
@@ -244,6 +251,7 @@ impl Person {
             _ => {
                 self.weather().await?;
                 self.break_by_chance()?;
+                self.burst(session).await?;
                 self.wish(session).await?;
             }
         }
@@ -457,7 +465,7 @@ impl Person {
                 let opening = race::opening(&mut self.dice);
                 self.errands.add(room, opening, 1, false);
             }
-            (Act::Archive { .. }, Event::Ok { answer, .. }) => {
+            (Act::Archive { .. }, Event::Ok { answer, .. }) if self.bursts.open.is_none() => {
                 if let Some(next) = archive::next_by_chance(act, answer, &mut self.dice) {
                     self.errands.add(room, vec![next], 1, false);
                 }

@@ -26,10 +26,12 @@ pub enum Profile {
     Whispers,
     /// All of this.
     Mixed,
+    /// Clients ask for many pages of archives at once, and read slowly.
+    BusyReaders,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 10] = [
+    pub const ALL: [Profile; 11] = [
         Profile::Chat,
         Profile::Churn,
         Profile::Moderation,
@@ -40,6 +42,7 @@ impl Profile {
         Profile::ReconnectStorm,
         Profile::Whispers,
         Profile::Mixed,
+        Profile::BusyReaders,
     ];
 
     /// The name in plans.
@@ -55,6 +58,7 @@ impl Profile {
             Profile::ReconnectStorm => "reconnect_storm",
             Profile::Whispers => "whispers",
             Profile::Mixed => "mixed",
+            Profile::BusyReaders => "busy_readers",
         }
     }
 
@@ -80,6 +84,7 @@ impl Profile {
             Profile::Rooms => &["I3", "I4", "I5", "I12", "I21"],
             Profile::Nicks => &["I1", "I3", "I4", "I5", "I9", "I11", "I13", "I16", "I21"],
             Profile::SlowReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I23"],
+            Profile::BusyReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I24"],
             Profile::ReconnectStorm => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I14", "I15", "I21"],
             Profile::Whispers => &["I1", "I3", "I4", "I5", "I13", "I16", "I19", "I21"],
             Profile::Mixed => {
@@ -88,9 +93,19 @@ impl Profile {
         }
     }
 
+    /// The settings that this traffic needs on the nodes, as variables of the environment.
+    pub fn settings(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            // The pages of one burst are more stanzas than this. A run that filled queues of the usual size would record
+            // hundreds of megabytes.
+            Profile::BusyReaders => &[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "1100")],
+            _ => &[],
+        }
+    }
+
     /// The rooms and the people of this traffic.
     pub fn cast(self) -> Cast {
-        use Habit::{Restless, Sleepy, Steady, Stormy};
+        use Habit::{Greedy, Restless, Sleepy, Steady, Stormy};
         use Kind::{Churn, Moderation, Nicks, Presence, Race, Talk, Whispers};
         match self {
             Profile::Chat => Cast::new(12, Steady, &[("talk1", Talk), ("talk2", Talk), ("talk3", Talk), ("talk4", Talk)]),
@@ -105,6 +120,7 @@ impl Profile {
             Profile::Nicks => Cast::new(12, Steady, &[("nicks1", Nicks), ("nicks2", Nicks)]).with_members(),
             Profile::Presence => Cast::new(12, Steady, &[("mood1", Presence), ("mood2", Presence)]),
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
+            Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {

@@ -10,7 +10,7 @@ use super::asking::ROLES;
 use super::seat::LOST;
 use crate::judge::act::{Act, Answer};
 use crate::judge::history::Event;
-use crate::traffic::client::{codes, error_of, is_error, is_groupchat, is_unavailable};
+use crate::traffic::client::{codes, error_of, is_error, is_groupchat, is_history, is_unavailable};
 
 /// All sends that are under way, by their names.
 #[derive(Default, Debug)]
@@ -58,6 +58,11 @@ impl Sends {
         self.0.values().all(|sent| matches!(sent.act, Act::Say { .. }))
     }
 
+    /// Whether a page of an archive is under way.
+    pub fn have_pages(&self) -> bool {
+        self.0.values().any(|sent| matches!(sent.act, Act::Archive { .. }))
+    }
+
     /// The room of a send that is under way.
     pub fn room(&self, send: &str) -> Option<usize> {
         self.0.get(send).map(|sent| sent.room)
@@ -88,8 +93,7 @@ impl Sends {
         settled.into_iter().collect()
     }
 
-    /// A message is settled by its reflection. A delayed message belongs to the history that a newcomer is shown, and
-    /// acknowledges nothing.
+    /// A message is settled by its reflection. The history that a newcomer is shown acknowledges nothing.
     fn take_message(&mut self, stanza: &Element) -> Option<Settled> {
         let send = stanza.attribute("id")?;
         let has = |name| stanza.child(name, ns::CLIENT).is_some();
@@ -98,7 +102,7 @@ impl Sends {
             Act::Subject { .. } => has("subject") && !has("body"),
             _ => false,
         };
-        if !reflects || stanza.child("delay", ns::DELAY).is_some() {
+        if !reflects || is_history(stanza) {
             return None;
         }
         let stanza_id = stanza.child("stanza-id", ns::STANZA_ID).and_then(|id| id.attribute("id")).unwrap_or("none").to_owned();
@@ -239,6 +243,8 @@ mod tests {
         assert_eq!(events(&mut sends, &reflection("<delay xmlns='urn:xmpp:delay'/>")), []);
         assert_eq!(events(&mut sends, &reflection("")), [Event::said("s1", "7")]);
         assert_eq!(events(&mut sends, &reflection("")), []);
+        let resent = reflection("<delay xmlns='urn:xmpp:delay' from='localhost'/>");
+        assert_eq!(events(&mut of(&[("s1", say())]), &resent), [Event::said("s1", "7")]);
     }
 
     #[test]

@@ -10,7 +10,9 @@ use tokio::time::Instant;
 use crate::arena::awaiting::LIMIT;
 use crate::arena::doors::Doors;
 use crate::judge::history::Event;
-use crate::traffic::client::{Client, SERVICE, codes, error_of, groupchat, is_error, is_groupchat, is_subject, is_unavailable};
+use crate::traffic::client::{
+    Client, SERVICE, codes, error_of, groupchat, is_error, is_groupchat, is_history, is_subject, is_unavailable,
+};
 use crate::traffic::recorder::Recorder;
 
 /// The id of the last message of a run. A speaker that was shown this message may leave.
@@ -176,5 +178,5 @@ pub fn spoken(stanza: &Element) -> Option<(String, Option<String>, bool)> {
     }
     let stanza_id = stanza.child("stanza-id", ns::STANZA_ID).and_then(|id| id.attribute("id")).unwrap_or("none");
     let send = stanza.attribute("id").map(str::to_owned);
-    Some((stanza_id.to_owned(), send, stanza.child("delay", ns::DELAY).is_some()))
+    Some((stanza_id.to_owned(), send, is_history(stanza)))
 }

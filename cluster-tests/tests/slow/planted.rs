@@ -77,6 +77,11 @@ fn detach_endless_in_processes() {
 }
 
 #[test]
+fn page_torn() {
+    found_by_runs("page-torn");
+}
+
+#[test]
 fn pulse_trusted() {
     found_by_runs("pulse-trusted");
 }

@@ -253,6 +253,7 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
         // everybody.
         .with("CONCLAVE_ADMINS_IN_ROOMS", "anyone")
         .with("CONCLAVE_LOG_ENTRIES_KEPT", &LOG_ENTRIES_KEPT.to_string());
+    let ground = order.traffic.settings().iter().fold(ground, |ground, (name, value)| ground.with(name, value));
     Ok(match &order.planted {
         Some(bug) => ground.with("CONCLAVE_PLANTED", bug),
         None => ground,

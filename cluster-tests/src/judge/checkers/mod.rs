@@ -18,6 +18,7 @@ pub mod i1_order;
 pub(crate) mod i20_recovery;
 pub(crate) mod i21_replicas_agree;
 pub(crate) mod i23_bounded;
+pub(crate) mod i24_answered;
 pub mod i2_gap_free;
 pub mod i3_durable;
 pub mod i4_at_most_once;

@@ -3,6 +3,8 @@
 use conclave_scansion::stream::{Incoming, IncomingStream};
 use conclave_xmpp::{Element, ns};
 
+use crate::traffic::client::is_history;
+
 /// A stanza that a session was shown.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Sight {
@@ -119,7 +121,7 @@ fn sight(element: &Element, room: &str) -> Sight {
     match (element.name(), kind, nick) {
         ("presence", _, nick) => Sight::Presence(presence(element, nick)),
         ("message", Some("groupchat"), nick) if element.child("subject", ns::CLIENT).is_some() => {
-            let at_the_door = nick.is_none() || element.child("delay", ns::DELAY).is_some();
+            let at_the_door = nick.is_none() || is_history(element);
             Sight::Subject { at_the_door, send: id(element) }
         }
         ("message", Some("groupchat"), None) => Sight::Codes(codes(element)),

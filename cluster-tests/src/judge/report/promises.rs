@@ -12,7 +12,7 @@ const BREACHES_MAX: usize = 10;
 const LINES_MAX: usize = 20;
 
 /// The text of each promise, by its number.
-const WORDS: [(&str, &str); 23] = [
+const WORDS: [(&str, &str); 24] = [
     ("I1", "All occupants of a room see its messages in the same order."),
     ("I2", "A client that stays in a room sees every message once, with no gap and no duplicate."),
     ("I3", "An acknowledged message is never lost."),
@@ -36,6 +36,7 @@ const WORDS: [(&str, &str); 23] = [
     ("I21", "Replicas agree."),
     ("I22", "All invariants hold while nodes run different versions."),
     ("I23", "Memory, queues and disk stay within bounds."),
+    ("I24", "Every IQ gets exactly one answer, and a page of an archive is whole or refused."),
 ];
 
 /// A table of the verdicts, the worst first.

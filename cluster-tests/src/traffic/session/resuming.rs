@@ -21,7 +21,7 @@ const LATE_BY: Duration = Duration::from_millis(1500);
 impl Session<'_> {
     /// The person reads the connection no more. If it `is_noticed`, the server learns that at once.
     pub async fn break_off(&mut self, is_noticed: bool) {
-        self.broken = Some(Instant::now());
+        self.broken.get_or_insert_with(Instant::now);
         if is_noticed {
             self.connection.break_off().await;
         }

@@ -238,7 +238,7 @@ impl Person {
         let closes = match self.part.habit {
             Habit::Restless => self.dice.below(100) < 4,
             Habit::Stormy => self.dice.below(100) < 6,
-            Habit::Steady | Habit::Sleepy => false,
+            Habit::Steady | Habit::Sleepy | Habit::Greedy => false,
         };
         if closes && let Some(life) = &self.life {
             world.disconnect(life.client);

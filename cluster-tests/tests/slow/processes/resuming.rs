@@ -3,11 +3,14 @@
 use std::time::{Duration, Instant};
 
 use cluster_tests::arena::passage::Passage;
-use cluster_tests::traffic::client::{SERVICE, error_of, groupchat, is_error, is_groupchat, is_presence_of, is_unavailable};
+use cluster_tests::traffic::client::{
+    SERVER, SERVICE, error_of, groupchat, is_error, is_groupchat, is_presence_of, is_unavailable,
+};
 use cluster_tests::{Client, Cluster};
 use conclave_client::ConnectionError;
+use conclave_node::ticks::wall_clock;
 use conclave_server::admin::cluster::{NodeLine, NodeStands};
-use conclave_xmpp::{Element, ns};
+use conclave_xmpp::{Element, Timestamp, ns};
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::block_in_place;
 
@@ -95,6 +98,14 @@ fn ids(stanzas: &[Element]) -> Vec<&str> {
     stanzas.iter().filter_map(|stanza| stanza.attribute("id")).collect()
 }
 
+/// When a stanza was sent, if the server says that it has waited.
+#[track_caller]
+fn delayed_since(stanza: &Element) -> Option<Timestamp> {
+    let delays: Vec<&Element> = stanza.children().filter(|child| child.is("delay", ns::DELAY)).collect();
+    assert!(delays.len() <= 1 && delays.iter().all(|delay| delay.attribute("from") == Some(SERVER)), "{stanza}");
+    delays.first().map(|delay| Timestamp::parse(delay.attribute("stamp").unwrap()).unwrap())
+}
+
 async fn moves_while_everybody_talks(settings: &[(&str, &str)]) {
     let mut train = Train::start(settings).await;
     let (mut said, mut heard) = (0, Vec::new());
@@ -119,13 +130,14 @@ async fn moves_while_everybody_talks(settings: &[(&str, &str)]) {
     let presence = heard.pop().unwrap().to_string();
     assert!(presence.contains("jid='user2@localhost/desk'"), "the new node knows who sees real JIDs: {presence}");
     assert_eq!(ids(&heard), ids(&order));
+    assert!(heard.iter().filter_map(delayed_since).count() > 0);
     let mut numbers: Vec<usize> = ids(&order).iter().map(|id| id.parse().unwrap()).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, (0..said).collect::<Vec<_>>());
 }
 
 async fn survives_a_kill(settings: &[(&str, &str)]) {
-    let mut train = Train::start(settings).await;
+    let (mut train, began) = (Train::start(settings).await, wall_clock());
     train.desk.say(ROOM, "unread").await;
     train.phone.hear("unread").await;
     train.question("open").await;
@@ -138,11 +150,13 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     let mut other = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
     other.enable().await;
     other.ask(&format!("{ROOM}@{SERVICE}"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
+    let killed = wall_clock();
     train.cluster.kill(train.nodes[0]);
     drop(train.phone.try_send(&groupchat(ROOM, "unsent")).await);
     train.await_death(train.nodes[0]);
     train.desk.say(ROOM, "meanwhile").await;
     let reflected = train.desk.hear("meanwhile").await;
+    let said = wall_clock();
     train.desk.send("<message type='chat' id='private' to='user@localhost/phone'><body>there?</body></message>").await;
     train.resume_at(train.nodes[2]).await;
     train.phone.until_within(LOST_AFTER, "the private message", |stanza| stanza.attribute("id") == Some("private")).await;
@@ -152,7 +166,12 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     assert!(error_of(named("open")).starts_with("wait"));
     let archived_as = |message: &Element| message.child("stanza-id", ns::STANZA_ID).unwrap().clone();
     assert_eq!(archived_as(named("meanwhile")), archived_as(&reflected));
-    assert_eq!(heard.iter().filter(|stanza| stanza.to_string().contains("<status>held")).count(), 1, "{heard:?}");
+    let held: Vec<&Element> = heard.iter().filter(|stanza| stanza.to_string().contains("<status>held")).collect();
+    assert_eq!(held.len(), 1, "{heard:?}");
+    for (stanza, sent) in [(named("asleep"), began..=killed), (held[0], began..=killed), (named("meanwhile"), killed..=said)] {
+        assert!(delayed_since(stanza).is_some_and(|stamp| sent.contains(&stamp)), "{stanza} was sent within {sent:?}");
+    }
+    assert_eq!([named("open"), named("unsent")].map(delayed_since), [None, None]);
 }
 
 async fn survives_a_drain_and_the_death_of_the_heir(settings: &[(&str, &str)]) {
@@ -178,11 +197,17 @@ async fn survives_a_drain_and_the_death_of_the_heir(settings: &[(&str, &str)]) {
     said.push("after".to_owned());
     assert!(cut.is_err() && !plain.iter().any(|stanza| stanza.is("error", ns::STREAM)), "{cut:?} after {plain:?}");
     train.await_death(train.nodes[0]);
+    said.insert(said.len() - 1, "at the heir".to_owned());
+    train.desk.say(ROOM, "at the heir").await;
+    train.desk.hear("at the heir").await;
     train.cluster.kill(train.nodes[1]);
     train.desk.say(ROOM, "after").await;
     train.desk.hear("after").await;
+    let resumed = wall_clock();
     train.resume_at(train.nodes[2]).await;
-    plain.extend(train.goes_on().await);
+    let waited = train.goes_on().await;
+    assert!(waited.iter().all(|stanza| delayed_since(stanza).is_some_and(|stamp| stamp <= resumed)), "{waited:?}");
+    plain.extend(waited);
     assert_eq!(ids(&plain), said);
 }
 

@@ -172,7 +172,7 @@ fn of_messages(history: &History) -> History {
 
 /// Whether the server may refuse nothing in this profile.
 fn is_all_allowed(profile: Profile) -> bool {
-    matches!(profile, Profile::Chat | Profile::Presence | Profile::SlowReaders | Profile::Churn)
+    matches!(profile, Profile::Chat | Profile::Presence | Profile::SlowReaders | Profile::BusyReaders | Profile::Churn)
 }
 
 /// Whether no client of this profile breaks its own connection.
