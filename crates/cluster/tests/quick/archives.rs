@@ -149,7 +149,7 @@ fn asked(ask: impl FnOnce(&Bench) -> Ask) -> (Bench, Edge<Session>, Request) {
         bench.ask("ann", stanza);
         bench.commit_all();
     }
-    let request = Request { session: session("ann"), number: 100, floor: 100, ask: ask(&bench) };
+    let request = Request { session: session("ann"), generation: 0, number: 100, floor: 100, ask: ask(&bench) };
     edge.joined(Some(1), bench.index, false, 1, &mut Vec::new());
     edge.ask(request.clone(), 0, &mut Vec::new());
     bench.repeat(&request);

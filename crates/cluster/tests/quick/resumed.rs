@@ -72,7 +72,7 @@ proptest! {
             // An edge passes on only the replies that it waits for.
             for answer in &frame.answers {
                 let session = PEOPLE.map(session).into_iter().find(|session| session.id == answer.session).unwrap();
-                edge.ask(Request { session, number: answer.number, floor: 0, ask: Ask::Unreadable }, 0, &mut out);
+                edge.ask(Request { session, generation: 0, number: answer.number, floor: 0, ask: Ask::Unreadable }, 0, &mut out);
             }
             edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
             let live = table.sent.take().into_iter();

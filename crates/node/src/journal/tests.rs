@@ -20,7 +20,7 @@ struct Bench {
 impl Bench {
     fn new() -> Bench {
         let (journal, table) = (Journal::new(1), SessionTable::new(LIMITS, 1, Arc::new(Metrics::new())));
-        let (handle, tally) = (table.begin(&BareJid::parse("a@h").unwrap(), "r").unwrap(), Arc::<Tally>::default());
+        let (handle, tally) = (table.begin(&BareJid::parse("a@h").unwrap(), 0, "r").unwrap(), Arc::<Tally>::default());
         let (jid, shards) = (handle.session.jid.clone(), [(0, None)].into());
         journal.set_mode(Mode::Withholding, &table);
         handle.outbound().with(|backlog| backlog.begin_counting());

@@ -68,7 +68,7 @@ mod tests {
     /// A session that has asked Bob twice, and has so many of its 100,000 bytes in the queue.
     fn with_unread(bytes: usize) -> Arc<SessionHandle> {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id: 1 };
-        let handle = Arc::new(SessionHandle::new(session, Amount { stanzas: 100, bytes: 100_000 }));
+        let handle = Arc::new(SessionHandle::new(session, 0, Amount { stanzas: 100, bytes: 100_000 }));
         for id in [1, 2] {
             let request = format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>");
             handle.await_answer(&Stanza::from_text(request.as_bytes()).unwrap());
