@@ -478,6 +478,7 @@ fn give_up<H: Clone>(request: &Request, error: &StanzaError, sessions: &impl Ses
     let reply = request.ask.stanza().and_then(|stanza| stanza.error_reply(error));
     if let Some((handle, reply)) = sessions.find(&request.session).zip(reply) {
         sessions.send(&handle, &reply);
+        request.ask.stanza().inspect(|stanza| sessions.gave_up(&handle, stanza));
     }
     out.push(Output::Answered { session: request.session.id, number: request.number, verdict: None });
 }

@@ -235,7 +235,7 @@ impl Home {
 
     /// Judges a request of a session, which came by way of an edge. The home ignores edges whose incarnation does not live.
     pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<Output>) {
-        if !self.holds_back(shard, from, request, context, out) {
+        if !self.holds_back(from, request, context) {
             self.judge(shard, from, (request, None), context, out);
         }
     }
@@ -405,6 +405,7 @@ impl Home {
         self.absent.tick(now, self.settings.grace_ms);
         self.clear_deleted_accounts(shard, now, out);
         self.end_what_is_over(shard, out);
+        self.give_up_lookups(shard, now, out);
         while self.has_room()
             && let Some(seat) = self.grace.over(now)
         {
@@ -421,7 +422,12 @@ impl Home {
     pub fn can_rest(&self, ms: u64) -> bool {
         let waits = !self.grace.is_empty() || !self.detached_sessions.is_empty() || self.absent.nodes().next().is_some();
         let ends_soon = self.endings.next().is_some_and(|end| end <= self.clock.plus(ms));
-        self.in_flight() == 0 && !waits && !ends_soon && self.deleted_accounts.is_empty() && self.presences.is_empty()
+        self.in_flight() == 0
+            && !waits
+            && !ends_soon
+            && self.deleted_accounts.is_empty()
+            && self.lookups.is_empty()
+            && self.presences.is_empty()
     }
 
     /// The barrier that the home asked for has passed or failed.

@@ -35,6 +35,8 @@ enum Budget {
     Signals,
     /// Changes of presence and of nick.
     Presences,
+    /// Lookups in the archive before a retraction. They are paid for even if the room then refuses the retraction.
+    Lookups,
     Declines,
     /// Affiliates pay, too: all rooms share the node's queue of letters, and
     /// anybody can own a room. But nobody else can use up their budget.
@@ -54,6 +56,7 @@ impl Budget {
             Budget::Talk => (lines, "messages"),
             Budget::Signals => (lines * SIGNALS_PER_LINE, "markers, reactions and similar messages"),
             Budget::Presences => (lines * SIGNALS_PER_LINE, "presence or nickname changes"),
+            Budget::Lookups => (lines, "retractions"),
             Budget::Declines => (lines.div_ceil(LINES_PER_DECLINE), "declined invitations"),
             Budget::Invitations { .. } => (lines, "invitations"),
             Budget::Mentions { .. } => (lines, "mentions"),
@@ -113,6 +116,7 @@ fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
     let Stanza::Message(message) = stanza else { return None };
     match outcome {
         Outcome::Log(Change::Message(said) | Change::Subject { said, .. }) => Some(Cost::of(message, &said.content)),
+        Outcome::LookUp(_) => Some(Cost { budget: Budget::Lookups, units: 1 }),
         Outcome::Log(Change::Private(private)) => Some(Cost::of(message, &private.content)),
         // A decline that reaches nobody costs the same. Otherwise a refusal would tell strangers who is in the room.
         Outcome::Send(_) | Outcome::Nothing => {

@@ -54,6 +54,8 @@ pub struct Archives {
     jobs: Sender<Job>,
     writer: Thread,
     reading: Arc<Semaphore>,
+    /// Retractions have permits of their own, so that no reader of the archives holds up a moderator.
+    looking_up: Arc<Semaphore>,
     /// One segment at a time is copied for backups.
     copying: Arc<Mutex<()>>,
 }
@@ -110,7 +112,14 @@ impl Archives {
         let mut files = Files::new(dir.clone());
         let writer =
             thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
-        Ok(Archives { dir: Arc::new(dir), jobs, writer, reading: Arc::new(Semaphore::new(READING_MAX)), copying: Arc::default() })
+        Ok(Archives {
+            dir: Arc::new(dir),
+            jobs,
+            writer,
+            reading: Arc::new(Semaphore::new(READING_MAX)),
+            looking_up: Arc::new(Semaphore::new(READING_MAX)),
+            copying: Arc::default(),
+        })
     }
 
     /// A replica begins, or gets another state. The last message that its log has brought to an archive was in the entry `archived`;
@@ -141,22 +150,24 @@ impl Archives {
 
     /// Answers a question. An error says why nothing can be read.
     pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
-        self.read(shard, move |reader| answer(&query, &Room { reader, room: &query.room, archive: query.archive })).await
+        self.read(shard, &self.reading, move |reader| answer(&query, &Room { reader, room: &query.room, archive: query.archive }))
+            .await
     }
 
     /// Finds the revisions of a message. Damage yields none, so that a retraction still wipes the message that it names.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
         let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
-        self.read(shard, read).await.unwrap_or_default()
+        self.read(shard, &self.looking_up, read).await.unwrap_or_default()
     }
 
     async fn read<T: Send + 'static>(
         &self,
         shard: u16,
+        permits: &Semaphore,
         read: impl FnOnce(Reader) -> Result<T, Unreadable> + Send + 'static,
     ) -> Result<T, StanzaError> {
         let ends = || StanzaError::wait("this node is shutting down");
-        let _turn = self.reading.acquire().await.map_err(|_| ends())?;
+        let _turn = permits.acquire().await.map_err(|_| ends())?;
         let reader = self.ask(|reader| Job::Read { shard, reader }).await.ok_or_else(ends)?;
         let read = tokio::task::spawn_blocking(move || read(reader)).await.map_err(|_| ends())?;
         read.map_err(|damage| {

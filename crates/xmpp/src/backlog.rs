@@ -211,6 +211,12 @@ impl Backlog {
 
     /// Takes the next stanza, which was sent at this time.
     pub fn push(&mut self, outgoing: Outgoing, time: Timestamp) {
+        let outgoing = match &outgoing {
+            Outgoing::Whole(stanza) | Outgoing::Copy(stanza) if self.held_back.is_some() => {
+                client_state::as_availability(stanza).map_or(outgoing, Outgoing::Stanza)
+            }
+            _ => outgoing,
+        };
         let can_wait = match (&outgoing, &mut self.held_back) {
             (_, None) => return self.append(outgoing, time),
             (Outgoing::Stanza(stanza), Some(held_back)) => held_back.takes(stanza, time),

@@ -71,6 +71,16 @@ fn from_occupant(rest: &str) -> Option<&str> {
     from.contains('/').then(|| &rest[..rest.len() - after.len()])
 }
 
+/// A user's available or unavailable presence, in the form in which it can be held back. Such a stanza never bounces.
+pub(crate) fn as_availability(whole: &[u8]) -> Option<Encoded> {
+    let name = StanzaName::Presence;
+    let after_head = str::from_utf8(whole.strip_prefix(name.head())?).ok()?;
+    let rest = &after_head[after_head.find('\'')?..];
+    let tag = rest.split('>').next()?;
+    let is_availability = !tag.contains(" type='") || tag.contains(" type='unavailable'");
+    is_availability.then(|| Encoded { name, rest: rest.to_owned().into() })
+}
+
 fn may_be_chat_state(bytes: &[u8]) -> bool {
     bytes.len() <= CHAT_STATE_BYTES_MAX
         && str::from_utf8(bytes).is_ok_and(|text| text.contains(ns::CHAT_STATES) && !text.contains("<body"))

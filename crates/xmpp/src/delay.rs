@@ -2,8 +2,8 @@
 
 use crate::element::Element;
 use crate::encoded::StanzaName;
-use crate::ns;
 use crate::timestamp::Timestamp;
+use crate::{ns, start_tags};
 
 /// The stamp that `from` puts on what it sends later than it came.
 pub fn delay(from: &str, stamp: Timestamp) -> Element {
@@ -25,24 +25,12 @@ pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestam
     Some(out.into_bytes())
 }
 
-/// Whether a child is a delay, or a message of an archive, which has its time inside (XEP-0313 §4.2). [`Element::write`] escapes
-/// angle brackets and writes the namespace first, so this needs no parser.
+/// Whether a child is a delay, or a message of an archive, which has its time inside (XEP-0313 §4.2).
 fn has_time(text: &str) -> bool {
-    let is = |tag: &str, name: &str, namespace: &str| {
-        let declared = tag.strip_prefix(name).and_then(|rest| rest.strip_prefix(" xmlns='"));
-        declared.and_then(|declared| declared.split('\'').next()) == Some(namespace)
-    };
-    let mut depth = 0_usize;
-    for tag in text.split('>').skip(1).filter_map(|piece| Some(piece.split_once('<')?.1)) {
-        if tag.starts_with('/') {
-            depth = depth.saturating_sub(1);
-        } else if depth == 0 && (is(tag, "delay", ns::DELAY) || is(tag, "result", ns::MAM)) {
-            return true;
-        } else if !tag.ends_with('/') {
-            depth += 1;
-        }
-    }
-    false
+    let content = text.split_once('>').map_or("", |(_, content)| content);
+    [("delay", ns::DELAY), ("result", ns::MAM)]
+        .iter()
+        .any(|(name, namespace)| start_tags::find(content, name, namespace).is_some())
 }
 
 #[cfg(test)]

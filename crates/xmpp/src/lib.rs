@@ -29,6 +29,7 @@ pub mod session;
 pub mod stanza;
 pub mod stanza_error;
 pub mod stanza_text;
+mod start_tags;
 pub mod stream;
 pub mod stream_error;
 pub mod talk;

@@ -37,6 +37,9 @@ pub trait Sessions {
     /// Notes that the session has been sent all that it gets in answer to such an IQ.
     fn settled(&self, _session: &Self::Handle, _number: u64) {}
 
+    /// Notes that a stanza of a session has got an error because its outcome is unknown. Another user may still answer it.
+    fn gave_up(&self, _session: &Self::Handle, _stanza: &Stanza) {}
+
     /// Ends a session because a newer one holds its full JID.
     fn replaced(&self, session: &Self::Handle);
 

@@ -222,3 +222,23 @@ fn a_request_whose_result_was_in_a_lost_frame_gets_an_error() {
     bench.repeat(&request);
     assert_only(&replies(&bench, &mut edge, &Table::default()), "type='wait'");
 }
+
+#[test]
+fn a_disk_that_hangs_holds_a_retraction_up_for_seconds_only() {
+    let mut bench = Bench::new();
+    [join("Ann"), open(), say("one")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
+    bench.commit_all();
+    let retract = Element::new("retract", ns::RETRACT).with("id", &bench.kept()[0].message.stanza_id);
+    let ask = of_room(say("retracted").with_child(retract))(&bench);
+    // Nobody makes the lookup.
+    let request = Request { session: session("ann"), generation: 0, number: 100, floor: 100, ask };
+    bench.replica.request(HERE, &request, &bench.context, &mut Vec::new());
+    for (now, proposed) in [(0, 0), (2900, 0), (3000, 1)] {
+        let mut out = Vec::new();
+        bench.replica.tick(now, bench.context.now, &mut out);
+        bench.sort(out);
+        assert_eq!(bench.log.len(), proposed, "at {now}");
+    }
+    bench.commit_all();
+    assert!(bench.kept()[0].message.content.as_str().starts_with("<retracted"));
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Element, ns, stanza_text};
+use conclave_xmpp::{BareJid, ns};
 
 use super::source::scan;
 use super::{Kept, LOOKED_AT_MAX, Source, Wanted, place_of};
@@ -105,17 +105,14 @@ fn originals(all: &[Revision]) -> Vec<usize> {
 impl Revision {
     pub(crate) fn of(message: &Message) -> Revision {
         let Message { stanza_id, nick, occupant_id, id, .. } = message.clone();
-        let stanza = stanza_text::element(format!("<message>{}</message>", message.content.as_str()).as_bytes()).ok();
-        let payloads = || stanza.iter().flat_map(Element::children);
-        let id_of = |name, namespace| payloads().find(|payload| payload.is(name, namespace))?.attribute("id").map(Into::into);
-        let retracts =
-            |element: &Element| element.is("retract", ns::RETRACT) || element.child("retract", ns::RETRACT_OLD).is_some();
+        let has = |name, namespace| message.content.start_tag(name, namespace).is_some();
+        let id_of = |name, namespace| message.content.start_tag(name, namespace)?.attribute("id").map(Into::into);
         Revision {
             message: Retracted { stanza_id, nick, occupant_id, id },
             origin_id: id_of("origin-id", ns::STANZA_ID),
             corrects: id_of("replace", ns::CORRECT),
-            is_wiped: message.content.is_empty() || payloads().any(|payload| payload.is("retracted", ns::RETRACT)),
-            is_retraction: payloads().any(retracts),
+            is_wiped: message.content.is_empty() || has("retracted", ns::RETRACT),
+            is_retraction: has("retract", ns::RETRACT) || has("apply-to", ns::FASTEN),
         }
     }
 

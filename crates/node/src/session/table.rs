@@ -141,6 +141,7 @@ impl ShardSessions {
                 self.table.metrics.refused.count(Refused::Crowded);
                 self.push(to, error);
             }
+            Taken::Already => {}
             Taken::Nothing => return false,
         }
         true
@@ -194,6 +195,10 @@ impl conclave_cluster::Sessions for ShardSessions {
 
     fn settled(&self, session: &Arc<SessionHandle>, number: u64) {
         session.change_questions(|questions| questions.settle(number));
+    }
+
+    fn gave_up(&self, session: &Arc<SessionHandle>, stanza: &Stanza) {
+        session.give_up_answer(stanza);
     }
 
     fn replaced(&self, session: &Arc<SessionHandle>) {

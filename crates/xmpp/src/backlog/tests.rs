@@ -111,3 +111,14 @@ proptest! {
         prop_assert_eq!(written(&mut moved, ROOMY), written(&mut backlog, ROOMY));
     }
 }
+
+#[test]
+fn the_presences_of_an_accounts_other_sessions_do_not_wake_a_phone() {
+    let mut backlog = Backlog::new(3);
+    backlog.set_active(false);
+    let mut push = |attributes: &str| {
+        backlog.push(Outgoing::Copy(format!("<presence to='a@h' from='a@h/desk'{attributes}/>").into()), Timestamp(1));
+        backlog.waiting().stanzas
+    };
+    assert_eq!([push(""), push(" type='unavailable'"), push(" type='error'")], [0, 0, 2]);
+}

@@ -5,6 +5,7 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{Iq, IqKind, Stanza, StanzaName};
 
 use super::SessionHandle;
+use super::awaited::Answer;
 
 /// What a session gets of a stanza.
 #[derive(PartialEq, Eq, Debug)]
@@ -12,6 +13,8 @@ pub(crate) enum Taken {
     AsItIs,
     /// It answers an IQ of the session, and is too long. The session gets this error.
     Instead(Outgoing),
+    /// It answers an IQ for which the session has got an error.
+    Already,
     Nothing,
 }
 
@@ -26,6 +29,13 @@ impl SessionHandle {
         }
     }
 
+    /// Notes that the edge has answered a stanza of the client by a timeout.
+    pub(crate) fn give_up_answer(&self, stanza: &Stanza) {
+        if let Stanza::Iq(iq) = stanza {
+            self.awaited().give_up(iq);
+        }
+    }
+
     /// Decides what the session gets of a stanza that has its `to`.
     pub(crate) fn takes(&self, bytes: &[u8]) -> Taken {
         let is_crowded = self.outbound.is_crowded();
@@ -33,8 +43,11 @@ impl SessionHandle {
         if !is_crowded && !may_be_awaited {
             return Taken::AsItIs;
         }
-        match Stanza::from_text(bytes) {
-            Ok(Stanza::Iq(iq)) if self.awaited().take(&iq) => self.takes_answer(iq, bytes.len()),
+        let stanza = Stanza::from_text(bytes);
+        let awaited = if let Ok(Stanza::Iq(iq)) = &stanza { self.awaited().take(iq) } else { None };
+        match stanza {
+            _ if awaited == Some(Answer::Second) => Taken::Already,
+            Ok(Stanza::Iq(iq)) if awaited.is_some() => self.takes_answer(iq, bytes.len()),
             _ if !is_crowded => Taken::AsItIs,
             Ok(stanza) if !can_go_back(&stanza) && self.outbound.has_reserve_for(bytes.len()) => Taken::AsItIs,
             _ => Taken::Nothing,
@@ -88,6 +101,17 @@ mod tests {
         assert_eq!([takes("bob@h/1", 1, 1), takes("bob@h/1", 1, 1)], [Taken::AsItIs, Taken::Nothing]);
         let long = format!("{:?}", takes("bob@h/1", 2, 30_000));
         assert!(long.contains("from='bob@h/1' id='2' type='error'><error type='wait'>"), "{long}");
+    }
+
+    #[tokio::test]
+    async fn an_iq_that_has_timed_out_gets_no_second_answer_unless_the_client_asks_again() {
+        let handle = with_unread(1);
+        let request =
+            |id: u8| Stanza::from_text(format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>").as_bytes()).unwrap();
+        [1, 2].into_iter().for_each(|id| handle.give_up_answer(&request(id)));
+        handle.await_answer(&request(2));
+        let takes = |id: u8| handle.takes(format!("<iq to='ann@h/1' from='bob@h/1' id='{id}' type='result'/>").as_bytes());
+        assert_eq!([takes(1), takes(2)], [Taken::Already, Taken::AsItIs]);
     }
 
     #[tokio::test]
