@@ -16,8 +16,8 @@ use crate::room::{Existing, Room};
 /// The feature level from which nodes can read [`Change::Invite`].
 pub(crate) const SINCE: u32 = 6;
 
-/// Invitations that a room remembers, at most: enough for a whole department. They are in memory on three nodes.
-const REMEMBERED_MAX: usize = 256;
+/// Invitations that a room remembers, at most: as many as it has occupants by default. They are in memory on three nodes.
+const REMEMBERED_MAX: usize = 1000;
 
 /// For how long a room remembers an invitation, in milliseconds: a week. Only people who are online get one, so most answer at once.
 const LASTS_MS: u64 = 7 * 24 * 3_600_000;

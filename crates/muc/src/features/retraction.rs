@@ -1,9 +1,11 @@
 //! XEP-0424 and XEP-0425: people retract their own messages, and moderators those of others. Newcomers are not shown a retracted message, and the archive
 //! forgets its content. Everybody who has it already is told.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_xmpp::{Element, Fragment, Iq, IqKind, Message as MessageStanza, ns};
+use compact_str::CompactString;
+use conclave_xmpp::{Element, Fragment, Iq, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
 
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
@@ -194,10 +196,30 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
         time: entry.time,
         dated: false,
     });
+    let mut effects = vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }];
+    effects.extend(further_announcements(room, existing, retraction));
     if let Some(existing) = room.existing.as_deref_mut() {
         forget(existing, &retraction.id, &retraction.revisions);
     }
-    vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
+    effects
+}
+
+/// A client knows a corrected message by the id of its first revision or of its last, and the moderator may have named another. These
+/// announcements have no stanza id, because an entry archives one message.
+fn further_announcements(room: &Room, existing: &Existing, retraction: &Retraction) -> Vec<Effect> {
+    let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
+    let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
+    let announce = |id: &CompactString| {
+        let content = announcement(room, existing, &Retraction { id: id.clone(), ..retraction.clone() });
+        let head = StanzaWriter::new(StanzaName::Message)
+            .attribute("from", room.jid().as_str())
+            .attribute("id", &format!("moderated-{id}"));
+        Effect::Send {
+            to: Audience::Everyone,
+            what: What::Stanza(head.attribute("type", "groupchat").fragment(&content).finish()),
+        }
+    };
+    ends.into_iter().map(announce).collect()
 }
 
 /// The tombstones that an entry puts into the archive (XEP-0424 §4, XEP-0425 §4). `room` is the room before the entry.

@@ -309,12 +309,12 @@ fn an_invitation_is_remembered_for_a_week_after_its_last_repeat() {
 #[test]
 fn an_inviter_who_fills_the_list_pushes_out_only_its_own_invitations() {
     let mut stage = invited();
-    for number in 0..300 {
+    for number in 0..1044 {
         let nick = format!("Eve{}", number / 10);
         stage.play(&(join("eve", &nick) + &invite("eve", &format!("<invite to='guest{number}@h'/>"))));
     }
     stage.play(&invite("ann", "<invite to='hen@h'/>"));
-    assert_eq!(remembered(&stage), 256);
+    assert_eq!(remembered(&stage), 1000);
     assert_eq!([told(&mut stage, "gus", "r@c/Ann"), told(&mut stage, "hen", "r@c/Ann")], [["ann"], ["ann"]]);
     assert!(told(&mut stage, "guest45", "r@c/Eve4").is_empty());
     assert_eq!(told(&mut stage, "guest46", "r@c/Eve4"), ["eve"]);

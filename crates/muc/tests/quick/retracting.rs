@@ -248,3 +248,14 @@ fn who_may_not_speak_may_retract_but_says_nothing_by_it() {
         assert!(!stage.play(&retraction).contains("bob < "), "only once");
     }
 }
+
+#[test]
+fn a_moderation_names_the_first_and_the_last_revision_to_those_who_have_them() {
+    for (named, expected) in [(0, [1, 0, 1]), (1, [1, 1, 1]), (2, [1, 0, 1])] {
+        let mut stage = Stage::opened();
+        stage.play(&(say("owner", "1", "<body>a</body>") + &correct("owner", "2", "b", "1") + &correct("owner", "3", "c", "1")));
+        let ids = [0, 1, 2].map(|number| stage.kept[number].message.stanza_id.clone());
+        let sent = stage.play(&moderate("owner", &ids[named]));
+        assert_eq!(ids.map(|id| sent.matches(&format!("message-retract:1' id='{id}'")).count()), expected, "{sent}");
+    }
+}
