@@ -22,15 +22,15 @@ impl Viewer {
     }
 }
 
-/// XEP-0313 §6.1.2: only those who could enter now. Only a join carries a password, so a password keeps out everybody who has not
-/// joined.
+/// XEP-0313 §6.1.2: only those who could enter now. Only a join carries a password, so a password keeps out those who have not
+/// joined. Owners pass, because the configuration form shows it to them.
 pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
         Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),
         Viewer::Outside(Affiliation::None) if existing.config.members_only => {
             Err(Refusal::forbidden("only members may read the archive of this room"))
         }
-        Viewer::Outside(_) if existing.config.secret.is_some() => {
+        Viewer::Outside(affiliation) if affiliation < Affiliation::Owner && existing.config.secret.is_some() => {
             Err(Refusal::forbidden("this room is password-protected: join it before you read its archive"))
         }
         Viewer::Outside(_) | Viewer::Admitted => Ok(()),

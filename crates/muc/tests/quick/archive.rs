@@ -172,6 +172,7 @@ fn who_may_enter_may_read() {
     stage.play(&admin("owner", "<item jid='bob@h' affiliation='member'/>"));
     assert!(found(&mut stage, "bob", "").contains("is password-protected"), "a member needs the password, too");
     assert!(found(&mut stage, "admin", "").starts_with("abcdef"), "an admin of the service does not");
+    assert!(found(&mut stage, "owner/outside", "").starts_with("abcdef"), "nor does an owner, who can look it up");
     stage.play(&configure(&[("muc#roomconfig_roomsecret", ""), ("muc#roomconfig_membersonly", "1")]));
     assert!(found(&mut stage, "stranger", "").contains("only members"));
     stage.play(&admin("owner", "<item jid='ann@h' affiliation='outcast'/>"));
