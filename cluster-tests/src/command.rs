@@ -165,8 +165,7 @@ fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {
         programs.released = Some(released::program(from)?);
     }
     if common.program.is_none() {
-        // `cargo run` builds only this program, and the other one may be older than its source.
-        released::build_tested(&programs.tested)?;
+        programs.tested = released::build_tested()?;
     }
     let kept = upgrade_and_judge(*seed, *rounds, &programs, &common.dir);
     let held = *no_scenarios || hold_on_two_versions(&programs, &released::source(from)?)?;

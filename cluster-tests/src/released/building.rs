@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The commit of the newest released version. Clusters of that version must be able to upgrade to the present one.
-pub const NEWEST: &str = "835eb63";
+pub const NEWEST: &str = "2a893e6";
 
 /// Everything of a released version is below this directory of the workspace.
 const BUILT: &str = "target/released";
@@ -24,17 +24,16 @@ pub fn program(commit: &str) -> Result<PathBuf, String> {
     Ok(program)
 }
 
-/// Builds the program under test at its place, `target/PROFILE/conclave-under-test`.
+/// Builds this tree's program as operators run it, and returns its path. An upgrade is judged by its pauses, and three nodes without
+/// optimisation saturate a small machine.
 ///
 /// # Errors
 ///
 /// If cargo cannot build it.
-pub fn build_tested(program: &Path) -> Result<(), String> {
-    let directory = program.parent().and_then(Path::file_name).unwrap_or_default();
-    let profile = if directory == "debug" { "dev".into() } else { directory.to_owned() };
-    let mut cargo = cargo();
-    cargo.args(["build", "--locked", "--package", "cluster-tests", "--bin", "conclave-under-test", "--profile"]).arg(profile);
-    succeed(cargo.current_dir(workspace()))
+pub fn build_tested() -> Result<PathBuf, String> {
+    let (mut cargo, target) = (cargo(), workspace().join("target"));
+    cargo.args(["build", "--locked", "--release", "--package", "conclave-server", "--target-dir"]).arg(&target);
+    succeed(cargo.current_dir(workspace())).map(|()| target.join("release/conclave"))
 }
 
 /// Cargo in the source of a released version.
