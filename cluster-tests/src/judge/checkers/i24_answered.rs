@@ -11,7 +11,7 @@ use crate::judge::history::{Event, Line, by_session};
 use crate::judge::verdict::{Breach, Findings, Verdict};
 use crate::traffic::client::{error_of, is_error};
 
-/// An answer is lost if its session is still shown other stanzas so many microseconds after the request, the last fault and the
+/// An answer is lost if its session is still shown other stanzas this many microseconds after the request, the last fault and the
 /// session's last pause. A node answers after 4.5 s if no home does.
 const ANSWERED_WITHIN: u64 = 10_000_000;
 

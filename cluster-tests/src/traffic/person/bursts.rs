@@ -21,7 +21,7 @@ const EVERY_MS: usize = 6000;
 /// How long the person reads nothing after a burst; up to twice as long.
 const BUSY_MS: usize = 500;
 
-/// The person then pauses for so long before every fourth stanza.
+/// The duration of the pause that the client then makes before every fourth stanza.
 const SLOWLY: Duration = Duration::from_millis(1);
 
 /// The bursts of one person.

@@ -32,7 +32,7 @@ impl BoundSessions {
         sessions.iter().filter_map(changed).collect()
     }
 
-    /// The presence that makes up for the missing one (§4.5.2), and its receivers. There is none if the account has no other
+    /// The unavailable presence on a session's behalf (§4.5.2), and its receivers. There is none if the account has no other
     /// available session, or if the availability of the full JID has changed again.
     pub fn announcement(&self, unannounced: &Unannounced) -> Option<(Vec<Session>, Encoded)> {
         let jid = &unannounced.session.jid;

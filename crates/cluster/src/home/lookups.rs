@@ -1,5 +1,5 @@
 //! Retractions wait while the home's owner finds the revisions of their message in the archive. The later requests of the same
-//! session wait behind them, so that they keep their order. Other sessions go on.
+//! session are queued, to keep their order. Other sessions go on.
 
 use std::collections::BTreeMap;
 
@@ -73,7 +73,7 @@ impl Home {
         true
     }
 
-    /// Ends the lookups that take too long. The retractions behind them make none. `now` is in milliseconds of the home's own clock.
+    /// Times out slow lookups. The queued retractions then skip the archive. `now` is in milliseconds of the home's own clock.
     pub(super) fn give_up_lookups(&mut self, shard: &Shard, now: u64, out: &mut Vec<Output>) {
         let is_late = |(session, held): (&u64, &mut Vec<Held>)| {
             (now >= *held.first_mut()?.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)

@@ -64,7 +64,7 @@ fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -
 }
 
 /// The accounts that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real
-/// JID in others. A nick stands only for those who invited the decliner under it, whoever bears it now.
+/// JID in others. A nick resolves to the accounts that sent an invitation under it, not to its present holder.
 fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
     let mut invitations = invited::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
     let account = to.to_bare();

@@ -21,11 +21,11 @@ const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
 /// the edge gives it up.
 const RESERVED_MAX: Duration = Duration::from_millis(1500);
 
-/// A reply of at most so many bytes is never refused, because an error that repeats a long id would be no shorter.
+/// A reply up to this size in bytes is never refused, because an error that repeats a long id would be no shorter.
 const SHORT_BYTES_MAX: usize = 4096;
 
 impl Outbound {
-    /// Whether the queue is so long that a stanza should be refused if its sender can be told.
+    /// Whether the queue is over half full. It then refuses stanzas that can bounce.
     pub fn is_crowded(&self) -> bool {
         !self.queue().unread().is_within(self.share(1, 2))
     }

@@ -23,7 +23,7 @@ struct Counts {
 }
 
 impl EndedSessions {
-    /// Notes that a session has ended after so many stanzas.
+    /// Records the count of handled stanzas of an ended session.
     pub fn note(&self, session: u64, count: u64) {
         let Counts { handled, ended } = &mut *self.counts();
         handled.insert(session, count);

@@ -78,7 +78,7 @@ mod tests {
 
     use super::*;
 
-    /// A session that has asked Bob twice, and has so many of its 100,000 bytes in the queue.
+    /// A session that has asked Bob twice, and has `bytes` unread in its queue of 100,000 bytes.
     fn with_unread(bytes: usize) -> Arc<SessionHandle> {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id: 1 };
         let handle = Arc::new(SessionHandle::new(session, 0, Amount { stanzas: 100, bytes: 100_000 }));
