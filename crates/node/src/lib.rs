@@ -8,6 +8,7 @@
 
 pub mod about;
 pub mod accounts;
+pub mod alarms;
 pub mod archives;
 pub mod backup;
 mod bouncing;
@@ -33,6 +34,7 @@ pub mod seed;
 pub mod session;
 pub mod settings;
 pub mod shard_task;
+pub mod space;
 pub mod ticks;
 pub mod vital;
 

@@ -29,6 +29,7 @@ pub use histogram::Histogram;
 pub use reasons::{Reasons, Refused, SessionEnd, TurnedAway};
 pub use shard_figures::ShardFigures;
 
+use crate::alarms::Alarms;
 use asked::Asked;
 use build::Build;
 use process::Process;
@@ -68,6 +69,10 @@ pub struct Metrics {
     /// The time of a delivery: from the time of the entry, by the clock of its home, until its stanzas are in the queues of this
     /// node's sessions.
     pub delivery_seconds: Histogram,
+    /// Logins with a wrong password or an unknown account.
+    pub login_failures: Counter,
+    /// The alarms of this node.
+    pub alarms: Alarms,
     /// Stanzas that were refused.
     pub refused: Reasons<Refused>,
     /// Connections that ended before anybody had logged in on them.
@@ -98,6 +103,8 @@ impl Metrics {
             commits: Counter::default(),
             commit_seconds: Histogram::default(),
             delivery_seconds: Histogram::default(),
+            login_failures: Counter::default(),
+            alarms: Alarms::default(),
             refused: Reasons::default(),
             turned_away: Reasons::default(),
             sessions_ended: Reasons::default(),
@@ -147,6 +154,11 @@ impl Metrics {
         self.asked.ask_disk(dir);
     }
 
+    /// Adds a gauge in bytes. `ask` is called at each reading, and must not wait for anything.
+    pub fn register_bytes(&self, name: &'static str, help: &'static str, ask: impl Fn() -> Option<u64> + Send + Sync + 'static) {
+        self.asked.ask(name, help, Some(Unit::Bytes), Box::new(ask));
+    }
+
     /// Sets the function that gives the end of the certificate that clients get now.
     pub fn register_certificate(&self, end: impl Fn() -> Option<SystemTime> + Send + Sync + 'static) {
         let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
@@ -194,6 +206,7 @@ impl Metrics {
 
     fn register_gauges(&mut self) {
         self.registry.register("build", "The version of the program, and the cluster of this node", self.build.clone());
+        self.registry.register("alarm", "1 while an alarm of this node is raised, otherwise 0", self.alarms.clone());
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let (started, help) = (ConstGauge::new(now as i64), "Start time of this node, in seconds since the Unix epoch");
         self.registry.register_with_unit("node_started_timestamp", help, Unit::Seconds, started);
@@ -213,6 +226,7 @@ impl Metrics {
             ("stanzas_in", "Stanzas received from the clients of this node", &self.stanzas_in),
             ("deliveries", "Stanzas queued for the sessions of this node", &self.deliveries),
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
+            ("login_failures", "Logins with a wrong password or an unknown account", &self.login_failures),
         ] {
             self.registry.register(name, help, counter.clone());
         }

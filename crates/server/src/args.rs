@@ -68,6 +68,8 @@ pub enum Command {
     Token(Token),
     /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),
+    /// Show what uses the disk of this node. The node need not run.
+    Disk(crate::disk_command::Disk),
     /// Reload the certificate of a running node, as SIGHUP does.
     Reload {
         #[command(flatten)]

@@ -8,6 +8,7 @@ pub mod cluster_command;
 mod complaint;
 pub mod demo;
 pub mod dev;
+pub mod disk_command;
 pub mod drain;
 pub mod generate;
 pub mod health;

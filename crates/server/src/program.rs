@@ -14,8 +14,8 @@ use tokio::runtime::Runtime;
 use crate::args::{Arguments, Command, Serve};
 use crate::complaint::complain;
 use crate::{
-    backup_command, cluster_command, demo, dev, generate, health_command, room_command, run, session_command, settings_command,
-    token_command, upkeep_command, user,
+    backup_command, cluster_command, demo, dev, disk_command, generate, health_command, room_command, run, session_command,
+    settings_command, token_command, upkeep_command, user,
 };
 
 /// All of `main`.
@@ -33,6 +33,7 @@ pub fn main() -> ExitCode {
         Command::Session(asked) => session_command::run(&asked, &mut std::io::stdout()).map_err(Into::into),
         Command::Token(asked) => token_command::run(&asked, &mut std::io::stdout()).map_err(Into::into),
         Command::Backup(asked) => backup_command::run(&asked, &mut std::io::stdout()).map_err(Into::into),
+        Command::Disk(asked) => disk_command::run(&asked, &mut std::io::stdout()).map_err(Into::into),
         Command::Reload { node } => upkeep_command::reload(&node, &mut std::io::stdout()).map_err(Into::into),
         Command::Log { level, seconds, node } => {
             upkeep_command::log(&level, seconds, &node, &mut std::io::stdout()).map_err(Into::into)

@@ -11,7 +11,7 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
 /// The highest level that this program speaks. Version 0.1.0 was first released with level 1. A new kind of record, or a new
 /// field of one, belongs to the next level after the last release. It is written only in clusters of that level.
-pub const FEATURE_LEVEL: u32 = 6;
+pub const FEATURE_LEVEL: u32 = 7;
 
 impl Meta {
     /// The level of the cluster, which all nodes speak. Nodes write only records of this level and of lower ones.

@@ -49,6 +49,10 @@ reasons! {
         Size = "size",
         /// The receiver does not read fast enough.
         Crowded = "crowded",
+        /// The account has used up one of its budgets.
+        Budget = "budget",
+        /// A disk is full.
+        Disk = "disk",
     }
     /// Why a connection ended before anybody had logged in on it.
     TurnedAway {
@@ -62,6 +66,8 @@ reasons! {
         TooSlow = "too_slow",
         /// The connection of a balancer did not begin with the PROXY protocol.
         ProxyProtocol = "proxy_protocol",
+        /// Clients have all the file descriptors that they may have.
+        OpenFiles = "open_files",
     }
     /// Why a session ended.
     SessionEnd {

@@ -104,4 +104,16 @@ limits! {
     resume_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no resumption";
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no lock", for_all;
+    /// Maximum number of rooms that one account may have created. Admins are exempt, and existing rooms stay.
+    rooms_per_account_max: usize = 100, 0..=10_000_000, "rooms; 0 for no limit", for_all;
+    /// Maximum rate at which the sessions of one account may send data, at each node. Admins are exempt.
+    account_bytes_per_minute: u64 = 8_388_608, 0..=1_099_511_627_776, "bytes per minute; 0 for no limit", for_all;
+    /// Maximum memory that the seats and queues of one account may hold, at each node. Admins are exempt.
+    account_memory_bytes_max: u64 = 67_108_864, 0..=1_099_511_627_776, "bytes; 0 for no limit", for_all;
+    /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages.
+    archive_bytes_max: u64 = 0, 0..=1_125_899_906_842_624, "bytes; 0 for no limit", for_all;
+    /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.
+    disk_reserve_bytes: u64 = 0, 0..=1_099_511_627_776, "bytes; 0 to derive it from the size of the disk";
+    /// Rate of failed logins, from one address or for one account, above which the node delays further attempts.
+    login_failures_per_minute: u32 = 10, 0..=1_000_000, "failures per minute; 0 for no limit";
 }

@@ -25,10 +25,12 @@ const TOPICS: &[(&str, &str)] = &[
     ("Admins and permissions", "admins admins_in_rooms room_creation persistent_rooms public_rooms"),
     ("Service information", "contacts web_chat"),
     ("Rooms and archives", "room_defaults rooms_max occupants_per_room_max room_lock_seconds_max history_max archive_days"),
+    ("Disk space", "disk_reserve_bytes archive_bytes_max"),
+    ("Budgets of an account", "rooms_per_account_max account_bytes_per_minute account_memory_bytes_max"),
     ("Connections and sessions", "connections_max connections_per_address_max sessions_per_account_max rooms_per_session_max"),
     ("Timeouts", "unauthenticated_seconds_max ping_after_seconds ping_answer_seconds_max resume_seconds_max"),
     ("Stanza sizes", "stanza_bytes_max groupchat_bytes_max unauthenticated_bytes_max depth_max attributes_max"),
-    ("Rate limits", "session_stanzas_per_second session_stanzas_burst room_messages_per_second"),
+    ("Rate limits", "session_stanzas_per_second session_stanzas_burst room_messages_per_second login_failures_per_minute"),
     ("Outbound queues", "outbound_queue_bytes_max outbound_queue_stanzas_max"),
 ];
 

@@ -148,6 +148,9 @@ pub struct NodeFigures {
     /// The version that was installed while the old program went on, or empty if nobody can tell. Null: the program that runs is
     /// the one that is installed.
     pub installed: Option<String>,
+    /// Its raised alarms: the text for people, by the name for machines.
+    #[serde(default)]
+    pub alarms: std::collections::BTreeMap<String, String>,
 }
 
 impl NodeLine {

@@ -59,6 +59,7 @@ fn three() -> ClusterStatus {
             disk_size: Some(50_000_000_000),
             certificate_end: Some(NOW + 80 * 24 * 3600),
             installed: None,
+            alarms: Default::default(),
         });
         NodeLine { version, feature_level, incarnation, figures, ..NodeLine::for_tests(node, stands) }
     };

@@ -14,6 +14,17 @@ use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory
 use crate::admin::Status;
 use crate::args::Dev;
 
+/// The limits that `dev` turns off, because tests send faster than people, from few accounts and one address.
+const UNLIMITED: [&str; 7] = [
+    "session_stanzas_per_second",
+    "room_messages_per_second",
+    "connections_per_address_max",
+    "rooms_per_account_max",
+    "account_bytes_per_minute",
+    "account_memory_bytes_max",
+    "login_failures_per_minute",
+];
+
 /// The timeout for a node's first start.
 pub(super) const READY_MAX: Duration = Duration::from_secs(30);
 
@@ -167,7 +178,7 @@ fn settings_text(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> S
     set("contacts", format!("[\"admin=xmpp:{ADMIN}@{DOMAIN}\"]"));
     if !dev.limits {
         settings.push_str("\n[limits]\n");
-        for rate in ["session_stanzas_per_second", "room_messages_per_second", "connections_per_address_max"] {
+        for rate in UNLIMITED {
             let _ = writeln!(settings, "{rate} = 0");
         }
     }

@@ -30,6 +30,7 @@ impl ClusterStatus {
         status.judge_leaders();
         status.judge_nodes();
         status.judge_replicas();
+        status.judge_alarms();
         status
     }
 
@@ -126,6 +127,12 @@ impl ClusterStatus {
         let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
         if !late.is_empty() {
             self.say(Health::Degraded, format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)));
+        }
+    }
+
+    fn judge_alarms(&mut self) {
+        for text in self.by_text(|_, figures| figures.alarms.values().cloned().collect()) {
+            self.say(Health::Degraded, text);
         }
     }
 

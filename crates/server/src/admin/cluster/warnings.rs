@@ -2,7 +2,7 @@
 
 use conclave_xmpp::Timestamp;
 
-use super::{ClusterStatus, NodeFigures, NodeStands};
+use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
 
 const HOUR: u64 = 60 * 60;
 const DAY: u64 = 24 * HOUR;
@@ -24,7 +24,7 @@ impl ClusterStatus {
         let runs =
             self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Silent | NodeStands::Down));
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
-        self.warnings = self.of_nodes(time);
+        self.warnings = self.by_text(|line, figures| figures.warnings(&line.version, time));
         if let Some(age) = last_backup.map(|last| time.saturating_sub(last)).filter(|age| *age >= BACKUP_AGE_MAX) {
             let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
             self.warnings.push(text);
@@ -38,10 +38,10 @@ impl ClusterStatus {
     }
 
     /// Nodes often have the same warning, so each is listed once, with all its nodes.
-    fn of_nodes(&self, time: u64) -> Vec<String> {
+    pub(super) fn by_text(&self, texts: impl Fn(&NodeLine, &NodeFigures) -> Vec<String>) -> Vec<String> {
         let mut said: Vec<(String, Vec<String>)> = Vec::new();
         for line in &self.nodes {
-            for text in line.figures.iter().flat_map(|figures| figures.warnings(&line.version, time)) {
+            for text in line.figures.iter().flat_map(|figures| texts(line, figures)) {
                 match said.iter_mut().find(|(other, _)| *other == text) {
                     Some((_, nodes)) => nodes.push(line.node.to_string()),
                     None => said.push((text, vec![line.node.to_string()])),

@@ -22,20 +22,23 @@ impl NodeFigures {
             disk_size: disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize)),
             certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
             installed: installed::instead_of_this_program().await,
+            alarms: node.metrics.alarms.raised(),
         }
     }
 }
 
 impl From<NodeFigures> for wire::Figures {
     fn from(figures: NodeFigures) -> wire::Figures {
-        let NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed } = figures;
-        wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed }
+        let NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms } = figures;
+        let alarms = alarms.into_iter().collect();
+        wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms }
     }
 }
 
 impl From<wire::Figures> for NodeFigures {
     fn from(figures: wire::Figures) -> NodeFigures {
-        let wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed } = figures;
-        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed }
+        let wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms } = figures;
+        let alarms = alarms.into_iter().collect();
+        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms }
     }
 }

@@ -1,0 +1,94 @@
+//! Alarms: conditions of a node that last until somebody acts. The log, the metrics and `cluster status` show each of them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
+use tracing::{info, warn};
+
+/// The kinds of alarms.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Alarm {
+    /// Less than the reserve of the disk is free.
+    DiskFull,
+    /// An archive lacks a part that no other node has supplied.
+    ArchiveDamaged,
+    /// The wall clock is far from the cluster's time.
+    ClockWrong,
+    /// The newest timestamp of a shard is in the future.
+    TimeAhead,
+    /// No standby has the resumable sessions.
+    NoStandby,
+    /// The round trip to another node is too long.
+    PeerSlow,
+    /// Clients have all the file descriptors that they may have.
+    OpenFiles,
+}
+
+const NAMES: [(Alarm, &str); 7] = [
+    (Alarm::DiskFull, "disk_full"),
+    (Alarm::ArchiveDamaged, "archive_damaged"),
+    (Alarm::ClockWrong, "clock_wrong"),
+    (Alarm::TimeAhead, "time_ahead"),
+    (Alarm::NoStandby, "no_standby"),
+    (Alarm::PeerSlow, "peer_slow"),
+    (Alarm::OpenFiles, "open_files"),
+];
+
+impl Alarm {
+    /// Its name in metrics, logs and JSON.
+    pub fn name(self) -> &'static str {
+        NAMES.iter().find(|(alarm, _)| *alarm == self).map_or("", |(_, name)| name)
+    }
+}
+
+/// The raised alarms of a node. All clones share them.
+#[derive(Clone, Default, Debug)]
+pub struct Alarms(Arc<Mutex<BTreeMap<Alarm, String>>>);
+
+impl Alarms {
+    /// Raises an alarm with a text that says what is wrong and what to do, or clears it with `None`. The status puts "node N: "
+    /// before the text. Only raising and clearing are logged, so a caller may repeat this at every check.
+    pub fn set(&self, alarm: Alarm, text: Option<String>) {
+        let before = match text.clone() {
+            Some(text) => self.all().insert(alarm, text),
+            None => self.all().remove(&alarm),
+        };
+        let name = alarm.name();
+        match (before, text) {
+            (None, Some(text)) => warn!(name: "alarm_raised", alarm = name, "{text}"),
+            (Some(_), None) => info!(name: "alarm_cleared", alarm = name, "the alarm `{name}` is cleared"),
+            _ => {}
+        }
+    }
+
+    /// Whether this alarm is raised.
+    pub fn is_raised(&self, alarm: Alarm) -> bool {
+        self.all().contains_key(&alarm)
+    }
+
+    /// The texts of the raised alarms, by name.
+    pub fn raised(&self) -> BTreeMap<String, String> {
+        self.all().iter().map(|(alarm, text)| (alarm.name().to_owned(), text.clone())).collect()
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<Alarm, String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl EncodeMetric for Alarms {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
+        for (alarm, name) in NAMES {
+            ConstGauge::new(i64::from(self.is_raised(alarm))).encode(encoder.encode_family(&[("alarm", name)])?)?;
+        }
+        Ok(())
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Gauge
+    }
+}

@@ -1,0 +1,1 @@
+//! The free space on the disk of the data directory.

@@ -1,0 +1,1 @@
+//! `conclave serve --check`, and mistakes in the files that a node reads.

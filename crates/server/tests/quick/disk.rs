@@ -1,0 +1,1 @@
+//! What uses the disk.

@@ -1,0 +1,1 @@
+//! Strings and lists that are too long.

@@ -1,0 +1,1 @@
+//! What users wrote stays text in a terminal.

@@ -1,0 +1,1 @@
+//! An account that takes all that it can.
