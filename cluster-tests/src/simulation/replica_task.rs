@@ -44,7 +44,7 @@ impl ReplicaTask {
     }
 
     fn at(&self, net: &Net) -> Moment {
-        Moment { now: net.now, time: Timestamp(net.now + self.skew), rooms_full: false }
+        Moment { now: net.now, time: Timestamp(net.now + self.skew), rooms_full: false, disk_full: false }
     }
 
     /// Applies the next entries, `many` at most.

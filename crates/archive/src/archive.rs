@@ -100,7 +100,7 @@ impl Archive {
         // Segments with the same first record have the same bytes on all replicas, so none has a gap.
         let is_behind_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
         // All records of an entry are in one segment, so that no two segments have the same name.
-        last.0 < head.index && (is_full || is_behind_gap || day_of(head.time_ms) > tail.day)
+        last.0 < head.index && (is_full || is_behind_gap || day_of(head.time_ms) != tail.day)
     }
 
     fn begin(&mut self, head: &Head, body: &[u8]) -> io::Result<()> {

@@ -41,17 +41,15 @@ impl Archive {
         self.load()
     }
 
-    /// Removes the oldest segments, as long as all their records are older than this. Gives the number of segments.
+    /// Removes the oldest segments, up to the last one whose records are all older than this. Gives the number of segments.
     pub fn forget_before(&mut self, time_ms: u64) -> io::Result<u64> {
         let shared = Arc::clone(&self.shared);
         let view = shared.view();
         let mut count = 0;
         for (at, segment) in view.segments.iter().enumerate() {
-            match segment.summary() {
-                Some(summary) if summary.newest_ms < time_ms => count = at + 1,
-                Some(_) => break,
-                // It goes with the next one.
-                None => {}
+            // A damaged segment, or one that a wrong clock has dated in the future, goes with the next one.
+            if segment.summary().is_some_and(|summary| summary.newest_ms < time_ms) {
+                count = at + 1;
             }
         }
         if count == 0 {

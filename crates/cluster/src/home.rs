@@ -12,6 +12,7 @@ mod barrier;
 mod deleted_accounts;
 mod detached_sessions;
 mod endings;
+mod full_disk;
 mod grace;
 mod histories;
 mod late_repeats;
@@ -168,7 +169,7 @@ impl Home {
         office: u64,
         settings: HomeSettings,
         shard: &Shard,
-        (now, clock): (Timestamp, ClockTime),
+        (now, clock, rewinds): (Timestamp, ClockTime, bool),
         out: &mut Vec<Output>,
     ) -> Home {
         let mut home = Home {
@@ -191,7 +192,7 @@ impl Home {
             detached_sessions: VecDeque::new(),
             moving: BTreeMap::new(),
             endings: Endings::default(),
-            time: shard.time.max(now),
+            time: if rewinds { now } else { shard.time.max(now) },
             clock,
             living: Lives::default(),
             ending: BTreeSet::new(),
@@ -204,7 +205,7 @@ impl Home {
             deleted_accounts: DeletedAccounts::default(),
             refused: Refused::default(),
         };
-        home.propose(ShardChange::Activate { home: me, office }, None, out);
+        home.propose(ShardChange::Activate { home: me, office, rewinds }, None, out);
         home
     }
 
@@ -288,9 +289,14 @@ impl Home {
                 None => self.ask_room(shard, (room, stanza), revisions, asking, context, out),
             },
             Ask::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
+            Ask::User(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
+                let error = self.refuse_for_disk();
+                self.answer_user(stanza.error_reply(&error), asking, out);
+            }
             Ask::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
             Ask::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
             Ask::VCardOf(account) => self.tell(asking, Verdict::VCard(self.vcard_of(shard, account)), out),
+            Ask::SetVCard(Some(_)) if context.disk_full => self.tell(asking, Verdict::Declined, out),
             Ask::SetVCard(vcard) => self.set_vcard(shard, vcard.clone(), asking, out),
             Ask::Resume(resume) => self.resume(shard, *resume, asking, out),
             Ask::EdgeEnds => self.edge_ends(shard, asking, out),
@@ -324,7 +330,7 @@ impl Home {
         out: &mut Vec<Output>,
     ) -> bool {
         let ours = match entry.change {
-            ShardChange::Activate { home, office } if home == self.me && office == self.office => {
+            ShardChange::Activate { home, office, .. } if home == self.me && office == self.office => {
                 (self.epoch, self.served_since) = (Some(index), entry.time);
                 self.begin_graces(shard, shard.rooms.keys(), 0, now);
                 self.await_clients(shard.sessions.iter(), None, now);

@@ -10,6 +10,7 @@
 
 #![warn(missing_docs)]
 
+pub mod clocks;
 pub mod delivery;
 pub mod edge;
 pub mod home;

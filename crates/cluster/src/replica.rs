@@ -10,6 +10,7 @@ use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{Context, Listing, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
+use crate::clocks;
 use crate::delivery::answer::RoomLine;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
@@ -132,10 +133,20 @@ impl Replica {
 
     /// Begins an office as the home. This node leads the log, as this incarnation.
     pub fn begin(&mut self, me: Incarnation, now: Timestamp, out: &mut Vec<Output>) {
+        self.activate(me, now, false, out);
+    }
+
+    /// Whether the time of the shard is ahead of `now`, and the feature level allows taking it back.
+    pub fn may_rewind(&self, now: Timestamp) -> bool {
+        clocks::is_ahead(self.shard.time, now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
+    }
+
+    /// Like [`Replica::begin`]. If it `rewinds`, the time of the shard goes back to `now`.
+    pub fn activate(&mut self, me: Incarnation, now: Timestamp, rewinds: bool, out: &mut Vec<Output>) {
         self.offices += 1;
         let age = now.0.saturating_sub(self.shard.time.0);
         let clock = self.clock.begin(self.shard.clock, age);
-        let mut home = Home::begin(me, self.offices, self.settings, &self.shard, (now, clock), out);
+        let mut home = Home::begin(me, self.offices, self.settings, &self.shard, (now, clock, rewinds), out);
         home.note_deleted_accounts(&self.deleted_accounts);
         self.home = Some(home);
     }

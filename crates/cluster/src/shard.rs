@@ -45,7 +45,7 @@ pub struct Shard {
     pub(crate) epoch: u64,
     /// The number of the newest entry in that epoch; 0 if there was none.
     pub(crate) number: u64,
-    /// The time of the newest entry. It never goes back, even if a clock does.
+    /// The time of the newest entry. It goes back only by an operator's command, not because a clock does.
     pub(crate) time: Timestamp,
     /// The same moment by the clock that goes on from one home to the next; 0 below feature level 4.
     pub(crate) clock: conclave_muc::ClockTime,
@@ -81,6 +81,11 @@ impl Shard {
     /// The last entry that changed the archive of a room; 0: there was none.
     pub fn archived(&self) -> u64 {
         self.archived
+    }
+
+    /// The time of the newest entry.
+    pub fn time(&self) -> Timestamp {
+        self.time
     }
 
     /// The epoch in force.
@@ -123,6 +128,10 @@ impl Shard {
         let mut folded = Folded { frame: None, rooms: Vec::new(), archived: Vec::new(), void };
         if void {
             return folded;
+        }
+        if matches!(entry.change, ShardChange::Activate { rewinds: true, .. }) {
+            self.time = entry.time;
+            self.dirty.repeats.extend(self.repeats.rewind(entry.time));
         }
         (self.time, self.clock) = (self.time.max(entry.time), self.clock.max(entry.clock));
         self.number = entry.number;

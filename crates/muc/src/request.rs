@@ -48,6 +48,8 @@ pub struct Context {
     pub service: std::sync::Arc<Service>,
     /// Whether the service has as many rooms as it may have.
     pub rooms_full: bool,
+    /// Whether the disk of a replica is full.
+    pub disk_full: bool,
 }
 
 impl Context {

@@ -30,6 +30,7 @@ pub mod outbound;
 mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
+pub mod probes;
 pub mod seed;
 pub mod session;
 pub mod settings;

@@ -138,8 +138,8 @@ impl Metrics {
 
     /// Counts what a home has refused.
     pub fn count_refused(&self, by_home: conclave_cluster::home::Refused) {
-        let conclave_cluster::home::Refused { full, pace, size } = by_home;
-        for (why, number) in [(Refused::Full, full), (Refused::Pace, pace), (Refused::Size, size)] {
+        let conclave_cluster::home::Refused { full, pace, size, disk } = by_home;
+        for (why, number) in [(Refused::Full, full), (Refused::Pace, pace), (Refused::Size, size), (Refused::Disk, disk)] {
             self.refused.count_all(why, number);
         }
     }

@@ -18,6 +18,7 @@ use crate::hub::Hub;
 use crate::journal::bequeathing;
 use crate::membership::Cluster;
 use crate::metrics::Metrics;
+use crate::probes::Probes;
 use crate::session::handle::End;
 use crate::session::table::SessionTable;
 use crate::settings::Settings;
@@ -51,6 +52,8 @@ pub struct Node {
     pub replicas: Arc<Replicas>,
     /// The archives of their rooms.
     pub archives: Archives,
+    /// Its probes of the other nodes.
+    pub probes: Probes,
     /// The figures of this node.
     pub metrics: Arc<Metrics>,
     /// What it tells administrators about itself.

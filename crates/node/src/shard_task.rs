@@ -30,6 +30,7 @@ use tracing::{info, warn};
 use crate::archives::Archives;
 use crate::home_terms::HomeTerms;
 use crate::metrics::Metrics;
+use crate::probes::Probes;
 use crate::{ticks, vital};
 use group::Proposals;
 pub use replicas::{Figures, Replicas};
@@ -54,6 +55,8 @@ pub enum ToShard {
     WasRead { reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError> },
     /// The revisions of a message were looked up in its archive.
     LookedUp { asked: LookingUp, revisions: Vec<Revision> },
+    /// The operator wants the time of the shard taken back, if it is ahead.
+    RewindTime,
 }
 
 /// A deleted account that a shard has cleared: the account, the number of its deletion, and the shard.
@@ -81,6 +84,7 @@ pub struct Shared {
     pub rooms: Arc<AtomicUsize>,
     pub metrics: Arc<Metrics>,
     pub archives: Archives,
+    pub probes: Probes,
 }
 
 /// Starts the task of a replica. The task ends when the group is stopped on this node.
@@ -231,7 +235,13 @@ impl ShardTask {
 
     fn moment(&self) -> Moment {
         let rooms_full = self.shared.rooms.load(Ordering::Relaxed) >= self.rooms_max;
-        Moment { now: ticks::now(), time: ticks::wall_clock(), rooms_full }
+        let has_replica = |node| self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters.contains(&node));
+        Moment {
+            now: ticks::now(),
+            time: ticks::wall_clock(),
+            rooms_full,
+            disk_full: self.shared.probes.is_disk_full(has_replica),
+        }
     }
 
     fn hear(&mut self, word: ToShard) {
@@ -242,6 +252,7 @@ impl ShardTask {
                 self.streams.close(stream_id);
                 self.driver.left(stream_id);
             }
+            ToShard::RewindTime => self.driver.rewind_time(self.moment()),
             ToShard::LookedUp { asked, revisions } => self.driver.looked_up(&asked, revisions, self.moment()),
             ToShard::WasRead { reading, stanzas } => self.driver.was_read(reading, stanzas, self.moment()),
         }
@@ -281,7 +292,7 @@ impl ShardTask {
         let shard = self.driver.replica().shard();
         let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
         let serves = self.driver.replica().serves().is_some();
-        let figures = Figures { epoch: shard.epoch(), applied: shard.applied(), serves, rooms, occupants };
+        let figures = Figures { epoch: shard.epoch(), applied: shard.applied(), time: shard.time(), serves, rooms, occupants };
         self.publish(Some(figures));
     }
 

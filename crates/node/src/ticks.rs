@@ -1,10 +1,17 @@
 //! One clock for the tasks of this process, and ticks that fall together.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use conclave_cluster::clocks;
 use conclave_xmpp::Timestamp;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+
+/// A process that runs no node uses the system's wall clock as it is.
+const NOT_CHOSEN: i64 = i64::MIN;
+
+static CHOSEN_OFFSET: AtomicI64 = AtomicI64::new(NOT_CHOSEN);
 
 /// Ticks that fall together with all others of this process that have the same period, or a multiple of it. A node has many tasks
 /// with ticks: so it wakes once for all of them, and not once for each. A missed tick is left out.
@@ -30,10 +37,31 @@ pub fn at(now: u64) -> Instant {
     began() + Duration::from_millis(now)
 }
 
-/// The time by this machine's clock, for timestamps. No decision depends on it.
+/// The time for timestamps: the system's wall clock, unless that disagrees with the time that the node has chosen.
 pub fn wall_clock() -> Timestamp {
-    let millis = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
-    Timestamp(u64::try_from(millis).unwrap_or(0))
+    let (system, chosen) = (system_ms(), CHOSEN_OFFSET.load(Ordering::Relaxed));
+    let chosen = if chosen == NOT_CHOSEN { system } else { chosen.saturating_add(monotonic_ms()) };
+    Timestamp(u64::try_from(if clocks::agree(system, chosen) { system } else { chosen }).unwrap_or(0))
+}
+
+/// The system's wall clock, as an offset in the sense of [`clocks`].
+pub(crate) fn system_offset() -> i64 {
+    system_ms() - monotonic_ms()
+}
+
+/// Makes [`wall_clock`] count on from this offset, whatever the system's wall clock does.
+pub(crate) fn choose_offset(offset: i64) {
+    CHOSEN_OFFSET.store(offset, Ordering::Relaxed);
+}
+
+/// The base of offsets. Unlike [`now`], it is not paused in tests.
+pub(crate) fn monotonic_ms() -> i64 {
+    static BEGAN: OnceLock<std::time::Instant> = OnceLock::new();
+    i64::try_from(BEGAN.get_or_init(std::time::Instant::now).elapsed().as_millis()).unwrap_or(i64::MAX)
+}
+
+fn system_ms() -> i64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
 fn began() -> Instant {

@@ -60,6 +60,9 @@ pub fn run(cluster: &Cluster, out: &mut impl Write) -> Result<(), ClusterError> 
             if *wait { stopping::await_removed(*number, *timeout, node, out) } else { Ok(()) }
         }
         ClusterCommand::Upgrade => upgrade(node, out).map_err(ClusterError::Ask),
+        ClusterCommand::RepairTime { accept_clocks } => {
+            crate::upkeep_command::obey(node, &Ask::RepairTime { accept_clocks: *accept_clocks }, out).map_err(ClusterError::Ask)
+        }
         ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),
     }
 }

@@ -154,7 +154,7 @@ impl Running {
         let addresses = Addresses { peer: Some(parts.cluster.peer_address()), ..addresses };
         let socket = admin::socket(&dir);
         let admin = admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?;
-        let Parts { cluster, accounts, sessions, hub, replicas, archives, metrics } = parts;
+        let Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics } = parts;
         let streams_ended = OnceCell::new();
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
@@ -166,6 +166,7 @@ impl Running {
             hub,
             replicas,
             archives,
+            probes,
             metrics,
             about: About::new(certificate_end),
             look_again: renewal.as_ref().map(Renewal::look_again),

@@ -16,7 +16,7 @@ pub fn log(level: &str, seconds: Option<u64>, node: &WhichNode, out: &mut impl W
     obey(node, &Ask::Log { level: level.to_owned(), seconds }, out)
 }
 
-fn obey(node: &WhichNode, ask: &Ask, out: &mut impl Write) -> Result<(), AskError> {
+pub(crate) fn obey(node: &WhichNode, ask: &Ask, out: &mut impl Write) -> Result<(), AskError> {
     match connect(node)?.obtain(ask)? {
         Answer::Obeyed { text } => writeln!(out, "{text}").map_err(AskError::Output),
         _ => Err(AskError::strange()),

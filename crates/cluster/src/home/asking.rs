@@ -5,7 +5,7 @@ use conclave_muc::archive::Revision;
 use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
-use super::{ENTRY_BYTES_MAX, Home, Output};
+use super::{ENTRY_BYTES_MAX, Home, Output, full_disk};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
@@ -46,6 +46,10 @@ impl Home {
             // A repeat that comes too late.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
+            }
+            Ok(outcome) if context.disk_full && full_disk::adds_data(&outcome, &request.session) => {
+                let error = self.refuse_for_disk();
+                self.refuse(room, stanza, asking, &error, out);
             }
             Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
                 Ok(()) => self.carry_out(shard, (room, stanza), outcome, asking, context, out),
@@ -179,7 +183,7 @@ impl Home {
         }
     }
 
-    fn answer_user(&mut self, reply: Option<Encoded>, asking: Asking<'_>, out: &mut Vec<Output>) {
+    pub(super) fn answer_user(&mut self, reply: Option<Encoded>, asking: Asking<'_>, out: &mut Vec<Output>) {
         let Asking { request, at } = asking;
         let bytes = |reply: Encoded| reply.for_receiver(request.session.jid.as_str());
         let direct = reply.map(|reply| (direct(request.session.clone(), at, bytes(reply)), at));

@@ -11,6 +11,8 @@ pub struct Refused {
     pub pace: u64,
     /// The stanza, or what would follow from it, is too large.
     pub size: u64,
+    /// The disk of a replica is full.
+    pub disk: u64,
 }
 
 impl Refused {

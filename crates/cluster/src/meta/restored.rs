@@ -220,7 +220,10 @@ mod tests {
         let at = |node| Incarnation { node, number: 1 }.attachment();
         let bind = conclave_accounts::SessionRequest::Bind { session: session(1), attachment: at(7) };
         let bound = shard.sessions.decide(&bind, 9).unwrap().unwrap();
-        let changes = [ShardChange::Activate { home, office: 1 }, ShardChange::Session { origin: None::<Origin>, change: bound }];
+        let changes = [
+            ShardChange::Activate { home, office: 1, rewinds: false },
+            ShardChange::Session { origin: None::<Origin>, change: bound },
+        ];
         for (index, change) in (0_u64..).zip(changes) {
             let entry = ShardEntry {
                 time: Timestamp(5),

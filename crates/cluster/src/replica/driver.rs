@@ -88,6 +88,8 @@ pub struct Moment {
     pub time: Timestamp,
     /// Whether the service has all the rooms that it may have.
     pub rooms_full: bool,
+    /// Whether the disk of a replica is full.
+    pub disk_full: bool,
 }
 
 /// A replica, and the edges that attend it.
@@ -226,6 +228,17 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     pub fn refused(&mut self, leadership: O, at: Moment) {
         if self.leadership == Some(leadership) {
             self.resign();
+            self.work(at);
+        }
+    }
+
+    /// Takes the time of the shard back to the present, if this is its home and the time is ahead.
+    pub fn rewind_time(&mut self, at: Moment) {
+        if let Some(leadership) = self.leadership.filter(|_| self.replica.serves().is_some() && self.replica.may_rewind(at.time))
+        {
+            self.resign();
+            (self.leadership, self.progress) = (Some(leadership), at.now);
+            self.replica.activate(self.me, at.time, true, &mut self.decided);
             self.work(at);
         }
     }

@@ -9,7 +9,7 @@ use crate::incarnation::Incarnation;
 /// One entry, as the home decided it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ShardEntry {
-    /// When the home decided it. This is never earlier than the time of the entry before.
+    /// When the home decided it. This is never earlier than the time of the entry before, unless an `Activate` rewinds it.
     pub time: Timestamp,
     /// The same moment by the clock that goes on from one home to the next. Since feature level 4.
     pub clock: ClockTime,
@@ -41,6 +41,8 @@ pub enum ShardChange {
         home: Incarnation,
         /// Tells this office from the others of the same incarnation.
         office: u64,
+        /// Whether the time of the shard goes back to that of this entry. Since feature level 7.
+        rewinds: bool,
     },
     /// One change of one room.
     Room {

@@ -109,6 +109,16 @@ impl Repeats {
         self.sessions.get(&session)
     }
 
+    /// Dates sessions from the future with `now`, because they would keep all later ones from being forgotten. Returns them.
+    pub fn rewind(&mut self, now: Timestamp) -> Vec<u64> {
+        let mut changed = Vec::new();
+        for (session, logged) in self.sessions.iter_mut().filter(|(_, logged)| logged.time > now) {
+            logged.time = now;
+            changed.push(*session);
+        }
+        changed
+    }
+
     /// Puts back a session from the state store.
     pub fn put(&mut self, session: u64, logged: Logged) {
         self.by_age.insert(logged.newest, session);

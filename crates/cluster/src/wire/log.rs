@@ -11,6 +11,7 @@ use conclave_muc::{Change, ClockTime, Origin};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 use prost::Message;
 
+use crate::clocks::REWINDS_SINCE_LEVEL;
 use crate::incarnation::Incarnation;
 use crate::journal;
 use crate::meta::FEATURE_LEVEL;
@@ -36,8 +37,9 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     use proto::entry::Change as To;
     let (mut room, mut from) = (String::new(), None);
     let change = match &entry.change {
-        ShardChange::Activate { home, office } => {
-            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *office })
+        ShardChange::Activate { home, office, rewinds } => {
+            let rewinds = *rewinds && level >= REWINDS_SINCE_LEVEL;
+            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *office, rewinds })
         }
         ShardChange::Room { room: jid, origin, change } => {
             (room, from) = (jid.to_string(), origin.as_ref());
@@ -91,6 +93,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::Activate(activate) => ShardChange::Activate {
             home: Incarnation { node: activate.node, number: activate.incarnation },
             office: activate.office,
+            rewinds: activate.rewinds,
         },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),

@@ -50,7 +50,7 @@ fn entries_survive_their_encoding() {
 #[test]
 fn entries_of_the_shard_itself_do_as_well() {
     for change in [
-        ShardChange::Activate { home: Incarnation { node: 3, number: 4 }, office: 5 },
+        ShardChange::Activate { home: Incarnation { node: 3, number: 4 }, office: 5, rewinds: true },
         ShardChange::Ended(Attachment(6)),
         ShardChange::Lost(Attachment(7)),
         ShardChange::Moved { from: Attachment(8), to: Attachment(9) },

@@ -45,7 +45,11 @@ impl Logged {
     }
 
     fn activate(&mut self, day: u64, notes_use: bool) {
-        self.fold(day, notes_use, ShardChange::Activate { home: Incarnation { node: 1, number: 1 }, office: day });
+        self.fold(
+            day,
+            notes_use,
+            ShardChange::Activate { home: Incarnation { node: 1, number: 1 }, rewinds: false, office: day },
+        );
     }
 
     fn idle(&self, day: u64) -> Vec<String> {

@@ -50,6 +50,7 @@ impl Kept {
             clock: ClockTime(self.index),
             service: service(),
             rooms_full: false,
+            disk_full: false,
         };
         let decided = self.room.decide(&request, &context);
         assert_eq!(self.reread().decide(&request, &context), decided);

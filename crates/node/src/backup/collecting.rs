@@ -1,7 +1,6 @@
 //! A backup of a running cluster: the state of each group, from the node that leads it, and the archives.
 
 use std::io::{self, Write};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_cluster::meta::{Meta, archived_in, is_account};
 use conclave_muc::archive;
@@ -19,7 +18,7 @@ use crate::archives::{Archives, Copied, Copying};
 /// # Errors
 /// A group has no leader, or writing to the output failed. The backup ends with the same error message.
 pub async fn collect<W: Write + Send + 'static>(raft: &Node, archives: &Archives, to: W) -> Result<u64, String> {
-    let time = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
+    let time = crate::ticks::wall_clock().0 / 1000;
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
     let begun = blocking(move || begin(to, &state, time)).await;
     let (mut writer, meta) = begun.map_err(|cause| unwritten(META, &cause))?;

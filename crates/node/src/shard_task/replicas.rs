@@ -21,6 +21,8 @@ pub struct Figures {
     pub epoch: u64,
     /// The last entry that is folded in.
     pub applied: u64,
+    /// The time of that entry.
+    pub time: conclave_xmpp::Timestamp,
     /// Whether this node is the home, and serves.
     pub serves: bool,
     pub rooms: usize,

@@ -81,6 +81,11 @@ pub enum Ask {
     },
     /// Raises the feature level to the highest that all nodes speak.
     Upgrade,
+    /// Takes back the time of shards that is ahead.
+    RepairTime {
+        /// Instead, all nodes believe their wall clocks.
+        accept_clocks: bool,
+    },
     /// Lists the settings of the service.
     Settings,
     /// Changes a setting of the service.

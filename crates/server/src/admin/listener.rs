@@ -142,6 +142,9 @@ pub(crate) async fn answer(ask: Ask, node: &Node) -> Answer {
             cluster(ask, node).await
         }
         Ask::CanStop { .. } | Ask::DrainWhenSafe { .. } | Ask::Linger { .. } => stopping::answer(ask, node).await,
+        Ask::RepairTime { accept_clocks } => {
+            later(Box::pin(conclave_node::probes::repair_time(node, accept_clocks)), |text| Answer::Obeyed { text }).await
+        }
         Ask::Events => events::answer(node).await,
         Ask::Log { .. } | Ask::Reload | Ask::Backup => upkeep::answer(ask, node).await,
         Ask::Settings | Ask::Set { .. } => settings::answer(ask, node).await,

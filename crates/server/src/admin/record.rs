@@ -9,6 +9,8 @@ pub(super) fn of(ask: &Ask) -> Option<String> {
         Ask::Drain { node } => format!("drain node {node}"),
         Ask::Remove { node } => format!("remove node {node}"),
         Ask::Upgrade => "raise the feature level".to_owned(),
+        Ask::RepairTime { accept_clocks: true } => "accept the system clocks".to_owned(),
+        Ask::RepairTime { accept_clocks: false } => "repair the time of the shards".to_owned(),
         Ask::Set { key, value } => format!("set {key} to {value:?}"),
         Ask::RoomCreate { room, .. } => format!("create the room {room}"),
         Ask::RoomSet { room, options } => {

@@ -65,6 +65,13 @@ pub enum ClusterCommand {
     /// Raise the feature level to the highest that all nodes support; run this after upgrading all of them. Nodes of older
     /// versions can then no longer join or rejoin
     Upgrade,
+    /// Take the time of the shards back to the present, after a wrong clock has put it ahead. Messages keep their dates
+    RepairTime {
+        /// Instead, make all nodes believe their system clocks, after a jump or a long downtime. Check the clocks first: a
+        /// time that is ahead expires archives and bans
+        #[arg(long)]
+        accept_clocks: bool,
+    },
     /// Discard data that disk corruption has made unreadable; only for a stopped node that has always run alone. The damaged
     /// files are kept
     AcceptLoss {

@@ -154,6 +154,8 @@ impl Node {
 /// Creates the directory of a node and writes its configuration file.
 pub(super) fn write_settings(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> Result<(), DevError> {
     create_directory(&place.dir)?;
+    // A trial cluster may rest for months, so its nodes believe the clock after any downtime.
+    let _ = std::fs::remove_file(place.dir.join(conclave_node::probes::TIME_FILE));
     write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
 }
 

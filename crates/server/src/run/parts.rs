@@ -18,6 +18,7 @@ use conclave_node::journal::Journal;
 use conclave_node::journal::keeper::Keeper;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
 use conclave_node::metrics::Metrics;
+use conclave_node::probes::{ProbeServer, Probes};
 use conclave_node::session::binding;
 use conclave_node::session::table::SessionTable;
 use conclave_node::settings::Settings;
@@ -42,6 +43,7 @@ pub(super) struct Parts {
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub probes: Probes,
     pub metrics: Arc<Metrics>,
 }
 
@@ -60,8 +62,10 @@ pub(super) async fn start(
     let archives = Archives::start(settings.dir.join(archives::DIR))
         .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
     let keeper = Keeper::default();
+    let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
         .add_service(keeper.service())
+        .add_service(ProbeServer::new(probes.clone()))
         .add_service(StandingServer::new(standing.clone()))
         .add_service(ArchivesServer::new(archives.clone()));
     let mut cluster_settings = ClusterSettings::of(settings, addresses);
@@ -74,6 +78,8 @@ pub(super) async fn start(
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
     cluster.keep_archives(archives.clone());
     standing.open(cluster.raft());
+    vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
+    probes.compared().await;
     let sessions = Arc::new(clients::session_table(&settings.limits, cluster.me().borrow().node, metrics.clone()));
     let accounts = Arc::new(Accounts::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
     let (bounces, bounced) = mpsc::channel(BOUNCES_MAX);
@@ -93,6 +99,7 @@ pub(super) async fn start(
         rooms: Arc::new(AtomicUsize::new(0)),
         metrics: metrics.clone(),
         archives: archives.clone(),
+        probes: probes.clone(),
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone()));
     vital::spawn("the replica starter", async move {
@@ -111,7 +118,7 @@ pub(super) async fn start(
     );
     vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
     health::count(&metrics, &cluster, &replicas);
-    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, metrics })
+    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics })
 }
 
 /// The capacity of the queue of room letters. Rate limits bound how fast rooms fill it.

@@ -9,7 +9,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     pub(super) fn pass_requests_to_home(&mut self, at: Moment) {
         // The home knows the clock of the shard.
         let clock = ClockTime::default();
-        let context = Context { now: at.time, clock, service: self.service.clone(), rooms_full: at.rooms_full };
+        let context =
+            Context { now: at.time, clock, service: self.service.clone(), rooms_full: at.rooms_full, disk_full: at.disk_full };
         while self.replica.has_room()
             && let Some((from, stream_id, request)) = self.requests.pop_front()
         {

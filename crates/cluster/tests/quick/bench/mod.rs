@@ -49,8 +49,13 @@ impl Bench {
             lock_milliseconds: 1000,
             ..Service::default()
         };
-        let context =
-            Context { now: Timestamp(1_000_000), clock: ClockTime::default(), service: Arc::new(service), rooms_full: false };
+        let context = Context {
+            now: Timestamp(1_000_000),
+            clock: ClockTime::default(),
+            service: Arc::new(service),
+            rooms_full: false,
+            disk_full: false,
+        };
         let replica = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level });
         let room = BareJid::parse("r@c").unwrap();
         let mut bench = Bench {

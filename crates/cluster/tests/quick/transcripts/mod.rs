@@ -166,7 +166,7 @@ impl Play {
     }
 
     fn at(&self) -> Moment {
-        Moment { now: self.now, time: Timestamp(1_000_000 + self.now), rooms_full: false }
+        Moment { now: self.now, time: Timestamp(1_000_000 + self.now), rooms_full: false, disk_full: false }
     }
 
     fn start(&mut self, nodes: u32) {

@@ -165,6 +165,7 @@ impl Stage {
             clock: ClockTime(self.now.0),
             service: Arc::new(self.service.clone()),
             rooms_full: self.rooms_full,
+            disk_full: false,
         };
         match self.room.decide(&request, &context) {
             Ok(Outcome::Log(change)) => {

@@ -1,0 +1,137 @@
+//! Which time a node uses when wall clocks disagree or jump. A wrong time would date messages, expire archives and end bans.
+//!
+//! All times here are *offsets*: milliseconds since 1970 minus the node's monotonic clock. A good wall clock has a constant offset.
+
+use conclave_xmpp::Timestamp;
+
+/// Milliseconds by which two clocks may differ and still agree. Clocks that are synchronised at all are much closer.
+pub const TOLERANCE_MS: i64 = 30_000;
+
+/// The longest step of its wall clock that a node believes by itself, in milliseconds. It covers a corrected time zone, and a
+/// machine that was suspended for a night.
+const STEP_MAX_MS: i64 = 86_400_000;
+
+/// The longest downtime that a node believes by itself, in milliseconds. After a longer one, a wrong clock is as likely.
+const DOWNTIME_MAX_MS: i64 = 7 * 86_400_000;
+
+/// The feature level since which the time of a shard can be taken back.
+pub const REWINDS_SINCE_LEVEL: u32 = 7;
+
+/// Whether the time of a shard is further ahead than two agreeing clocks can explain.
+pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
+    shard > now.plus(2 * TOLERANCE_MS.unsigned_abs())
+}
+
+/// The times of one node.
+#[derive(Clone, Copy, Debug)]
+pub struct Clocks {
+    /// The wall clock, when the node last believed it; until then, the time that the node saved before it stopped.
+    believed: i64,
+    /// How far the wall clock may be ahead of that.
+    ahead_max: i64,
+    /// Whether the node believes its wall clock now.
+    believes: bool,
+    /// The time in use; `None` until the first comparison.
+    used: Option<i64>,
+}
+
+impl Clocks {
+    /// A node starts with this wall clock. `saved` is the last time that it used before it stopped.
+    pub fn start(wall: i64, saved: Option<i64>) -> Clocks {
+        let mut clocks = Clocks { believed: saved.unwrap_or(wall), ahead_max: DOWNTIME_MAX_MS, believes: false, used: None };
+        clocks.read(wall, &[]);
+        clocks
+    }
+
+    /// The time that this node tells the others: its wall clock, unless that has jumped.
+    pub fn opinion(&self) -> i64 {
+        if self.believes { self.believed } else { self.used() }
+    }
+
+    /// The time that dates entries.
+    pub fn used(&self) -> i64 {
+        self.used.unwrap_or(self.believed)
+    }
+
+    /// Whether the wall clock has jumped, and neither another node nor the operator has confirmed it.
+    pub fn has_jumped(&self) -> bool {
+        !self.believes
+    }
+
+    /// The operator says that the wall clock is right.
+    pub fn accept(&mut self, wall: i64) {
+        (self.believed, self.ahead_max, self.believes) = (wall, STEP_MAX_MS, true);
+    }
+
+    /// Compares the wall clock with the opinions of those other nodes that have answered, in a cluster of so many `members`.
+    pub fn compare(&mut self, wall: i64, others: &[i64], members: usize) {
+        self.read(wall, others);
+        let own = self.opinion();
+        let all = || [own].into_iter().chain(others.iter().copied());
+        let has_majority = |time: &i64| 2 * all().filter(|other| agree(*time, *other)).count() > members;
+        // Without a majority, the earliest time is the safest: it expires nothing.
+        self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
+    }
+
+    fn read(&mut self, wall: i64, others: &[i64]) {
+        let is_plausible = (-STEP_MAX_MS..=self.ahead_max).contains(&wall.saturating_sub(self.believed));
+        self.believes = false;
+        if is_plausible || others.iter().any(|other| agree(wall, *other)) {
+            self.accept(wall);
+        }
+    }
+}
+
+/// Whether two clocks agree.
+pub fn agree(one: i64, other: i64) -> bool {
+    one.abs_diff(other) <= TOLERANCE_MS.unsigned_abs()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR: i64 = 3_600_000;
+    const DAY: i64 = 24 * HOUR;
+    const YEAR: i64 = 365 * DAY;
+
+    /// The right time is 0. Each row has the members, the saved time, the wall clock at the start, the comparisons (the wall
+    /// clock, and the others' opinions), and the time in use afterwards.
+    #[test]
+    fn a_node_uses_the_time_of_the_majority_and_follows_no_jump() {
+        type Row = (&'static str, usize, Option<i64>, i64, &'static [(i64, &'static [i64])], i64);
+        let rows: &[Row] = &[
+            ("its own clock, if that agrees", 3, None, 900, &[(900, &[0, 0])], 900),
+            ("outvoted by an hour", 3, None, 0, &[(0, &[0, 0]), (HOUR, &[0, 0])], 0),
+            ("a year ahead from its first start", 3, None, YEAR, &[(YEAR, &[0, 0])], 0),
+            ("and corrected later", 3, None, YEAR, &[(YEAR, &[0, 0]), (7, &[0, 0])], 7),
+            ("one against one at the start", 3, None, YEAR, &[(YEAR, &[0])], 0),
+            ("one against one later", 3, None, 0, &[(0, &[0]), (0, &[-HOUR])], 0),
+            ("two of five are no majority", 5, None, 0, &[(0, &[0, 0]), (0, &[YEAR, YEAR])], 0),
+            ("all clocks jump together", 3, None, 0, &[(0, &[0, 0]), (YEAR, &[0, 0])], 0),
+            ("a peer confirms a long downtime", 3, Some(-YEAR), 0, &[(0, &[0])], 0),
+            ("alone, a jump ahead", 1, None, 0, &[(0, &[]), (YEAR, &[])], 0),
+            ("alone, a jump of two days", 1, Some(-HOUR), 0, &[(0, &[]), (2 * DAY, &[])], 0),
+            ("alone, a jump back and its correction", 1, None, 0, &[(-YEAR, &[]), (5, &[])], 5),
+            ("alone, a corrected time zone", 1, None, -9 * HOUR, &[(-9 * HOUR, &[]), (0, &[])], 0),
+            ("alone, restarted a year ahead", 1, Some(-HOUR), YEAR, &[(YEAR, &[])], -HOUR),
+            ("alone, down for six days", 1, Some(-6 * DAY), 0, &[(0, &[])], 0),
+            ("alone, booted in 1970 and set later", 1, Some(-3 * DAY), -50 * YEAR, &[(-50 * YEAR, &[]), (0, &[])], 0),
+        ];
+        for (case, members, saved, wall, comparisons, used) in rows {
+            let mut clocks = Clocks::start(*wall, *saved);
+            comparisons.iter().for_each(|(wall, others)| clocks.compare(*wall, others, *members));
+            assert_eq!(clocks.used(), *used, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_node_tells_nobody_of_a_jump_until_the_operator_accepts_it() {
+        let mut clocks = Clocks::start(0, None);
+        clocks.compare(YEAR, &[], 1);
+        assert_eq!((clocks.opinion(), clocks.has_jumped()), (0, true));
+        clocks.accept(YEAR);
+        clocks.compare(YEAR, &[], 1);
+        assert_eq!((clocks.opinion(), clocks.used(), clocks.has_jumped()), (YEAR, YEAR, false));
+    }
+}

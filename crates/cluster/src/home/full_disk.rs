@@ -1,0 +1,32 @@
+//! What a home refuses while the disk of a replica is full. People must still be able to enter, read, moderate and delete.
+
+use conclave_muc::{Change, Outcome};
+use conclave_xmpp::{Condition, ErrorKind, MessageKind, Session, Stanza, StanzaError};
+
+use super::Home;
+
+impl Home {
+    /// Counts a refusal, and returns its error.
+    pub(super) fn refuse_for_disk(&mut self) -> StanzaError {
+        self.refused.disk += 1;
+        let text = "the server's disk is full; try again when its operator has freed space";
+        StanzaError::new(Condition::ResourceConstraint).kind(ErrorKind::Wait).text(text)
+    }
+}
+
+/// Whether a user adds data to a room. The operator's commands come from a session without an account, and always pass.
+pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
+    let adds = match outcome {
+        Outcome::Log(Change::Message(said)) => said.retracts.is_none(),
+        Outcome::Log(Change::Join(join)) => join.creation.is_some(),
+        Outcome::Log(Change::VCard(vcard)) => vcard.is_some(),
+        Outcome::Log(Change::Subject { .. } | Change::Private(_) | Change::Register { .. }) => true,
+        _ => false,
+    };
+    adds && sender.jid.to_bare().local().is_some()
+}
+
+/// Whether a stanza between users is a message that its sender can be asked to repeat.
+pub(super) fn is_message(stanza: &Stanza) -> bool {
+    matches!(stanza, Stanza::Message(message) if message.kind != MessageKind::Error && !message.is_only_chat_state())
+}

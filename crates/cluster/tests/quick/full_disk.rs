@@ -1,0 +1,47 @@
+//! What a home takes while the disk of a replica is full.
+
+use conclave_cluster::delivery::request::Ask;
+use conclave_xmpp::{Element, Jid, Stanza};
+
+use crate::bench::{Bench, configure, join, open, ping, say};
+
+fn element(text: &str) -> Element {
+    conclave_xmpp::stanza_text::element(text.replacen(' ', " xmlns='jabber:client' ", 1).as_bytes()).unwrap()
+}
+
+#[test]
+fn only_what_adds_data_has_to_wait() {
+    let admin = |item: &str| {
+        element(&format!(
+            "<iq type='set' id='a' to='r@c'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>"
+        ))
+    };
+    let destroy = "<iq type='set' id='d' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>";
+    let mut bench = Bench::new();
+    for stanza in [join("Ann"), open()] {
+        bench.ask("ann", stanza);
+    }
+    bench.commit_all();
+    bench.context.disk_full = true;
+    for (who, stanza, waits) in [
+        ("ann", say("more"), true),
+        ("ann", element("<message type='groupchat' to='r@c'><subject>new</subject></message>"), true),
+        ("bob", join("Bob"), false),
+        ("bob", element("<message type='chat' to='r@c/Ann'><body>psst</body></message>"), true),
+        ("bob", element("<presence to='r@c/Bob'><show>away</show></presence>"), false),
+        ("ann", ping(), false),
+        ("ann", element("<iq type='set' id='m' to='r@c'><query xmlns='urn:xmpp:mam:2'/></iq>"), false),
+        ("ann", admin("<item nick='Bob' role='none'/>"), false),
+        ("ann", configure("muc#roomconfig_archivemessages", "1"), false),
+        ("ann", element(destroy), false),
+        ("ann", join("Ann"), true),
+    ] {
+        let asked = format!("{stanza:?}");
+        let sent = [bench.ask(who, stanza), bench.commit_all()].concat().concat();
+        assert!(!sent.is_empty(), "{asked}");
+        assert_eq!((sent.contains("<error type='wait'"), sent.contains("<error")), (waits, waits), "{asked}: {sent}");
+    }
+    let direct = Stanza::from_element(element("<message type='chat' to='bob@h'><body>hi</body></message>")).unwrap();
+    assert!(bench.put("ann", Ask::User(Jid::parse("bob@h").unwrap(), direct)).concat().contains("disk is full"));
+    assert_eq!(bench.replica.take_refused().disk, 5);
+}

@@ -1,0 +1,160 @@
+//! Each node asks all others once a second for their time and whether their disks are full: see `proto/probe.proto`.
+
+mod repairing;
+mod time;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_raft::NodeId;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tonic::{Request, Response, Status};
+
+use crate::alarms::{Alarm, Alarms};
+use crate::membership::Cluster;
+use crate::shard_task::Replicas;
+use crate::ticks;
+pub use repairing::repair_time;
+pub use time::FILE as TIME_FILE;
+use time::Time;
+
+/// The generated messages and calls.
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.probe.v1");
+}
+
+use wire::probe_client::ProbeClient;
+pub use wire::probe_server::ProbeServer;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The timeout of a probe. It also bounds the error of a peer's time.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// The longest round trip between nodes at which everything works, in milliseconds.
+const ROUND_TRIP_MAX_MS: i64 = 600;
+
+/// So many slow probes in a row mean a slow line, and not a busy moment.
+const SLOW_PROBES: u32 = 10;
+
+/// The probes of one node, and its answers to those of the others.
+#[derive(Clone)]
+pub struct Probes(Arc<Probing>);
+
+struct Probing {
+    alarms: Alarms,
+    replicas: Arc<Replicas>,
+    time: Time,
+    /// The other nodes whose disks are full.
+    full: watch::Sender<BTreeSet<u32>>,
+    /// Whether the node has compared its clock with the others, as far as they answer.
+    compared: watch::Sender<bool>,
+}
+
+/// The last answer of a peer.
+struct Report {
+    offset: i64,
+    disk_full: bool,
+    /// How many answers in a row were slow.
+    slow: u32,
+}
+
+impl Probes {
+    /// Checks the wall clock against the time that the node has saved in `dir`.
+    pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
+        let (full, compared) = (watch::Sender::default(), watch::Sender::default());
+        Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, compared }))
+    }
+
+    /// Returns when [`ticks::wall_clock`] may date entries.
+    pub async fn compared(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.0.compared.subscribe().wait_for(|compared| *compared).await;
+    }
+
+    /// Whether the disk of this node is full, or that of another one which `has_replica`.
+    pub fn is_disk_full(&self, has_replica: impl Fn(u32) -> bool) -> bool {
+        self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
+    }
+
+    /// Probes the other nodes for as long as the process runs.
+    pub async fn run(self, cluster: Cluster) {
+        let mut reports = BTreeMap::new();
+        loop {
+            let peers = peers(&cluster);
+            reports.retain(|node, _| peers.contains(node));
+            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
+            while let Some((node, report)) = asked.next().await {
+                let slow = reports.remove(&node).map_or(0, |last: Report| last.slow);
+                reports.extend(report.map(|report| (node, Report { slow: report.slow * (slow + 1), ..report })));
+                // A frozen peer must not hold up the start of a node whose clock a majority confirms.
+                if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
+                    self.judge(&reports, peers.len() + 1);
+                }
+            }
+            self.judge(&reports, peers.len() + 1);
+            self.0.time.save_if_due().await;
+            tokio::time::sleep_until(ticks::next(INTERVAL)).await;
+        }
+    }
+
+    fn judge(&self, reports: &BTreeMap<u32, Report>, members: usize) {
+        let Probing { alarms, time, full, compared, .. } = &*self.0;
+        alarms.set(Alarm::ClockWrong, time.compare(&offsets(reports), members));
+        compared.send_replace(true);
+        full.send_replace(reports.iter().filter(|(_, report)| report.disk_full).map(|(node, _)| *node).collect());
+        let ahead = self.shards_ahead().len();
+        let repair = "so messages get wrong dates and archives expire early; run `conclave cluster repair-time`";
+        alarms.set(Alarm::TimeAhead, (ahead > 0).then(|| format!("the time of {ahead} shards is in the future, {repair}")));
+        let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
+            format!("the round trip to node {node} is over {ROUND_TRIP_MAX_MS} ms, so requests may time out; check the network")
+        });
+        alarms.set(Alarm::PeerSlow, slow);
+    }
+}
+
+/// The other nodes that have ever run.
+fn peers(cluster: &Cluster) -> Vec<u32> {
+    let (me, meta) = (cluster.me().borrow().node, cluster.meta().borrow().clone());
+    meta.nodes().iter().filter(|(node, entry)| **node != me && entry.incarnation != 0).map(|(node, _)| *node).collect()
+}
+
+fn offsets(reports: &BTreeMap<u32, Report>) -> Vec<i64> {
+    reports.values().map(|report| report.offset).collect()
+}
+
+fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Channel>> {
+    cluster.raft().channel(NodeId(node.into())).map(ProbeClient::new)
+}
+
+async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
+    let sent = ticks::monotonic_ms();
+    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
+    let round_trip = ticks::monotonic_ms() - sent;
+    // After a freeze of this process, the reply can be older than the timeout.
+    let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
+    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
+        offset: time_ms.saturating_sub(sent + round_trip / 2),
+        disk_full,
+        slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
+    });
+    (node, report)
+}
+
+#[tonic::async_trait]
+impl wire::probe_server::Probe for Probes {
+    async fn report(&self, _: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
+        let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full }))
+    }
+
+    async fn repair_time(&self, request: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {
+        Ok(Response::new(self.repair(request.into_inner())))
+    }
+}

@@ -1,0 +1,96 @@
+//! Runs the rules of [`conclave_cluster::clocks`] on this machine's clocks, and saves the time for the next start.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use conclave_cluster::clocks::{self, Clocks};
+use conclave_xmpp::Timestamp;
+use tracing::debug;
+
+use crate::ticks;
+
+/// The file in the data directory with the last time that the node used, as text. Without it, a node believes its wall clock.
+pub const FILE: &str = "time";
+
+/// Milliseconds between two saves. A node that does not believe its wall clock after a restart is behind by up to this much more
+/// than its downtime.
+const SAVE_EVERY_MS: u64 = 60_000;
+
+pub(super) struct Time {
+    clocks: Mutex<Clocks>,
+    file: PathBuf,
+    saved_ms: AtomicI64,
+}
+
+impl Time {
+    pub fn start(dir: &Path) -> Time {
+        let file = dir.join(FILE);
+        let saved = std::fs::read_to_string(&file).ok().and_then(|text| Timestamp::parse(text.trim()));
+        let saved = saved.and_then(|time| i64::try_from(time.0).ok()).map(|time| time - ticks::monotonic_ms());
+        let clocks = Clocks::start(ticks::system_offset(), saved);
+        ticks::choose_offset(clocks.used());
+        Time { clocks: Mutex::new(clocks), file, saved_ms: AtomicI64::new(0) }
+    }
+
+    /// The time that this node tells the others, in milliseconds since 1970.
+    pub fn opinion_ms(&self) -> i64 {
+        self.clocks().opinion().saturating_add(ticks::monotonic_ms())
+    }
+
+    /// Whether this node's opinion has a majority.
+    pub fn is_confirmed(&self, others: &[i64], members: usize) -> bool {
+        let own = self.clocks().opinion();
+        2 * (1 + others.iter().filter(|other| clocks::agree(own, **other)).count()) > members
+    }
+
+    /// Chooses the time. Returns the text of the alarm if that is not the wall clock's.
+    pub fn compare(&self, others: &[i64], members: usize) -> Option<String> {
+        let (mut clocks, wall) = (self.clocks(), ticks::system_offset());
+        clocks.compare(wall, others, members);
+        ticks::choose_offset(clocks.used());
+        let (off, side) = (in_words(wall.abs_diff(clocks.used())), if wall > clocks.used() { "ahead" } else { "behind" });
+        let advice = if clocks.has_jumped() {
+            "Correct it. If it is right, run `conclave cluster repair-time --accept-clocks`"
+        } else {
+            "Synchronise the clocks of all nodes"
+        };
+        (!clocks::agree(wall, clocks.used()))
+            .then(|| format!("the system clock is {off} {side}, so the node ignores it. {advice}"))
+    }
+
+    /// Believes the wall clock from now on if `accepts`. Returns whether it had jumped.
+    pub fn review(&self, accepts: bool) -> bool {
+        let mut clocks = self.clocks();
+        let has_jumped = clocks.has_jumped();
+        if accepts {
+            clocks.accept(ticks::system_offset());
+        }
+        has_jumped
+    }
+
+    /// A failure, as on a full disk, leaves the older time. That only makes the next start look like a longer downtime.
+    pub async fn save_if_due(&self) {
+        let now = ticks::wall_clock();
+        let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX);
+        if now_ms.abs_diff(self.saved_ms.load(Ordering::Relaxed)) < SAVE_EVERY_MS {
+            return;
+        }
+        self.saved_ms.store(now_ms, Ordering::Relaxed);
+        let (file, new) = (self.file.clone(), self.file.with_extension("new"));
+        let save = move || std::fs::write(&new, format!("{now}\n")).and_then(|()| std::fs::rename(&new, file));
+        if let Ok(Err(cause)) = tokio::task::spawn_blocking(save).await {
+            debug!("cannot save the time in {}: {cause}", self.file.display());
+        }
+    }
+
+    fn clocks(&self) -> MutexGuard<'_, Clocks> {
+        self.clocks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn in_words(ms: u64) -> String {
+    let units = [(86_400_000, "days"), (3_600_000, "hours"), (60_000, "minutes")];
+    let (length, unit) = units.into_iter().find(|(length, _)| ms >= 2 * length).unwrap_or((1000, "seconds"));
+    format!("{} {unit}", (ms + length / 2) / length)
+}
