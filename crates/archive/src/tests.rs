@@ -232,6 +232,17 @@ fn replicas_that_forget_a_quiet_day_at_different_moments_have_the_same_segments(
 }
 
 #[test]
+fn a_day_that_was_dated_in_the_future_expires_with_the_next_one() {
+    let (_dir, mut archive) = example(0);
+    let days = [1, 366, 2, 3].into_iter().zip(0..);
+    let dated: Vec<Record> = days.map(|(day, number)| Record { time_ms: day * 86_400_000, ..record(2 * number) }).collect();
+    feed(&mut archive, &dated);
+    assert_eq!(archive.forget_before(2 * 86_400_000).unwrap(), 1);
+    assert_eq!(archive.forget_before(3 * 86_400_000).unwrap(), 2);
+    assert_eq!(content(&archive), Ok(dated[3..].to_vec()));
+}
+
+#[test]
 fn the_extent_has_the_newest_records_by_age_and_by_count() {
     let (_dir, mut archive) = example(50);
     let own: Vec<_> = records(50).into_iter().filter(|record| record.owner == 1).collect();

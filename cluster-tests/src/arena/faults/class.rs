@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::fault::Fault;
-use super::{clients, clocks, disks, lives, losses, members, versions, wires};
+use super::{clients, clocks, disks, greedy, lives, losses, members, versions, wires};
 use crate::dice::Dice;
 
 /// A class of faults.
@@ -79,6 +79,10 @@ pub enum Class {
     ClockDrift,
     /// A node comes back with another version of the program.
     OtherVersion,
+    /// The clock of a node is a year off.
+    ClockYear,
+    /// One account makes rooms and sends long messages at all nodes, as fast as it can, and beyond its budgets.
+    GreedyAccount,
 }
 
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
@@ -113,7 +117,7 @@ const fn traits(class: Class, name: &'static str, lane: Lane, nodes_min: usize, 
 
 /// A node counts as dead after 5 s of silence. Faults that are shorter and faults that are longer test different things, so both
 /// occur.
-const TRAITS: [Traits; 34] = [
+const TRAITS: [Traits; 36] = [
     traits(Class::KillHome, "kill_home", Lane::Lives, 2, 200..=6000),
     traits(Class::KillFollower, "kill_follower", Lane::Lives, 2, 200..=6000),
     traits(Class::KillTwo, "kill_two", Lane::Lives, 3, 200..=6000),
@@ -149,6 +153,8 @@ const TRAITS: [Traits; 34] = [
     traits(Class::ClockDrift, "clock_drift", Lane::Ground, 1, 2000..=10_000),
     // With two nodes, the second change would leave both with the same version.
     traits(Class::OtherVersion, "other_version", Lane::Lives, 3, 1000..=6000),
+    traits(Class::ClockYear, "clock_year", Lane::Ground, 1, 2000..=10_000),
+    traits(Class::GreedyAccount, "greedy_account", Lane::Clients, 1, 2000..=10_000),
 ];
 
 impl Class {
@@ -164,6 +170,11 @@ impl Class {
     /// Whether the class needs a released program besides the program under test.
     pub fn needs_two_versions(self) -> bool {
         self == Class::OtherVersion
+    }
+
+    /// Whether the class tests a protection that nodes below feature level 7 lack, so that it cannot hit mixed versions.
+    pub fn needs_one_version(self) -> bool {
+        matches!(self, Class::ClockYear | Class::GreedyAccount)
     }
 
     /// The name in plans and histories, such as `kill_home`.
@@ -213,6 +224,7 @@ impl Class {
                 | Class::ClientResets
                 | Class::ClientHalfOpen
                 | Class::ClientSlow
+                | Class::GreedyAccount
         )
     }
 
@@ -255,7 +267,8 @@ impl Class {
             Class::WipedDisk | Class::OldBackup => losses::loss(self, dice),
             Class::Grow | Class::GrowWhileCut => members::growth(self, number, dice),
             Class::Shrink => members::shrink(dice),
-            Class::ClockJump | Class::ClockDrift => clocks::wrong(self, dice),
+            Class::GreedyAccount => greedy::account(number),
+            Class::ClockJump | Class::ClockDrift | Class::ClockYear => clocks::wrong(self, dice),
             Class::OtherVersion => versions::other_version(dice),
         }
     }

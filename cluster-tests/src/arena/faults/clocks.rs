@@ -8,6 +8,8 @@ use crate::dice::Dice;
 /// How far a clock jumps, in milliseconds, ahead or back.
 const JUMPS_MS: [i64; 4] = [10_000, 60_000, 600_000, 3_600_000];
 
+const YEAR_MS: i64 = 365 * 86_400_000;
+
 /// How much a clock is too fast or too slow, in millionths. 500 is a bad clock. Nobody would keep a clock with the other values.
 const DRIFTS_PPM: [i64; 3] = [500, 50_000, 500_000];
 
@@ -31,6 +33,8 @@ impl Fault for Wrong {
         let sign = *self.dice.pick(&[1, -1]);
         if self.class == Class::ClockDrift {
             self.drift_ppm = sign * *self.dice.pick(&DRIFTS_PPM);
+        } else if self.class == Class::ClockYear {
+            self.ahead_ms = sign * YEAR_MS;
         } else {
             self.ahead_ms = sign * *self.dice.pick(&JUMPS_MS);
         }

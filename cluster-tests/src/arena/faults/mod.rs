@@ -7,6 +7,7 @@ mod clients;
 mod clocks;
 mod disks;
 mod fault;
+mod greedy;
 mod injector;
 mod lives;
 mod losses;

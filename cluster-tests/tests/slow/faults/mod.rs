@@ -32,7 +32,8 @@ fn every_class_is_felt_and_taken_back() {
     }
     let every = std::env::var_os("CONCLAVE_EVERY_FAULT").is_some();
     let two = released().is_some();
-    let is_possible = |class: &Class| class.nodes_min() <= 3 && (two || !class.needs_two_versions());
+    let is_possible =
+        |class: &Class| class.nodes_min() <= 3 && !(if two { class.needs_one_version() } else { class.needs_two_versions() });
     let is_meant = |class: &Class| is_possible(class) && (every || !LONG.contains(class));
     run(&Class::ALL.into_iter().filter(is_meant).collect::<Vec<_>>());
 }

@@ -1,5 +1,6 @@
 //! Clusters of real processes, whose nodes are killed, frozen and started again while clients talk.
 
+mod clocks;
 mod cuts;
 mod departures;
 mod drain;

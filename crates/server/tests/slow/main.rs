@@ -15,7 +15,6 @@ mod backup;
 mod bad_hour;
 mod certificate;
 mod chromium;
-mod clocks;
 mod full_disk;
 mod greedy;
 mod hostile;

@@ -1,0 +1,102 @@
+//! Wall clocks that are a year off.
+
+use std::time::Duration;
+
+use cluster_tests::Client;
+use cluster_tests::arena::awaiting::awaited;
+use cluster_tests::arena::{Arena, Ground};
+use cluster_tests::traffic::client::SERVICE;
+use conclave_node::probes::TIME_FILE;
+use conclave_node::ticks::wall_clock;
+use conclave_xmpp::Timestamp;
+
+use super::PROGRAM;
+
+const YEAR_MS: i64 = 365 * 86_400_000;
+const BACK_MAX: Duration = Duration::from_secs(60);
+
+fn jid(room: &str) -> String {
+    format!("{room}@{SERVICE}")
+}
+
+/// Waits until the status at `node` has exactly these alarms of that node. Returns its reasons.
+fn await_alarms(arena: &Arena, node: u32, names: &[&str]) -> String {
+    awaited(&format!("the alarms {names:?} of node {node}"), || {
+        let status = arena.status_at(node).ok()?;
+        let figures = status.nodes.iter().find(|line| line.node == node)?.figures.as_ref()?;
+        figures.alarms.keys().eq(names).then(|| status.reasons.join("; "))
+    })
+}
+
+/// A client in a new persistent room, whose first message is in the archive.
+async fn room_at(arena: &Arena, node: u32) -> (Client, String) {
+    let room = (0..).map(|number| format!("dated{number}")).find(|room| arena.home(&jid(room)) == Some(node)).unwrap();
+    let mut client = Client::must_open(&arena.doors().of(node).unwrap(), "user", "clocks").await;
+    client.enter(&room, "Ann").await;
+    client.configure(&room, &[("persistentroom", "1")]).await;
+    client.say(&room, "first").await;
+    client.hear("first").await;
+    (client, room)
+}
+
+/// For each message that the archive shows, by how many whole days its date is ahead or behind.
+async fn days_off(arena: &Arena, room: &str) -> Vec<i64> {
+    let mut reader = Client::must_open(&arena.doors().of(1).unwrap(), "user", "reader").await;
+    reader.ask(&jid(room), "set", "<query xmlns='urn:xmpp:mam:2'/>").await;
+    let stamp = |result: &str| Timestamp::parse(result.split_once(" stamp='")?.1.split_once('\'')?.0);
+    let stamps: Vec<Timestamp> = reader.passed().iter().filter_map(|result| stamp(&result.to_string())).collect();
+    stamps.into_iter().map(|stamp| ((stamp.0 as f64 - wall_clock().0 as f64) / 86_400_000.0).round() as i64).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_starts_a_year_off_dates_by_the_majority() {
+    let arena = Arena::start(Ground::new(PROGRAM, 3)).unwrap();
+    let (_first, room) = room_at(&arena, 2).await;
+    for (messages, off, side) in [(2, YEAR_MS, "ahead"), (3, -YEAR_MS, "behind")] {
+        arena.kill(2).unwrap();
+        std::fs::remove_file(arena.node_dir(2).join(TIME_FILE)).unwrap();
+        arena.set_clock(2, off, 0).unwrap();
+        arena.restart(2, BACK_MAX).unwrap();
+        assert!(await_alarms(&arena, 2, &["clock_wrong"]).contains(&format!("node 2: the system clock is 365 days {side}")));
+        awaited("the home back at node 2", || (arena.home(&jid(&room)) == Some(2)).then_some(()));
+        let mut client = Client::must_open(&arena.doors().of(2).unwrap(), "user2", side).await;
+        client.enter(&room, side).await;
+        client.say(&room, side).await;
+        client.hear(side).await;
+        assert_eq!(days_off(&arena, &room).await, vec![0; messages]);
+    }
+    assert!(arena.said(2).contains("clock_wrong"));
+    arena.set_clock(2, 0, 0).unwrap();
+    arena.await_whole(BACK_MAX).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
+    let arena = Arena::start(Ground::new(PROGRAM, 1)).unwrap();
+    let repair = |more: &[&str]| arena.tell(1, &[&["cluster", "repair-time"], more].concat());
+    let (_first, room) = room_at(&arena, 1).await;
+    arena.set_clock(1, YEAR_MS, 0).unwrap();
+    assert_eq!(days_off(&arena, &room).await, [0], "hidden by the jump");
+    arena.kill(1).unwrap();
+    arena.restart(1, BACK_MAX).unwrap();
+    await_alarms(&arena, 1, &["clock_wrong"]);
+    assert_eq!(days_off(&arena, &room).await, [0], "hidden by the restart");
+    assert!(repair(&[]).unwrap_err().contains("has jumped"));
+
+    // The operator believes the wrong clock, and notices it later.
+    repair(&["--accept-clocks"]).unwrap();
+    await_alarms(&arena, 1, &[]);
+    let mut client = Client::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;
+    client.enter(&room, "Bob").await;
+    client.say(&room, "ahead").await;
+    client.hear("ahead").await;
+    arena.set_clock(1, 0, 0).unwrap();
+    await_alarms(&arena, 1, &["clock_wrong"]);
+    repair(&["--accept-clocks"]).unwrap();
+    await_alarms(&arena, 1, &["time_ahead"]);
+    assert!(repair(&[]).unwrap().contains("shards back to"));
+    await_alarms(&arena, 1, &[]);
+    client.say(&room, "right").await;
+    client.hear("right").await;
+    assert!(days_off(&arena, &room).await.ends_with(&[365, 0]));
+}
