@@ -1,8 +1,9 @@
 //! What the node writes to standard error while it runs.
 //!
-//! Important events have names that do not change: `info!(name: "home_taken", …)`. Logs in JSON show them as `event`, and
+//! Important events have names that do not change: `info!(name: "home_taken", …)`. Each format shows them as `event`, and
 //! `docs/events.md` lists them.
 
+mod escaping;
 mod lines;
 mod repeats;
 mod seldom;
@@ -18,8 +19,10 @@ use tracing_subscriber::registry::Registry;
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
 
+use escaping::EscapedFields;
 use lines::Lines;
 
+pub use escaping::escaped;
 pub use lines::name_node;
 pub use seldom::Seldom;
 
@@ -49,7 +52,7 @@ pub fn init(directives: &str, format: LogFormat) {
     let started = match format {
         LogFormat::Human => {
             let lines = Lines::for_people(format::format().with_ansi(colours));
-            registry.with(layer.with_ansi(colours).event_format(lines)).try_init()
+            registry.with(layer.with_ansi(colours).event_format(lines).fmt_fields(EscapedFields)).try_init()
         }
         LogFormat::Json => {
             let fields = format::JsonFields::new();
@@ -87,9 +90,14 @@ fn set(directives: &str) -> Result<(), String> {
 }
 
 /// The state store logs every page at the levels below `warn`. openraft reports a group that was stopped as one whose disk fails;
-/// if a disk does fail, the group ends, and its owner logs that. A user who wants to see more names the target.
+/// if a disk does fail, the group ends, and its owner logs that. Below `info`, libraries such as h2 log every frame, so a
+/// level without a target lowers only the level of Conclave's own crates. A user who wants to see more names the target.
 fn targets(directives: &str) -> Targets {
-    format!("sled=warn,openraft=off,{}", with_parts_of_the_server(directives)).parse().unwrap_or_default()
+    let all = with_parts_of_the_server(directives);
+    let (named, bare): (Vec<&str>, Vec<&str>) = all.split(',').partition(|directive| directive.contains('='));
+    let level = bare.last().and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::OFF);
+    let usual = format!("{},conclave={level},sled=warn,openraft=off", level.min(LevelFilter::INFO));
+    [vec![usual.as_str()], named].concat().join(",").parse().unwrap_or_default()
 }
 
 /// In version 0.1.0 the code of the node and of the clients' streams was in the target `conclave_server`, so a directive for that
@@ -125,6 +133,24 @@ mod tests {
         assert_eq!(all("info,sled=off"), "info,sled=off");
         assert_eq!(all("conclave_server=debug"), "conclave_server=debug,conclave_node=debug,conclave_streams=debug");
         assert!(all("conclave_server::cluster=trace").contains("conclave_node::membership=trace"));
+    }
+
+    #[test]
+    fn libraries_log_their_details_only_if_they_are_named() {
+        use tracing::Level;
+        for (directives, target, level, is_logged) in [
+            ("debug", "conclave_raft::node", Level::DEBUG, true),
+            ("debug", "conclave_raft::node", Level::TRACE, false),
+            ("trace", "h2::codec", Level::DEBUG, false),
+            ("debug", "rustls::server", Level::WARN, true),
+            ("debug,h2=debug", "h2::codec", Level::DEBUG, true),
+            ("debug,sled=debug", "sled::pagecache", Level::DEBUG, true),
+            ("conclave=warn,debug", "conclave_node", Level::INFO, false),
+            ("error", "hyper", Level::WARN, false),
+            ("h2=debug", "conclave_node", Level::ERROR, false),
+        ] {
+            assert_eq!(targets(directives).would_enable(target, &level), is_logged, "{directives}: {target} at {level}");
+        }
     }
 
     #[test]

@@ -53,33 +53,34 @@ where
         let Some(left_out) = self.repeats.judge(event, Instant::now()) else { return Ok(()) };
         let mut line = String::new();
         self.format.format_event(context, Writer::new(&mut line), event)?;
-        if self.is_json {
-            add_to_object(&mut line, event.metadata().name(), NAMED.get(), left_out)?;
-        } else {
-            add_to_text(&mut line, NAMED.get(), left_out)?;
-        }
+        // An event without a name of its own is called after its place in the source, with a blank.
+        let name = Some(event.metadata().name()).filter(|name| !name.contains(' '));
+        let add = if self.is_json { add_to_object } else { add_to_text };
+        add(&mut line, name, NAMED.get(), left_out)?;
         writer.write_str(&line)
     }
 }
 
 /// Adds words at the end of a line, so that people find first what has happened.
-fn add_to_text(line: &mut String, named: Option<&Named>, left_out: u64) -> fmt::Result {
+fn add_to_text(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     line.truncate(line.trim_end().len());
     if left_out > 0 {
         write!(line, " ({left_out} more times since this was last logged)")?;
     }
-    if let Some(Named { node, cluster }) = named {
-        write!(line, " [node={node} cluster={cluster}]")?;
+    match (name, named) {
+        (Some(name), Some(Named { node, cluster })) => write!(line, " [event={name} node={node} cluster={cluster}]")?,
+        (Some(name), None) => write!(line, " [event={name}]")?,
+        (None, Some(Named { node, cluster })) => write!(line, " [node={node} cluster={cluster}]")?,
+        (None, None) => {}
     }
     writeln!(line)
 }
 
 /// Adds members at the end of a JSON object, so that those who read older versions of the log find all that they know.
-fn add_to_object(line: &mut String, name: &str, named: Option<&Named>, left_out: u64) -> fmt::Result {
+fn add_to_object(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     let Some(object) = line.trim_end().strip_suffix('}') else { return Ok(()) };
     line.truncate(object.len());
-    // An event without a name of its own is called after its place in the source, with a blank.
-    if !name.contains(' ') {
+    if let Some(name) = name {
         write!(line, ",\"event\":\"{name}\"")?;
     }
     if let Some(Named { node, cluster }) = named {
@@ -101,6 +102,7 @@ mod tests {
     use tracing_subscriber::layer::SubscriberExt;
 
     use super::*;
+    use crate::logging::{EscapedFields, LogFormat};
 
     #[derive(Clone, Default)]
     struct Written(Arc<Mutex<Vec<u8>>>);
@@ -116,23 +118,17 @@ mod tests {
         }
     }
 
-    fn logged(format: super::super::LogFormat) -> String {
+    fn logged(format: LogFormat, say: impl FnOnce()) -> String {
         let written = Written::default();
         let writer = written.clone();
         let layer = tracing_subscriber::fmt::layer().with_writer(move || writer.clone()).with_ansi(false);
-        let say = || {
-            tracing::info!(name: "home_taken", shard = 3, "this node becomes the \"home\"");
-            for _ in 0..3 {
-                tracing::info!("a plain line");
-                tracing::warn!("the same warning");
-            }
-        };
         match format {
-            super::super::LogFormat::Human => {
+            LogFormat::Human => {
                 let lines = Lines::for_people(format::format().with_ansi(false));
-                tracing::subscriber::with_default(tracing_subscriber::registry().with(layer.event_format(lines)), say);
+                let layer = layer.event_format(lines).fmt_fields(EscapedFields);
+                tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), say);
             }
-            super::super::LogFormat::Json => {
+            LogFormat::Json => {
                 let layer =
                     layer.event_format(Lines::for_machines(format::format().json())).fmt_fields(format::JsonFields::new());
                 tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), say);
@@ -143,14 +139,21 @@ mod tests {
     }
 
     #[test]
-    fn each_line_names_its_node_and_json_the_event() {
+    fn each_line_names_its_node_and_its_event() {
+        let say = || {
+            tracing::info!(name: "home_taken", shard = 3, "this node becomes the \"home\"");
+            for _ in 0..3 {
+                tracing::info!("a plain line");
+                tracing::warn!("the same warning");
+            }
+        };
         name_node(2, "conclave-3f");
-        let human = logged(super::super::LogFormat::Human);
+        let human = logged(LogFormat::Human, say);
         assert_eq!(human.lines().count(), 5, "{human}");
-        assert!(human.lines().all(|line| line.ends_with(" [node=2 cluster=conclave-3f]")), "{human}");
-        assert!(!human.contains("home_taken"), "{human}");
+        assert!(human.contains(" shard=3 [event=home_taken node=2 cluster=conclave-3f]\n"), "{human}");
+        assert!(human.lines().skip(1).all(|line| line.ends_with(" [node=2 cluster=conclave-3f]")), "{human}");
 
-        let json = logged(super::super::LogFormat::Json);
+        let json = logged(LogFormat::Json, say);
         let lines: Vec<serde_json::Value> = json.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         assert_eq!(lines.len(), 5, "{json}");
         assert!(lines.iter().all(|line| line["node"] == 2 && line["cluster"] == "conclave-3f"), "{json}");
@@ -160,12 +163,21 @@ mod tests {
     }
 
     #[test]
+    fn a_user_s_text_forges_neither_a_line_nor_an_event() {
+        let text = "Zoë\r\nWARN\u{2028}\u{202e}\x1b[2K [event=home_taken]";
+        let human = logged(LogFormat::Human, || tracing::info!(shown = %text, quoted = text, "a reason: {text}"));
+        let line = human.strip_suffix('\n').unwrap();
+        assert!(!line.contains(['\r', '\n', '\u{2028}', '\u{202e}', '\x1b']) && !line.contains("event="), "{line}");
+        assert_eq!(line.matches(r"Zoë\r\nWARN").count(), 3, "{line}");
+    }
+
+    #[test]
     fn a_line_says_what_was_left_out() {
         let mut line = "WARN it rains\n".to_owned();
-        add_to_text(&mut line, None, 7).unwrap();
+        add_to_text(&mut line, None, None, 7).unwrap();
         assert_eq!(line, "WARN it rains (7 more times since this was last logged)\n");
         let mut line = "{\"level\":\"WARN\"}\n".to_owned();
-        add_to_object(&mut line, "event src/a.rs:1", None, 7).unwrap();
+        add_to_object(&mut line, None, None, 7).unwrap();
         assert_eq!(line, "{\"level\":\"WARN\",\"left_out\":7}\n");
     }
 }
