@@ -6,10 +6,14 @@
 //! and the error lists every invalid one. `reference.rs` generates `docs/configuration.md` from the tables.
 
 mod complaint;
+mod contradictions;
 mod draft;
+mod encoding;
 mod environment;
 mod file;
 mod flags;
+mod host;
+mod in_force;
 mod key;
 mod keys;
 mod limits;
@@ -21,26 +25,33 @@ mod service_terms;
 mod tests;
 mod value;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use conclave_muc::RoomDefaults;
 use conclave_xmpp::{BareJid, Contacts};
 
 use crate::logging::LogFormat;
+use complaint::Place;
 use draft::Draft;
 
 pub use complaint::SettingsError;
+pub use encoding::{EncodingError, decode_text};
 pub use environment::variable_of;
 pub use flags::SettingFlags;
+pub use host::is_host_and_port;
+pub use in_force::InForce;
 pub use limits::Limits;
 pub use network::Network;
 pub use service_terms::{ServiceTerms, check as check_service_setting, check_in_cluster, service_keys};
 
 /// The default data directory of a node.
 pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";
+
+/// The port beside that of the nodes, 7400.
+const ENTER_PORT: u16 = 7401;
 
 /// The WebSocket listener for web clients (RFC 7395).
 #[derive(Clone, Debug, Default)]
@@ -83,6 +94,10 @@ pub struct Settings {
     pub peer_advertise: Option<String>,
     /// How nodes form a cluster by themselves. `None`: they are invited.
     pub entering: Option<Entering>,
+    /// The only cluster that the node may join. `None`: any, and it may create one.
+    pub cluster: Option<String>,
+    /// Whether a node with an empty directory refuses to become a new one.
+    pub never_enters: bool,
     /// How many nodes must have joined before the shards are placed. Applies only when the cluster is created.
     pub initial_nodes: u32,
     /// How many shards the cluster has. Applies only when the cluster is created.
@@ -123,6 +138,19 @@ pub struct Settings {
     pub limits: Limits,
     /// Keys that were given; the others have their defaults.
     pub given: BTreeSet<&'static str>,
+    /// The value of each given key as text, and the last place that gives it.
+    sources: BTreeMap<&'static str, (String, Place)>,
+}
+
+/// The node that a data directory belongs to.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Member {
+    /// The name of its cluster.
+    pub cluster: String,
+    /// Its number.
+    pub node: u32,
+    /// The address that the other nodes were given for it, `host:port`.
+    pub address: Option<String>,
 }
 
 /// How new nodes find the cluster, and prove that they belong to it.
@@ -138,6 +166,13 @@ pub struct Entering {
     pub cluster: Option<String>,
     /// Whether a node with an empty directory refuses to become a new one.
     pub never: bool,
+}
+
+impl Entering {
+    /// Where the node accepts joining nodes.
+    pub fn address(&self) -> SocketAddr {
+        self.listen.unwrap_or(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), ENTER_PORT))
+    }
 }
 
 /// Two PEM files.

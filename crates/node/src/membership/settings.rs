@@ -1,5 +1,7 @@
 //! The settings of a node as a member of its cluster.
 
+mod directory;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;

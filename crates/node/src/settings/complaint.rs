@@ -38,6 +38,18 @@ impl SettingsError {
     }
 }
 
+impl Place {
+    /// The kind of source, and the place in it.
+    pub(super) fn source(&self) -> String {
+        match self {
+            Place::File { path, line, .. } => format!("file {}:{line}", path.display()),
+            Place::Variable(name) => format!("variable {name}"),
+            Place::Flag(name) => format!("flag {name}"),
+            Place::WholeFile(_) | Place::Nowhere => self.to_string(),
+        }
+    }
+}
+
 impl Complaint {
     pub(super) fn new(place: Place, text: impl Into<String>) -> Complaint {
         Complaint { place, text: text.into() }

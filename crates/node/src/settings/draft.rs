@@ -1,6 +1,6 @@
 //! The settings while they are read from their sources, before the checks that involve several keys.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
@@ -60,7 +60,7 @@ pub(super) struct Draft {
     pub log: String,
     pub log_format: LogFormat,
     pub limits: Limits,
-    given: BTreeSet<&'static str>,
+    sources: BTreeMap<&'static str, (String, Place)>,
     /// Keys with an invalid value. They are not reported as missing as well.
     wrong: Vec<&'static str>,
 }
@@ -104,7 +104,7 @@ impl Default for Draft {
             log: "info".to_owned(),
             log_format: LogFormat::default(),
             limits: Limits::default(),
-            given: BTreeSet::new(),
+            sources: BTreeMap::new(),
             wrong: Vec::new(),
         }
     }
@@ -114,7 +114,7 @@ impl Draft {
     /// Takes one more value, which replaces an earlier one.
     pub(super) fn take(&mut self, given: Given, complaints: &mut Vec<Complaint>) {
         let Given { key, value, place } = given;
-        self.given.insert(key.name);
+        self.sources.insert(key.name, (key.text_of(&value), place.clone()));
         if let Err(text) = key.set(&value, self) {
             self.wrong.push(key.name);
             complaints.push(Complaint::new(place, text));
@@ -167,6 +167,8 @@ impl Draft {
             peer_listen: self.peer_listen,
             peer_advertise: self.peer_advertise,
             entering,
+            cluster: self.cluster,
+            never_enters: self.never_enters,
             initial_nodes,
             shards: self.shards,
             detach_grace_ms: self.detach_grace_ms,
@@ -186,7 +188,8 @@ impl Draft {
             log: self.log,
             log_format: self.log_format,
             limits: self.limits,
-            given: self.given,
+            given: self.sources.keys().copied().collect(),
+            sources: self.sources,
         })
     }
 

@@ -7,6 +7,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::complaint::{Complaint, Place};
+use super::encoding::decode_text;
 use super::key::{Key, Takes};
 use super::value::{Given, Value};
 
@@ -16,8 +17,9 @@ const TABLES: &[&str] = &["limits"];
 /// Reads the settings in the file. Unknown keys and bad TOML are complaints. If the file cannot be read, that is the only
 /// complaint.
 pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Vec<Complaint>) -> Result<(), Complaint> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|cause| Complaint::new(Place::WholeFile(path.to_owned()), format!("this file cannot be read: {cause}")))?;
+    let complaint = |text: String| Complaint::new(Place::WholeFile(path.to_owned()), text);
+    let bytes = std::fs::read(path).map_err(|cause| complaint(format!("this file cannot be read: {cause}")))?;
+    let text = decode_text(&bytes).map_err(|cause| complaint(format!("this file {cause}")))?;
     File { path, text: &text, given, complaints }.read();
     Ok(())
 }

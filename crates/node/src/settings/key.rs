@@ -67,8 +67,21 @@ impl Key {
         self.name.replace('_', "-")
     }
 
+    /// The value as `conclave settings list` would show it.
+    pub(super) fn text_of(&self, value: &Value) -> String {
+        let text = match self.takes {
+            Takes::List { .. } => value.list().map(|list| list.join(" ")),
+            _ => value.text(),
+        };
+        text.unwrap_or_else(|| value.to_string())
+    }
+
     /// Puts the value where it belongs, or says what is wrong with it.
     pub(super) fn set(&self, value: &Value, draft: &mut Draft) -> Result<(), String> {
+        // A private key must not get into a message.
+        if self.text_of(value).contains("-----BEGIN ") {
+            return Err(format!("`{}` cannot be the content of a PEM file; it takes {}", self.name, self.takes.what()));
+        }
         let done = match &self.takes {
             Takes::Text { set, .. } => value.text().map(|text| set(draft, &text)),
             Takes::List { set, .. } => value.list().map(|list| set(draft, &list)),

@@ -7,9 +7,8 @@ use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN};
 use conclave_xmpp::{BareJid, Contacts};
 
 use super::key::{Key, Takes};
-use super::{AdminsInRooms, PlainWithoutTls, WhoMay};
+use super::{AdminsInRooms, PlainWithoutTls, WhoMay, is_host_and_port};
 use crate::logging::{LogFormat, check_directives};
-use crate::membership::is_address;
 
 const ADDRESSES: &str = "a list of IP addresses with ports, such as \"[::]:5222\" (which includes IPv4) or \"127.0.0.1:5222\"";
 
@@ -162,7 +161,7 @@ pub(super) const KEYS: &[Key] = &[
         Takes::Text {
             what: "a host and a port, such as \"node1.example.org:7400\"",
             set: |draft, text| {
-                let text = Some(text.to_owned()).filter(|text| is_address(text)).ok_or_else(String::new)?;
+                let text = Some(text.to_owned()).filter(|text| is_host_and_port(text)).ok_or_else(String::new)?;
                 draft.peer_advertise = Some(text);
                 Ok(())
             },
@@ -175,7 +174,7 @@ pub(super) const KEYS: &[Key] = &[
         Takes::List {
             what: "a list of hosts with ports, such as \"node1.example.org:7401\"",
             set: |draft, list| {
-                let wrong = list.iter().find(|text| !is_address(text));
+                let wrong = list.iter().find(|text| !is_host_and_port(text));
                 wrong.map_or(Ok(()), |text| Err(format!("\"{text}\" is not HOST:PORT")))?;
                 draft.seeds = list.to_vec();
                 Ok(())
@@ -192,8 +191,8 @@ pub(super) const KEYS: &[Key] = &[
             what: "a file with one secret of at least 32 bytes per line, such as the output of `openssl rand -hex 32`",
             set: |draft, path| draft.cluster_secret_file = Some(path),
         },
-        "The file with the shared secret that authenticates nodes joining through `seeds`. The node uses the first line and \
-         accepts any line. It rereads the file at every use [default: none]",
+        "The file with the shared secret that authenticates nodes joining through `seeds`. The node uses the first secret and \
+         accepts any; lines that begin with # are comments. It rereads the file at every use [default: none]",
     ),
     key(
         "enter_listen",
@@ -227,8 +226,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "Whether a node with `seeds` and an empty directory joins as a new node automatically: always or never. Use never so \
-         that an unmounted disk does not turn the node into a new one [default: always]",
+        "Whether a node with an empty directory creates a cluster or joins one through `seeds` automatically: always or never. \
+         Use never so that an unmounted disk does not turn the node into a new one [default: always]",
     ),
     key(
         "initial_nodes",
@@ -421,8 +420,8 @@ pub(super) const KEYS: &[Key] = &[
                    \"info,conclave_server=debug\"",
             set: |draft, text| check_directives(text).map(|()| draft.log = text.to_owned()),
         },
-        "The log level: off, error, warn, info, debug or trace, optionally followed by comma-separated TARGET=LEVEL pairs \
-         [default: info]",
+        "The log level: off, error, warn, info, debug or trace, optionally followed by comma-separated TARGET=LEVEL pairs. \
+         Libraries log at debug and trace only if a pair names them [default: info]",
     ),
     key(
         "log_format",

@@ -1,4 +1,5 @@
 mod combinations;
+mod in_force;
 mod service;
 mod sources;
 mod unreadable;
@@ -19,7 +20,7 @@ struct Loaded {
     directory: tempfile::TempDir,
 }
 
-fn load(file: &str, environment: &[(&str, &str)], flags: &[(&'static str, &str)]) -> Loaded {
+fn load(file: &(impl AsRef<[u8]> + ?Sized), environment: &[(&str, &str)], flags: &[(&'static str, &str)]) -> Loaded {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("conclave.toml");
     std::fs::write(&path, file).unwrap();

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
+use crate::settings::{EncodingError, Entering, decode_text};
+
 /// The minimum length of a secret. An attacker who guesses the secret can read everything.
 const BYTES_MIN: usize = 32;
 
@@ -18,14 +20,17 @@ pub enum SecretError {
     /// The file cannot be read.
     #[error("`cluster_secret_file` {path} cannot be read: {1}", path = .0.display())]
     File(PathBuf, io::Error),
+    /// The file is no text.
+    #[error("`cluster_secret_file` {path} {1}", path = .0.display())]
+    Encoding(PathBuf, EncodingError),
     /// A line is too short.
     #[error(
         "{path}:{1}: the secret has {2} bytes, but the minimum is {BYTES_MIN}; generate one with `openssl rand -hex 32`",
         path = .0.display()
     )]
     Short(PathBuf, usize, usize),
-    /// There is no line.
-    #[error("{} has no secret; generate one with `openssl rand -hex 32`", .0.display())]
+    /// There are only empty lines and comments.
+    #[error("{} has no secret (lines that begin with # are comments); generate one with `openssl rand -hex 32`", .0.display())]
     Empty(PathBuf),
 }
 
@@ -51,18 +56,21 @@ impl Side {
 pub(super) struct Secrets(Vec<String>);
 
 impl Secrets {
-    /// Reads the file. Ignores empty lines, surrounding whitespace and a byte order mark.
+    /// Reads the file. Ignores empty lines, comments, surrounding whitespace and byte order marks.
     pub fn read(path: &Path) -> Result<Secrets, SecretError> {
         let file = |cause| SecretError::File(path.to_owned(), cause);
         let length = std::fs::metadata(path).map_err(file)?.len();
         if length > FILE_BYTES_MAX {
             return Err(file(io::Error::other(format!("it has {length} bytes, but the maximum is {FILE_BYTES_MAX}"))));
         }
-        Secrets::parse(path, &std::fs::read_to_string(path).map_err(file)?)
+        let text = decode_text(&std::fs::read(path).map_err(file)?);
+        Secrets::parse(path, &text.map_err(|cause| SecretError::Encoding(path.to_owned(), cause))?)
     }
 
     fn parse(path: &Path, text: &str) -> Result<Secrets, SecretError> {
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).enumerate().filter(|(_, line)| !line.is_empty());
+        let text = text.replace("\r\n", "\n");
+        let lines = text.split(['\n', '\r']).map(|line| line.trim_start_matches('\u{feff}').trim()).enumerate();
+        let lines = lines.filter(|(_, line)| !line.is_empty() && !is_comment(line));
         let secrets = lines.map(|(at, line)| match line.len() {
             BYTES_MIN.. => Ok(line.to_owned()),
             length => Err(SecretError::Short(path.to_owned(), at + 1, length)),
@@ -79,6 +87,18 @@ impl Secrets {
     /// The secret by which the other side has made its proof.
     pub fn proved(&self, side: Side, exported: &[u8], proof: &[u8]) -> Option<&str> {
         self.0.iter().map(String::as_str).find(|secret| mac(secret, side, exported).verify_slice(proof).is_ok())
+    }
+}
+
+/// A secret in base64 may begin with two slashes, but has no space.
+fn is_comment(line: &str) -> bool {
+    line.starts_with('#') || ((line.starts_with(';') || line.starts_with("//")) && line.contains(' '))
+}
+
+impl Entering {
+    /// Reads the file of the secret, as the node does when it starts.
+    pub fn check_secret(&self) -> Result<(), SecretError> {
+        Secrets::read(&self.secret_file).map(drop)
     }
 }
 
@@ -107,10 +127,29 @@ mod tests {
         let (one, other) = ("a".repeat(64), "b".repeat(32));
         let plain = parse(&format!("{one}\n{other}\n")).unwrap();
         assert!(plain == parse(&format!("\u{feff}{one} \r\n\r\n{other}")).unwrap());
+        assert!(plain == parse(&format!("{one}\r{other}\r")).unwrap());
         assert_eq!(plain.first(), one);
         let short = parse(&format!("{one}\nsecret")).err().unwrap();
         assert_eq!(short, "secret:2: the secret has 6 bytes, but the minimum is 32; generate one with `openssl rand -hex 32`");
         assert!(parse("\n").err().unwrap().contains("has no secret"));
+    }
+
+    #[test]
+    fn a_comment_is_no_secret() {
+        let secret = format!("//{}", "a".repeat(42));
+        for mark in ["#", "  # ", "; ", "// "] {
+            let comment = format!("{mark}the same on all nodes, never commit this file\n");
+            assert!(parse(&comment).err().unwrap().contains("has no secret"), "{comment}");
+            assert_eq!(parse(&format!("{comment}# old\n{secret}\n")).unwrap().0, [secret.as_str()]);
+        }
+    }
+
+    #[test]
+    fn a_file_in_utf_16_has_the_same_secret() {
+        let (file, secret) = (tempfile::NamedTempFile::new().unwrap(), "a".repeat(32));
+        let wide: Vec<u8> = format!("\u{feff}{secret}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&file, wide).unwrap();
+        assert_eq!(Secrets::read(file.path()).unwrap().first(), secret);
     }
 
     #[test]

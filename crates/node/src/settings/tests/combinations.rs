@@ -60,3 +60,27 @@ fn what_is_missing_or_does_not_go_together_is_said() {
     }
     load("domain = \"localhost\"\nplain_without_tls = \"loopback\"\nc2s = [\"127.0.0.1:0\"]", &[], &[]).settings();
 }
+
+#[test]
+fn settings_that_defeat_each_other_are_found_among_those_in_force() {
+    assert_eq!(load(MINIMAL, &[], &[]).settings().contradictions(&BTreeMap::new()), [""; 0]);
+    let flags = [
+        ("stanza_bytes_max", "20000"),
+        ("account_bytes_per_minute", "0"),
+        ("account_memory_bytes_max", "1000"),
+        ("admins", "ada@example.com"),
+        ("websocket_behind_proxy", "true"),
+        ("peer_advertise", "0.0.0.0:7400"),
+    ];
+    let settings = load(MINIMAL, &[], &flags).settings();
+    expect![[r#"
+        `stanza_bytes_max` is 20000, less than `groupchat_bytes_max`, which is 65536; raise the first or lower the second
+        `account_memory_bytes_max` is 1000, less than `outbound_queue_bytes_max`, which is 4194304; raise the first or lower the second
+        `admins` has ada@example.com, who cannot log in: the accounts are at example.org
+        `websocket_behind_proxy` has no effect without `websocket`
+        `peer_advertise` is a wildcard address, which other machines cannot connect to"#]]
+    .assert_eq(&settings.contradictions(&BTreeMap::new()).join("\n"));
+    let cluster = [("groupchat_bytes_max", "20000"), ("admins", ""), ("room_creation", "admins")];
+    let found = settings.contradictions(&cluster.map(|(key, value)| (key.to_owned(), value.to_owned())).into()).join("\n");
+    assert!(found.contains("no client can create a room") && !found.contains("groupchat_bytes_max"), "{found}");
+}

@@ -97,3 +97,11 @@ fn other_variables_are_passed_over() {
     ];
     load(MINIMAL, &environment, &[]).settings();
 }
+
+#[test]
+fn a_file_in_utf_16_is_read_and_one_in_an_8_bit_encoding_is_named() {
+    let wide: Vec<u8> = format!("\u{feff}{MINIMAL}log = \"warn\"\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(load(&wide, &[], &[]).settings().log, "warn");
+    let complaints = load(&[MINIMAL.as_bytes(), b"# Z\xFCrich\n"].concat(), &[], &[]).complaints();
+    assert!(complaints.contains("conclave.toml: this file is not UTF-8 in line 4, but perhaps Windows-1252"), "{complaints}");
+}

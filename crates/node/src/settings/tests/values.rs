@@ -147,3 +147,26 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
         check_file(&format!("{MINIMAL}{lines}\n"), expected);
     }
 }
+
+#[test]
+fn nodes_are_named_by_a_host_and_a_port_and_nothing_else() {
+    let taken = |address: &str| {
+        let advertised = load(MINIMAL, &[], &[("peer_advertise", address)]).outcome.is_ok();
+        let seeds = format!("{address},other:1");
+        let flags = [("seeds", seeds.as_str()), ("cluster_secret_file", "secret"), ("peer_advertise", "own:1")];
+        [advertised, load(MINIMAL, &[], &flags).outcome.is_ok()]
+    };
+    for address in ["node-1:1", "chat_node_1:1", "3f2a:1", "a.example.org.:1", "10.0.0.1:1", "[fe80::1%2]:1", "::1:7400"] {
+        assert_eq!(taken(address), [true; 2], "{address}");
+    }
+    for address in ["-v:1", "[-v]:1", "a;b:1", "root@a:1", "tcp://a:1", "$(POD).a:1", "a..b:1", "10.0.0.256:1", "fe80::1", "a:0"]
+    {
+        assert_eq!(taken(address), [false; 2], "{address}");
+    }
+}
+
+#[test]
+fn a_key_in_the_place_of_its_path_is_not_repeated() {
+    let complaints = load(MINIMAL, &[("CONCLAVE_KEY", "-----BEGIN PRIVATE KEY-----\nMIGHAgEA")], &[]).complaints();
+    assert!(complaints.contains("`key` cannot be the content of a PEM file") && !complaints.contains("MIGH"), "{complaints}");
+}

@@ -1,0 +1,48 @@
+//! Settings with which a node starts, although one of them defeats another.
+
+use conclave_cluster::meta::{FEATURE_LEVEL, ServiceSettings};
+
+use super::{Limits, ServiceTerms, Settings, WhoMay, check_in_cluster};
+
+impl Settings {
+    /// One sentence for each contradiction. `cluster` is as in [`Settings::in_force`].
+    pub fn contradictions(&self, cluster: &ServiceSettings) -> Vec<String> {
+        let mut service = self.of_the_service();
+        let (terms, _) = ServiceTerms::read(cluster, &service);
+        service.extend(cluster.clone());
+        let mut found = of_limits(&self.limits, &terms.limits);
+        let defaults = terms.room_defaults.words().join(" ");
+        found.extend(check_in_cluster("room_defaults", &defaults, &service, FEATURE_LEVEL).err());
+        for admin in terms.admins.iter().filter(|admin| admin.domain() != self.domain.domain()) {
+            found.push(format!("`admins` has {admin}, who cannot log in: the accounts are at {}", self.domain));
+        }
+        if terms.room_creation == WhoMay::Admins && terms.admins.is_empty() {
+            found.push("`room_creation` is \"admins\", but `admins` is empty: no client can create a room".to_owned());
+        }
+        if self.websocket.addresses.is_empty() {
+            let idle = self.given.iter().filter(|name| name.starts_with("websocket_"));
+            found.extend(idle.map(|name| format!("`{name}` has no effect without `websocket`")));
+        }
+        if self.peer_advertise.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0:") || peer.starts_with("[::]:")) {
+            found.push("`peer_advertise` is a wildcard address, which other machines cannot connect to".to_owned());
+        }
+        found
+    }
+}
+
+fn of_limits(node: &Limits, service: &Limits) -> Vec<String> {
+    let stanza = ("stanza_bytes_max", node.stanza_bytes_max as u64);
+    let queue = ("outbound_queue_bytes_max", node.outbound_queue_bytes_max as u64);
+    // The first of each pair should be at least the second. 0 is no limit.
+    let pairs = [
+        (stanza, ("groupchat_bytes_max", service.groupchat_bytes_max as u64)),
+        (("account_bytes_per_minute", service.account_bytes_per_minute), stanza),
+        (("account_memory_bytes_max", service.account_memory_bytes_max), queue),
+    ];
+    let defeated = pairs.into_iter().filter(|((_, outer), (_, inner))| (1..*inner).contains(outer));
+    defeated
+        .map(|((outer, low), (inner, high))| {
+            format!("`{outer}` is {low}, less than `{inner}`, which is {high}; raise the first or lower the second")
+        })
+        .collect()
+}
