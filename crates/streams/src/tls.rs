@@ -2,6 +2,7 @@
 
 mod acceptor;
 mod end_point;
+mod flaws;
 mod lifetime;
 mod pem_files;
 mod renewal;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 use std::{fmt, io};
 
-use conclave_node::settings::CertificateFiles;
+use conclave_node::settings::{CertificateFiles, EncodingError};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::{self, InconsistentKeys, ServerConfig};
@@ -18,6 +19,7 @@ use tokio_rustls::rustls::{self, InconsistentKeys, ServerConfig};
 use pem_files::Contents;
 
 pub use acceptor::Acceptor;
+pub use flaws::Flaws;
 pub use renewal::Renewal;
 
 /// The protocol that a client names when it begins with TLS (XEP-0368 §3).
@@ -38,8 +40,8 @@ pub struct Tls {
 pub enum TlsError {
     /// A file cannot be read.
     Unreadable(PathBuf, io::Error),
-    /// A file is a text in UTF-16.
-    Utf16(PathBuf),
+    /// A file is a text that cannot be decoded.
+    Encoding(PathBuf, EncodingError),
     /// A file is no PEM file.
     NotPem(PathBuf, pem::Error),
     /// The file of the certificate has no certificate.
@@ -54,6 +56,8 @@ pub enum TlsError {
     UnusableCertificate(PathBuf, rustls::Error),
     /// The key belongs to another certificate.
     KeyOfAnother(CertificateFiles),
+    /// The key belongs to a certificate of the chain that is not the first. This is its position, from 1.
+    ChainOrder(PathBuf, usize),
 }
 
 impl Tls {
@@ -68,7 +72,10 @@ impl Tls {
         let Some(leaf) = chain.first().cloned() else {
             return Err(TlsError::NoCertificate(files.certificate.clone()));
         };
-        let starttls = config(chain, key, files)?;
+        let starttls = config(chain.clone(), key.clone_key(), files).map_err(|cause| {
+            let has_the_key = |certificate| config(vec![certificate], key.clone_key(), files).is_ok();
+            chain.into_iter().position(has_the_key).map_or(cause, |at| TlsError::ChainOrder(files.certificate.clone(), at + 1))
+        })?;
         let mut direct = starttls.clone();
         direct.alpn_protocols = vec![ALPN.to_vec()];
         let end_point: Option<Arc<[u8]>> = end_point::of(&leaf).map(Arc::from);
@@ -110,7 +117,11 @@ impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TlsError::Unreadable(path, cause) => write!(f, "{} cannot be read: {cause}", path.display()),
-            TlsError::Utf16(path) => write!(f, "{} is encoded in UTF-16; save it as UTF-8 or ASCII", path.display()),
+            TlsError::Encoding(path, cause) => write!(f, "{} {cause}", path.display()),
+            // The library's text quotes the line, which may hold a whole key.
+            TlsError::NotPem(path, pem::Error::IllegalSectionStart { .. }) => {
+                write!(f, "{} is not a PEM file: a BEGIN line must end with five dashes and a line break", path.display())
+            }
             TlsError::NotPem(path, pem::Error::MissingSectionEnd { .. }) => {
                 write!(f, "{} is not a PEM file: an END line is missing; check whether the file is truncated", path.display())
             }
@@ -131,6 +142,12 @@ impl fmt::Display for TlsError {
             TlsError::UnusableCertificate(path, cause) => {
                 write!(f, "the certificate in {} cannot be used: {cause}", path.display())
             }
+            TlsError::ChainOrder(path, position) => write!(
+                f,
+                "the chain in {} is in the wrong order: the private key belongs to certificate {position}; put that one first, \
+                 and each issuer after the certificate that it signed",
+                path.display()
+            ),
             TlsError::KeyOfAnother(CertificateFiles { certificate, key }) => {
                 write!(f, "the private key in {} does not match the certificate in {}", key.display(), certificate.display())
             }

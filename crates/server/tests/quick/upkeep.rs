@@ -36,9 +36,9 @@ fn a_log_shows_more_for_a_while_and_names_its_node() {
     assert!(lines[back..].iter().all(|line| line["level"] != "DEBUG"), "{said}");
 }
 
-fn store_certificate(dir: &Path) {
+fn store_certificate(dir: &Path, name: &str) {
     let key = KeyPair::generate().unwrap();
-    let certificate = CertificateParams::new(vec!["localhost".to_owned()]).unwrap().self_signed(&key).unwrap();
+    let certificate = CertificateParams::new(vec![name.to_owned()]).unwrap().self_signed(&key).unwrap();
     std::fs::write(dir.join("cert.pem"), certificate.pem()).unwrap();
     std::fs::write(dir.join("key.pem"), key.serialize_pem()).unwrap();
 }
@@ -46,15 +46,19 @@ fn store_certificate(dir: &Path) {
 #[test]
 fn a_reload_says_what_came_of_it() {
     let dir = tempfile::tempdir().unwrap();
-    store_certificate(dir.path());
+    store_certificate(dir.path(), "localhost");
     let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}certificate = \"cert.pem\"\nkey = \"key.pem\"\n"));
     let (done, said) = conclave(&node, &["reload"]);
     assert!(done && said.contains("cert.pem and its key have not changed"), "{said}");
 
-    store_certificate(dir.path());
+    store_certificate(dir.path(), "localhost");
     let (done, said) = conclave(&node, &["reload"]);
     assert!(done && said.contains("cert.pem"), "{said}");
     node.await_said("reloaded the certificate from");
+
+    store_certificate(dir.path(), "example.org");
+    let (done, said) = conclave(&node, &["reload"]);
+    assert!(!done && said.contains("cert.pem is not valid for localhost"), "{said}");
 
     std::fs::write(dir.path().join("key.pem"), "nothing").unwrap();
     let (done, said) = conclave(&node, &["reload"]);

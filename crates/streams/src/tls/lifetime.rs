@@ -27,26 +27,39 @@ pub(super) fn is_for(certificate: &CertificateDer<'_>, domain: &str) -> bool {
 }
 
 /// The last moment at which a certificate holds.
-///
-/// rustls tells the end only when it refuses a certificate that has ended. So this asks it about a moment after any end, which
-/// saves a second parser.
 pub(super) fn end_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
+    bound_seen_from(certificate, u64::MAX)
+}
+
+/// The first moment at which a certificate holds.
+pub(super) fn start_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
+    bound_seen_from(certificate, 0)
+}
+
+/// rustls tells a bound of the validity period only when it refuses a certificate for it. So this asks it about a moment before any
+/// start or after any end, in seconds since 1970, which saves a second parser.
+fn bound_seen_from(certificate: &CertificateDer<'_>, seconds: u64) -> Option<SystemTime> {
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    let after_all = UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX));
+    let moment = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
     let algorithms = ring::default_provider().signature_verification_algorithms.all;
-    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], after_all, algorithms) {
-        Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-            SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(not_after.as_secs()))
-        }
+    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], moment, algorithms) {
+        Err(Error::InvalidCertificate(
+            CertificateError::ExpiredContext { not_after: bound, .. }
+            | CertificateError::NotValidYetContext { not_before: bound, .. },
+        )) => SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(bound.as_secs())),
         _ => None,
     }
 }
 
+/// A moment to the second, in UTC.
+pub(super) fn time_of(moment: SystemTime) -> String {
+    let since = moment.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    Timestamp(since.as_secs().saturating_mul(1000)).to_string().replace(".000", "")
+}
+
 /// The day of a moment, in UTC.
 pub(super) fn day_of(moment: SystemTime) -> String {
-    let since = moment.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let text = Timestamp(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)).to_string();
-    text.split('T').next().unwrap_or_default().to_owned()
+    time_of(moment).split('T').next().unwrap_or_default().to_owned()
 }
 
 /// Remembers when the log last warned of a certificate.

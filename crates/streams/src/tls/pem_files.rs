@@ -2,17 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use conclave_node::settings::CertificateFiles;
+use conclave_node::settings::{CertificateFiles, EncodingError, decode_text};
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::TlsError;
-
-/// The byte order mark that some editors put before a text.
-const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
-
-/// The byte order marks before a text in UTF-16, in either order of its bytes.
-const UTF16_MARKS: [&[u8]; 2] = [b"\xFF\xFE", b"\xFE\xFF"];
 
 /// The words that tell an encrypted key: in PKCS #8 its first line, in the older forms a header (RFC 1421 §4.6.1.1).
 const ENCRYPTED: [&[u8]; 2] = [b"-----BEGIN ENCRYPTED PRIVATE KEY-----", b"Proc-Type: 4,ENCRYPTED"];
@@ -47,10 +41,24 @@ impl Contents {
 
 fn text(path: &PathBuf) -> Result<Vec<u8>, TlsError> {
     let bytes = std::fs::read(path).map_err(|cause| TlsError::Unreadable(path.clone(), cause))?;
-    if UTF16_MARKS.iter().any(|mark| bytes.starts_with(mark)) {
-        return Err(TlsError::Utf16(path.clone()));
-    }
-    Ok(bytes.strip_prefix(UTF8_MARK).map(<[u8]>::to_vec).unwrap_or(bytes))
+    let text = match decode_text(&bytes) {
+        Ok(text) => text,
+        // The blocks are ASCII, and the text around them does not count (RFC 7468 §2).
+        Err(EncodingError::NotUtf8(_)) => String::from_utf8_lossy(&bytes).into_owned(),
+        Err(cause) => return Err(TlsError::Encoding(path.clone(), cause)),
+    };
+    Ok(with_blocks_apart(&text).into_bytes())
+}
+
+/// The parser skips a block whose BEGIN is not at the start of a line. That happens where files were joined and the first lacks
+/// its last line break or the second has a byte order mark, and where a block is indented.
+fn with_blocks_apart(text: &str) -> String {
+    let text = text.replace('\u{feff}', "");
+    let lines = text
+        .lines()
+        .map(str::trim)
+        .map(|line| if line.starts_with("-----END ") { line.replace("-----BEGIN ", "\n-----BEGIN ") } else { line.to_owned() });
+    lines.map(|line| line + "\n").collect()
 }
 
 fn contains(text: &[u8], words: &[u8]) -> bool {

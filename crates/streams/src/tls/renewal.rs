@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{info, warn};
 
-use super::lifetime::{Warnings, day_of};
+use super::lifetime::{Warnings, time_of};
 use super::pem_files::Contents;
 use super::{Tls, TlsError};
 
@@ -23,11 +23,11 @@ const ASKED_MAX: usize = 8;
 pub struct Renewal {
     files: CertificateFiles,
     domain: String,
-    /// The contents of the files at the last check, valid or not, so that an error is logged only once.
-    found: Result<Contents, String>,
+    /// The contents of the files that `current` was made from.
+    taken: Contents,
     current: watch::Sender<Tls>,
     warnings: Warnings,
-    /// Why the node does not take what is in the files now.
+    /// Why the node does not take what is in the files now. The same cause is logged only once.
     refused: Option<String>,
     look_again: LookAgain,
     asked: mpsc::Receiver<oneshot::Sender<Result<String, String>>>,
@@ -41,9 +41,9 @@ impl Renewal {
         let warnings = Warnings::of(tls.end());
         let current = watch::Sender::new(tls);
         let (look_again, asked) = mpsc::channel(ASKED_MAX);
-        let (files, domain, found) = (files.clone(), domain.to_owned(), Ok(contents));
-        let mut renewal = Renewal { files, domain, found, current, warnings, refused: None, look_again, asked };
-        renewal.warn_of_another_name();
+        let (files, domain, taken) = (files.clone(), domain.to_owned(), contents);
+        let mut renewal = Renewal { files, domain, taken, current, warnings, refused: None, look_again, asked };
+        renewal.warn_of_flaws(SystemTime::now());
         renewal.warn_of_the_end(SystemTime::now());
         Ok(renewal)
     }
@@ -68,7 +68,7 @@ impl Renewal {
                 Some(()) = hangups.recv() => (true, None),
                 Some(answer) = self.asked.recv() => (true, Some(answer)),
             };
-            let outcome = self.look(asked);
+            let outcome = self.look(asked, SystemTime::now());
             if let Some(answer) = answer {
                 // The administrator may have gone.
                 let _ = answer.send(outcome);
@@ -78,41 +78,56 @@ impl Renewal {
     }
 
     /// Loads a new certificate, if there is one. After an explicit reload, the log also says when nothing has changed.
-    fn look(&mut self, asked: bool) -> Result<String, String> {
-        let found = Contents::read(&self.files).map_err(|cause| cause.to_string());
-        let is_known = found == self.found;
-        if is_known && !asked {
-            return Ok(String::new());
-        }
+    fn look(&mut self, asked: bool, now: SystemTime) -> Result<String, String> {
+        let renewed = self.renewed(now);
+        let refused_before = std::mem::replace(&mut self.refused, renewed.as_ref().err().cloned());
         let certificate = self.files.certificate.display();
-        let read = found.as_ref().map_err(String::clone);
-        let outcome = match read.and_then(|contents| Tls::of(contents, &self.files).map_err(|cause| cause.to_string())) {
-            Ok(_) if is_known => {
+        match renewed {
+            Ok(None) => {
                 let text =
                     format!("{certificate} and its key have not changed; other settings are read only when the node starts");
-                info!("{text}");
+                if asked {
+                    info!("{text}");
+                }
                 Ok(text)
             }
-            Ok(tls) => {
-                let end = tls.end();
-                let until = end.map(|end| format!("; it expires on {}", day_of(end))).unwrap_or_default();
-                let text = format!("reloaded the certificate from {certificate} for new connections{until}");
+            Ok(Some((contents, tls))) => {
+                let flaws = tls.flaws(&self.domain, now);
+                let rest =
+                    if flaws.is_empty() { tls.until() } else { format!("; it {flaws}, but the previous one was no better") };
+                let text = format!("reloaded the certificate from {certificate} for new connections{rest}");
                 info!(name: "certificate_taken", "{text}");
-                self.warnings = Warnings::of(end);
+                (self.taken, self.warnings) = (contents, Warnings::of(tls.end()));
                 self.current.send_replace(tls);
-                self.refused = None;
-                self.warn_of_another_name();
+                self.warn_of_flaws(now);
                 Ok(text)
             }
             Err(cause) => {
                 let text = format!("keeping the previous certificate, because the new one cannot be used: {cause}");
-                warn!(name: "certificate_refused", "{text}");
-                self.refused = Some(cause);
+                if asked || refused_before != self.refused {
+                    warn!(name: "certificate_refused", "{text}");
+                }
                 Err(text)
             }
-        };
-        self.found = found;
-        outcome
+        }
+    }
+
+    /// The certificate in the files, unless it is the current one. A refused one is judged at each look, because its time may come.
+    fn renewed(&self, now: SystemTime) -> Result<Option<(Contents, Tls)>, String> {
+        let contents = Contents::read(&self.files).map_err(|cause| cause.to_string())?;
+        if contents == self.taken {
+            return Ok(None);
+        }
+        let tls = Tls::of(&contents, &self.files).map_err(|cause| cause.to_string())?;
+        let flaws = tls.flaws(&self.domain, now);
+        if flaws.are_worse_than(&self.current.borrow().flaws(&self.domain, now)) {
+            let advice = match flaws.starts {
+                Some(_) if flaws.lacks.is_none() => "the node loads it then; if that time has passed, check this machine's clock",
+                _ => "replace it, or restart the node to use it anyway",
+            };
+            return Err(format!("the certificate in {} {flaws}; {advice}", self.files.certificate.display()));
+        }
+        Ok(Some((contents, tls)))
     }
 
     fn warn_of_the_end(&mut self, now: SystemTime) {
@@ -124,14 +139,16 @@ impl Renewal {
         warn!(name: "certificate_ends", "the certificate in {} {what}. {next}", self.files.certificate.display());
     }
 
-    fn warn_of_another_name(&self) {
-        if !self.current.borrow().is_for(&self.domain) {
-            warn!(
-                name: "certificate_of_another",
-                "the certificate in {} is not valid for {}; most clients will reject it",
-                self.files.certificate.display(),
-                self.domain
-            );
+    fn warn_of_flaws(&self, now: SystemTime) {
+        let (flaws, file) = (self.current.borrow().flaws(&self.domain, now), self.files.certificate.display());
+        if let Some(domain) = flaws.lacks {
+            warn!(name: "certificate_of_another", "the certificate in {file} is not valid for {domain}; most clients will reject it");
+        }
+        if let Some(start) = flaws.starts.map(time_of) {
+            warn!(name: "certificate_not_yet_valid", "the certificate in {file} is not valid before {start}; clients reject it");
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

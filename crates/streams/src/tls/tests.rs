@@ -17,8 +17,13 @@ fn directory() -> tempfile::TempDir {
     write("empty.pem", "nothing\n");
     write("marked.pem", &format!("\u{feff}{}", certificate.pem().replace('\n', "\r\n")));
     write("marked-key.pem", &format!("\u{feff}{}", key.serialize_pem().replace('\n', "\r\n")));
-    let wide: Vec<u8> = "\u{feff}-----BEGIN CERTIFICATE-----\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    std::fs::write(directory.path().join("wide.pem"), wide).unwrap();
+    let wide: Vec<u8> = format!("\u{feff}{}", certificate.pem()).encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(directory.path().join("wide.pem"), &wide).unwrap();
+    std::fs::write(directory.path().join("wide-torn.pem"), &wide[..99]).unwrap();
+    std::fs::write(directory.path().join("latin.pem"), [b"Z\xFCrich\n", certificate.pem().as_bytes()].concat()).unwrap();
+    let issuer = CertificateParams::default().self_signed(&KeyPair::generate().unwrap()).unwrap();
+    write("reversed.pem", &(issuer.pem() + &certificate.pem()));
+    write("one-line-key.pem", "-----BEGIN PRIVATE KEY-----MIGHAgEA\n");
     write("encrypted.pem", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n");
     let header = "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n";
     write("encrypted-rsa.pem", &format!("-----BEGIN RSA PRIVATE KEY-----\n{header}AAAA\n-----END RSA PRIVATE KEY-----\n"));
@@ -47,7 +52,9 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
         ("cert.pem", "cert.pem"),
         ("cert.pem", "junk-key.pem"),
         ("cert.pem", "other-key.pem"),
-        ("wide.pem", "key.pem"),
+        ("wide-torn.pem", "key.pem"),
+        ("reversed.pem", "key.pem"),
+        ("cert.pem", "one-line-key.pem"),
         ("cert.pem", "encrypted.pem"),
         ("cert.pem", "encrypted-rsa.pem"),
     ];
@@ -69,7 +76,9 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
         cert.pem holds no private key; expected -----BEGIN PRIVATE KEY-----
         the private key in junk-key.pem cannot be used: unexpected error: failed to parse private key as RSA, ECDSA, or EdDSA
         the private key in other-key.pem does not match the certificate in cert.pem
-        wide.pem is encoded in UTF-16; save it as UTF-8 or ASCII
+        wide-torn.pem begins as UTF-16, but is truncated or mixes encodings; save it as UTF-8
+        the chain in reversed.pem is in the wrong order: the private key belongs to certificate 2; put that one first, and each issuer after the certificate that it signed
+        one-line-key.pem is not a PEM file: a BEGIN line must end with five dashes and a line break
         the private key in encrypted.pem is encrypted, which is not supported; decrypt it with: openssl pkey -in encrypted.pem -out NEW-FILE
         the private key in encrypted-rsa.pem is encrypted, which is not supported; decrypt it with: openssl pkey -in encrypted-rsa.pem -out NEW-FILE"#]]
     .assert_eq(&said.join("\n"));
@@ -78,7 +87,21 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
 /// Editors on Windows write files like these.
 #[test]
 fn files_may_have_a_mark_and_other_ends_of_lines() {
-    assert!(load(&directory(), "marked.pem", "marked-key.pem").unwrap().is_for("localhost"));
+    let directory = directory();
+    for certificate in ["marked.pem", "wide.pem", "latin.pem"] {
+        assert!(load(&directory, certificate, "marked-key.pem").unwrap().is_for("localhost"), "{certificate}");
+    }
+}
+
+#[test]
+fn a_chain_keeps_all_its_certificates_however_they_were_joined() {
+    let directory = directory();
+    let files = CertificateFiles { certificate: directory.path().join("cert.pem"), key: directory.path().join("key.pem") };
+    let one = std::fs::read_to_string(&files.certificate).unwrap();
+    for joint in ["", " ", "\u{feff}", "\r\n\u{feff}", "\n  "] {
+        std::fs::write(&files.certificate, [one.trim_end(); 3].join(joint)).unwrap();
+        assert_eq!(Contents::read(&files).unwrap().chain(&files.certificate).unwrap().len(), 3, "{joint:?}");
+    }
 }
 
 #[test]
