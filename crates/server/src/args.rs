@@ -70,14 +70,15 @@ pub enum Command {
     Backup(Backup),
     /// Show what uses the disk of this node. The node need not run.
     Disk(crate::disk_command::Disk),
-    /// Reload the certificate of a running node, as SIGHUP does.
+    /// Reload the certificate of a running node, as SIGHUP does. Exits with 1 if the node refuses the new one.
     Reload {
         #[command(flatten)]
         node: WhichNode,
     },
     /// Change the log level of a running node.
     Log {
-        /// off, error, warn, info, debug or trace, or a comma-separated list of levels by target, as in the setting `log`
+        /// off, error, warn, info, debug or trace, or a comma-separated list of levels by target, as in the setting `log`.
+        /// Libraries log at debug and trace only if they are named, as in debug,h2=debug
         #[arg(value_name = "LEVEL", value_parser = log_directives)]
         level: String,
         /// Reset to the configured level after this duration, such as 90s, 10m or 2h
@@ -137,6 +138,10 @@ pub struct Serve {
     /// The settings file, in TOML
     #[arg(long, value_name = "FILE", env = "CONCLAVE_CONFIG")]
     pub config: Option<PathBuf>,
+    /// Do not start: print the settings with their sources, and check the certificate, ports, directory and limits. Changes
+    /// nothing, and works while the node runs. Exits with 1 if the node would not start
+    #[arg(long)]
+    pub check: bool,
     #[command(flatten)]
     pub settings: SettingFlags,
     /// Shut down when the other end of the pipe on standard input is closed.

@@ -3,6 +3,8 @@
 //! It is part of the library, so that the tests of whole clusters can run the same program without building the binary of another
 //! package.
 
+mod check;
+
 use std::error::Error;
 use std::process::ExitCode;
 
@@ -52,7 +54,12 @@ pub fn main() -> ExitCode {
 
 fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     let settings = Settings::load(serve.config.as_deref(), std::env::vars_os(), &serve.settings)?;
+    if serve.check {
+        return check::run(&settings, &mut std::io::stdout());
+    }
     logging::init(&settings.log, settings.log_format);
+    // Without `seeds`, nothing later keeps an empty directory from becoming a new cluster.
+    settings.member()?;
     let runtime = Runtime::new()?;
     let served = runtime.block_on(run::serve(settings, serve.end_with_stdin));
     // Tasks that still run have had their time to end.

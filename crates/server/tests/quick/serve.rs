@@ -111,3 +111,20 @@ fn settings_that_are_wrong_stop_the_start() {
         assert!(said.contains(part), "{said}");
     }
 }
+
+/// The data directory is empty when its disk is not mounted.
+#[test]
+fn cluster_and_enter_keep_an_empty_directory_from_founding_a_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let (named, never) = ("cluster = \"conclave-3f\"\n", "enter = \"never\"\n");
+    for (setting, why) in [(named, "`cluster` is \"conclave-3f\""), (never, "`enter` is \"never\"")] {
+        let mut node = Serving::spawn(dir.path(), &format!("{WITHOUT_TLS}{setting}"), &[]);
+        let said = node.await_said("/data ");
+        assert!(said.starts_with(&format!("is empty, and {why}")), "{said}");
+        assert_eq!(node.wait().code(), Some(1));
+        assert!(!node.dir.exists());
+    }
+    conclave_node::membership::init(&dir.path().join("data"), Some(1), None, None).unwrap();
+    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}{named}{never}"));
+    assert!(node.said().contains(" [event=node_serves node=1 cluster=conclave-"), "{}", node.said());
+}

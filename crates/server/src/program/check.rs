@@ -1,0 +1,122 @@
+//! `conclave serve --check`: the settings in force, and what a start with them would meet. It writes to no file.
+
+mod directory;
+mod ports;
+mod running;
+
+use std::error::Error;
+use std::fmt::Display;
+use std::io::Write;
+use std::time::SystemTime;
+
+use conclave_node::logging::escaped;
+use conclave_node::settings::{InForce, Settings};
+use conclave_streams::tls::Tls;
+use rustix::process::{Resource, getrlimit};
+
+use running::RunningNode;
+
+/// The width of the column of values, in characters. A longer value pushes its source to the right.
+const VALUE_COLUMNS: usize = 30;
+
+/// What the checks have found, one line each.
+#[derive(Default)]
+struct Findings {
+    lines: Vec<String>,
+    /// The errors again, for standard error.
+    errors: Vec<String>,
+}
+
+impl Findings {
+    fn ok(&mut self, topic: &str, text: impl Display) {
+        self.add("ok", topic, &text);
+    }
+
+    /// The node would start, but not as the operator is likely to expect.
+    fn warn(&mut self, topic: &str, text: impl Display) {
+        self.add("warning", topic, &text);
+    }
+
+    /// The node would not start.
+    fn fail(&mut self, topic: &str, text: impl Display) {
+        self.errors.push(escaped(&format!("{topic}: {text}")));
+        self.add("error", topic, &text);
+    }
+
+    fn add(&mut self, verdict: &str, topic: &str, text: &dyn Display) {
+        self.lines.push(format!("{verdict:7}  {topic}: {text}"));
+    }
+}
+
+/// Prints the report. Fails if the node would not start.
+pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
+    let running = RunningNode::find(&settings.dir);
+    let cluster = running.as_ref().map(|running| running.cluster.clone()).unwrap_or_default();
+    let mut findings = Findings::default();
+    let member = directory::check(settings, &mut findings);
+    certificate(settings, &mut findings);
+    match settings.entering.as_ref().map(|entering| entering.check_secret()) {
+        Some(Ok(())) => findings.ok("secret", "`cluster_secret_file` holds a usable secret"),
+        Some(Err(cause)) => findings.fail("secret", cause),
+        None => {}
+    }
+    ports::check(settings, member.as_ref(), running.as_ref(), &mut findings)?;
+    open_files(settings, &mut findings);
+    directory::free_space(settings, &cluster, &mut findings);
+    if member.is_some() {
+        running::compare(settings, &cluster, &mut findings);
+    }
+    settings.contradictions(&cluster).into_iter().for_each(|text| findings.warn("settings", text));
+
+    let lines = [table(&settings.in_force(&cluster)), vec![String::new()], findings.lines].concat();
+    let text: String = lines.iter().map(|line| escaped(line) + "\n").collect();
+    out.write_all(text.as_bytes()).map_err(|cause| format!("cannot write the report: {cause}"))?;
+    if findings.errors.is_empty() {
+        return Ok(());
+    }
+    Err(format!("the node would not start\n  {}", findings.errors.join("\n  ")).into())
+}
+
+fn table(settings: &[InForce]) -> Vec<String> {
+    let width = settings.iter().map(|line| line.name.len()).max().unwrap_or_default();
+    let row = |name: &str, value: &str, source: &str| format!("{name:width$}  {value:VALUE_COLUMNS$}  {source}");
+    let rows = settings.iter().map(|line| row(line.name, if line.value.is_empty() { "-" } else { &line.value }, &line.source));
+    std::iter::once(row("SETTING", "VALUE", "SOURCE")).chain(rows).collect()
+}
+
+fn certificate(settings: &Settings, findings: &mut Findings) {
+    const TOPIC: &str = "certificate";
+    let Some(files) = &settings.certificate else {
+        return findings.ok(TOPIC, "none; clients on this machine log in without TLS");
+    };
+    let tls = match Tls::load(files) {
+        Ok(tls) => tls,
+        Err(cause) => return findings.fail(TOPIC, cause),
+    };
+    let (file, domain, now) = (files.certificate.display(), settings.domain.as_str(), SystemTime::now());
+    let flaws = tls.flaws(domain, now);
+    if !flaws.is_empty() {
+        findings.warn(TOPIC, format!("{file} {flaws}; clients will reject it"));
+    } else if let Some(warning) = tls.expiry_warning(now) {
+        findings.warn(TOPIC, format!("{file} {warning}; renew it"));
+    } else {
+        findings.ok(TOPIC, format!("{file} matches its key and is valid for {domain}{}", tls.until()));
+    }
+}
+
+/// The node raises its limit to the hard limit.
+fn open_files(settings: &Settings, findings: &mut Findings) {
+    const TOPIC: &str = "open files";
+    let connections = settings.limits.connections_max;
+    match getrlimit(Resource::Nofile).maximum {
+        Some(limit) if limit <= connections as u64 => findings.warn(
+            TOPIC,
+            format!(
+                "the limit of this process is {limit}, too low for `connections_max`, which is {connections}; make sure that the \
+                 node gets more (LimitNOFILE= in a systemd unit, ulimit -n in a shell)"
+            ),
+        ),
+        Some(limit) => findings.ok(TOPIC, format!("the limit of this process is {limit}, for {connections} connections")),
+        None => findings.ok(TOPIC, "this process has no limit"),
+    }
+}

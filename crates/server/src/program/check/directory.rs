@@ -1,0 +1,88 @@
+//! The data directory: whose it is, whether this user can write to it, and how much of its disk is free.
+
+use std::io;
+use std::os::unix::net::SocketAddr;
+use std::path::Path;
+
+use conclave_cluster::meta::ServiceSettings;
+use conclave_node::archives;
+use conclave_node::membership::raft_dir;
+use conclave_node::settings::{Member, ServiceTerms, Settings};
+use rustix::fs::{Access, access, statvfs};
+
+use super::Findings;
+use crate::admin;
+use crate::run::StartError;
+
+const TOPIC: &str = "directory";
+
+/// The percentage of free disk space below which there is a warning, as in the alerts.
+const DISK_FREE_MIN: u64 = 15;
+
+/// Returns the node that the directory belongs to.
+pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Member> {
+    let socket = admin::socket(&settings.dir);
+    if let Err(cause) = SocketAddr::from_pathname(&socket) {
+        findings.fail(TOPIC, StartError::Admin(socket, cause));
+    }
+    if let Err(why) = writable(&settings.dir) {
+        findings.fail(TOPIC, why);
+        return None;
+    }
+    let member = settings.member().map_err(|cause| findings.fail(TOPIC, cause)).ok()?;
+    let dir = settings.dir.display();
+    match (&member, &settings.entering) {
+        (Some(Member { cluster, node, .. }), _) => match settings.cluster.as_ref().filter(|named| *named != cluster) {
+            Some(named) => findings.warn(TOPIC, format!("{dir} is node {node} of {cluster}, but `cluster` is {named:?}")),
+            None => findings.ok(TOPIC, format!("{dir} is node {node} of {cluster}")),
+        },
+        (None, Some(entering)) if !entering.seeds.is_empty() => {
+            findings.ok(TOPIC, format!("{dir} has no data; the node would ask `seeds` for its cluster"));
+        }
+        (None, _) => findings.warn(TOPIC, format!("{dir} has no data; the node would create a new cluster")),
+    }
+    member
+}
+
+/// The directory itself, or the one in which the node would create it.
+fn nearest(dir: &Path) -> &Path {
+    dir.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."))
+}
+
+fn writable(dir: &Path) -> Result<(), String> {
+    let nearest = nearest(dir);
+    if !nearest.is_dir() {
+        return Err(format!("{} is not a directory; set `dir` to use another one", nearest.display()));
+    }
+    // A start as another user, such as root, leaves these behind.
+    let raft = raft_dir(dir);
+    let inside = [raft.join("lock"), raft.join("log"), raft.join("state"), raft, dir.join(archives::DIR)];
+    let mut paths = std::iter::once(nearest).chain(inside.iter().map(|path| path.as_path()).filter(|path| path.exists()));
+    paths.try_for_each(|path| {
+        access(path, Access::READ_OK | Access::WRITE_OK).map_err(|cause| {
+            let (path, cause) = (path.display(), io::Error::from(cause));
+            format!("cannot write to {path}: {cause}; run the node and this check as the user that owns the data")
+        })
+    })
+}
+
+/// A full disk is no error, because the node starts on it.
+pub(super) fn free_space(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findings) {
+    let disk = match statvfs(nearest(&settings.dir)) {
+        Ok(disk) => disk,
+        Err(cause) => return findings.warn("disk", format!("cannot read its free space: {cause}")),
+    };
+    let [free, size] = [disk.f_bavail, disk.f_blocks].map(|blocks| blocks.saturating_mul(disk.f_frsize));
+    let figures = format!("{} of {} MiB are free", free >> 20, size >> 20);
+    if free < settings.limits.disk_reserve_bytes {
+        findings.warn("disk", format!("{figures}, less than `disk_reserve_bytes`: rooms refuse whatever adds data"));
+    } else if free < size / 100 * DISK_FREE_MIN {
+        findings.warn("disk", format!("{figures}, less than {DISK_FREE_MIN} %; `conclave disk` shows what uses it"));
+    } else {
+        findings.ok("disk", figures);
+    }
+    let archives = ServiceTerms::read(cluster, &settings.of_the_service()).0.limits.archive_bytes_max;
+    if archives > size {
+        findings.warn("disk", format!("`archive_bytes_max` is {archives}, more than the whole disk; lower it"));
+    }
+}

@@ -1,0 +1,114 @@
+//! The addresses that the node would listen on. Each is bound for a moment.
+
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr};
+
+use conclave_node::listening::listen;
+use conclave_node::membership::ClusterError;
+use conclave_node::settings::{Member, Settings};
+
+use super::Findings;
+use super::running::RunningNode;
+use crate::run::StartError;
+
+pub(super) fn check(
+    settings: &Settings,
+    member: Option<&Member>,
+    running: Option<&RunningNode>,
+    findings: &mut Findings,
+) -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let bind = |key: &str, address| runtime.block_on(async { listen(address, !settings.given.contains(key)).await.map(drop) });
+    let is_in_use = |bound: &io::Result<()>| bound.as_ref().is_err_and(|cause| cause.kind() == io::ErrorKind::AddrInUse);
+    let all = addresses(settings, member);
+    // A node that waits for its seeds has no open file to be known by, but it has made its directory and accepts joining nodes.
+    let may_wait = member.is_none()
+        && settings.dir.is_dir()
+        && settings
+            .entering
+            .as_ref()
+            .is_some_and(|entering| !entering.seeds.is_empty() && is_in_use(&bind("enter_listen", entering.address())));
+    for (at, &(key, address)) in all.iter().enumerate() {
+        if let Some((other, taken)) = all[..at].iter().find(|(_, earlier)| overlap(*earlier, address)) {
+            findings.fail(key, format!("{address} overlaps {taken} of `{other}`; give each its own port"));
+            continue;
+        }
+        let bound = bind(key, address);
+        let is_own = running.map_or((!may_wait).then_some(false), |running| running.listens_on(address.port()));
+        match (is_in_use(&bound), is_own, bound) {
+            (_, _, Ok(())) => findings.ok(key, format!("{address} is free")),
+            (true, Some(true), _) => findings.ok(key, format!("{address} is in use by this node")),
+            (true, None, _) => findings.warn(key, format!("{address} is in use, presumably by this node")),
+            (_, _, Err(cause)) => findings.fail(key, StartError::Listen(address, cause)),
+        }
+    }
+    reachable(settings, member, findings);
+    Ok(())
+}
+
+/// Each address with the name of its setting.
+fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str, SocketAddr)> {
+    let peer = settings.peer_listen.or_else(|| listener_for(known_as(settings, member)?));
+    let enter = settings.entering.as_ref().map(|entering| entering.address());
+    let lists: [(_, &[SocketAddr]); 7] = [
+        ("c2s", &settings.c2s),
+        ("c2s_tls", &settings.c2s_tls),
+        ("websocket", &settings.websocket.addresses),
+        ("http", &settings.http),
+        ("enter_listen", enter.as_slice()),
+        ("peer_listen", peer.as_slice()),
+        ("api", &settings.api),
+    ];
+    lists.into_iter().flat_map(|(key, list)| list.iter().map(move |address| (key, *address))).collect()
+}
+
+/// The address in the node's identity, or the one that it would get by joining through `seeds`.
+fn known_as<'a>(settings: &'a Settings, member: Option<&'a Member>) -> Option<&'a str> {
+    match member {
+        Some(member) => member.address.as_deref(),
+        None => settings.entering.as_ref().filter(|entering| !entering.seeds.is_empty()).and(settings.peer_advertise.as_deref()),
+    }
+}
+
+/// A node that is known by a host name listens on all addresses.
+fn listener_for(peer: &str) -> Option<SocketAddr> {
+    let everywhere = || Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), peer.rsplit_once(':')?.1.parse().ok()?));
+    peer.parse().ok().or_else(everywhere)
+}
+
+/// Whether other nodes could connect to this one.
+fn reachable(settings: &Settings, member: Option<&Member>, findings: &mut Findings) {
+    match (settings.peer_listen, &settings.peer_advertise, known_as(settings, member)) {
+        (Some(address), None, None) if address.ip().is_unspecified() => {
+            findings.fail("peer_listen", ClusterError::Advertise(address));
+        }
+        (None, Some(peer), None) => {
+            findings.warn("peer_listen", format!("not set, so the node listens on a random loopback port, and not at {peer}"));
+        }
+        _ => {}
+    }
+}
+
+/// Whether the system refuses to listen on both. `[::]` includes IPv4.
+fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    let includes = |wide: SocketAddr, narrow: SocketAddr| wide.ip().is_unspecified() && (wide.is_ipv6() || narrow.is_ipv4());
+    one.port() != 0 && one.port() == other.port() && (one == other || includes(one, other) || includes(other, one))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wildcard_overlaps_the_addresses_that_it_includes() {
+        for (one, other, overlaps) in [
+            ("[::]:1", "10.0.0.1:1", true),
+            ("10.0.0.1:1", "0.0.0.0:1", true),
+            ("0.0.0.0:1", "[::1]:1", false),
+            ("10.0.0.1:1", "10.0.0.2:1", false),
+            ("[::]:0", "[::]:0", false),
+        ] {
+            assert_eq!(overlap(one.parse().unwrap(), other.parse().unwrap()), overlaps, "{one} and {other}");
+        }
+    }
+}

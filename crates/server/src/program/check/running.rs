@@ -1,0 +1,89 @@
+//! The node that runs on the data directory now: the ports that it holds, and the settings that its cluster keeps.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use conclave_cluster::meta::ServiceSettings;
+use conclave_node::membership::raft_dir;
+use conclave_node::settings::Settings;
+
+use super::Findings;
+use crate::admin::client::Client;
+use crate::admin::{Answer, Ask};
+
+pub(super) struct RunningNode {
+    /// The service settings and `shards`. Empty if the node does not tell them, as while it waits for a majority.
+    pub cluster: ServiceSettings,
+    /// `None` if the system does not show them.
+    ports: Option<BTreeSet<u16>>,
+}
+
+impl RunningNode {
+    pub fn find(dir: &Path) -> Option<RunningNode> {
+        let process = holder(&raft_dir(dir).join("lock"));
+        let mut client = Client::connect(dir).ok();
+        let cluster = client.as_mut().and_then(settings_of_the_cluster).unwrap_or_default();
+        (process.is_some() || client.is_some()).then(|| RunningNode { cluster, ports: process.as_deref().and_then(ports_of) })
+    }
+
+    /// `None` if that is not known.
+    pub fn listens_on(&self, port: u16) -> Option<bool> {
+        Some(self.ports.as_ref()?.contains(&port))
+    }
+}
+
+fn settings_of_the_cluster(client: &mut Client) -> Option<ServiceSettings> {
+    let Answer::Settings { settings } = client.ask(&Ask::Settings).ok()? else { return None };
+    let mut settings: ServiceSettings = settings.into_iter().map(|line| (line.key, line.value)).collect();
+    if let Ok(Answer::Cluster(status)) = client.ask(&Ask::ClusterStatus) {
+        let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
+        settings.extend((shards > 0).then(|| ("shards".to_owned(), shards.to_string())));
+    }
+    Some(settings)
+}
+
+/// Compares the settings of a node that has data with those of its cluster.
+pub(super) fn compare(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findings) {
+    const TOPIC: &str = "cluster";
+    if cluster.is_empty() {
+        let text = "the node is not serving, so the cluster's service settings are unknown; they overrule those listed here";
+        return findings.warn(TOPIC, text);
+    }
+    let shards = cluster.get("shards").and_then(|shards| shards.parse().ok()).unwrap_or(settings.shards);
+    for (key, own) in [("domain", &settings.domain), ("service_domain", &settings.service_domain)] {
+        if let Some(kept) = cluster.get(key).filter(|kept| *kept != own.as_str()) {
+            findings.fail(TOPIC, format!("`{key}` is \"{own}\", but the cluster's is {kept:?}, and never changes"));
+        }
+    }
+    for (key, own, kept) in settings.overruled(cluster, shards).into_iter().filter(|(key, ..)| !key.ends_with("domain")) {
+        let advice = if key == "shards" { "it cannot be changed" } else { "change it with `conclave settings set`" };
+        findings.warn(TOPIC, format!("`{key}` is {own:?} here, but the cluster's {kept:?} applies; {advice}"));
+    }
+}
+
+/// The folder in /proc of the process that has this file open. Trying the lock instead could fail a node that is just starting.
+fn holder(lock: &Path) -> Option<PathBuf> {
+    let lock = lock.canonicalize().ok()?;
+    let mut processes = fs::read_dir("/proc").ok()?.flatten().map(|entry| entry.path());
+    processes.find(|process| open_files(process).any(|file| file == lock))
+}
+
+fn open_files(process: &Path) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(process.join("fd")).into_iter().flatten().flatten().filter_map(|entry| fs::read_link(entry.path()).ok())
+}
+
+/// The TCP ports on which a process listens; see proc_net(5). The node's own status lacks some, and a waiting node gives none.
+fn ports_of(process: &Path) -> Option<BTreeSet<u16>> {
+    const LISTEN: &str = "0A";
+    let files: BTreeSet<PathBuf> = open_files(process).collect();
+    let table = |name: &str| fs::read_to_string(process.join("net").join(name));
+    let tables = table("tcp").ok()? + &table("tcp6").unwrap_or_default();
+    let port = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, local, _, LISTEN, _, _, _, _, _, inode, ..] if files.contains(Path::new(&format!("socket:[{inode}]"))) => {
+            u16::from_str_radix(local.rsplit_once(':')?.1, 16).ok()
+        }
+        _ => None,
+    };
+    Some(tables.lines().filter_map(port).collect())
+}
