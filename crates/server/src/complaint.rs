@@ -3,15 +3,18 @@
 use std::fmt::Display;
 use std::io::{self, Write};
 
+use crate::terminal;
+
 /// Writes a message. If that fails, nobody can be told, so the failure is ignored.
 pub(crate) fn complain(what: &dyn Display) {
     let _ = write_line(&mut io::stderr(), what);
 }
 
 /// Writes the line in one call. The nodes of `conclave dev` share standard error, and another process could write between the
-/// parts of a line.
+/// parts of a line. Some messages have several lines, so a message that quotes a user escapes the quote itself.
 fn write_line(to: &mut impl Write, what: &dyn Display) -> io::Result<()> {
-    to.write_all(format!("conclave: {what}\n").as_bytes())
+    let text: String = format!("conclave: {what}").split('\n').map(terminal::line).collect();
+    to.write_all(text.as_bytes())
 }
 
 #[cfg(test)]

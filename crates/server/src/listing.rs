@@ -6,6 +6,7 @@ use crate::admin::asking::{AskError, connect};
 use crate::admin::{Answer, Ask};
 use crate::args::{AsJson, WhichNode};
 use crate::complaint::complain;
+use crate::terminal;
 
 /// Fetches all pages. `ask` gets the key of the last item. `take` extracts the items of a response, and whether more follow.
 pub(crate) fn all<T>(
@@ -41,10 +42,10 @@ pub(crate) fn print<T: Serialize>(
     if lines.is_empty() {
         complain(&none);
     }
-    Ok(lines.iter().map(|line| for_people(line) + "\n").collect())
+    Ok(lines.iter().map(|line| terminal::line(&for_people(line))).collect())
 }
 
 /// Something as JSON that people can read, too.
 pub(crate) fn json(value: &impl Serialize) -> Result<String, AskError> {
-    serde_json::to_string_pretty(value).map(|text| text + "\n").map_err(|cause| AskError::Output(cause.into()))
+    serde_json::to_string_pretty(value).map(|text| terminal::json(&text) + "\n").map_err(|cause| AskError::Output(cause.into()))
 }

@@ -13,6 +13,7 @@ use crate::admin::rooms::{RoomLine, RoomShown};
 use crate::admin::{Answer, Ask};
 use crate::args::{AsJson, Room, RoomCommand, WhichNode};
 use crate::listing::json;
+use crate::terminal;
 
 /// Carries out a command, and prints the result.
 pub fn run(room: &Room, out: &mut impl Write) -> Result<(), AskError> {
@@ -61,9 +62,8 @@ fn change(command: &RoomCommand, node: &WhichNode) -> Result<String, AskError> {
         _ => return Err(AskError::strange()),
     };
     match connect(node)?.obtain(&ask)? {
-        Answer::RoomDestroyed { room } => Ok(format!("{room} {done}\n")),
-        Answer::RoomChanged { room } if done.contains(' ') => Ok(format!("{room}: {done}\n")),
-        Answer::RoomChanged { room } => Ok(format!("{room} {done}\n")),
+        Answer::RoomChanged { room } if done.contains(' ') => Ok(terminal::line(&format!("{room}: {done}"))),
+        Answer::RoomChanged { room } | Answer::RoomDestroyed { room } => Ok(terminal::line(&format!("{room} {done}"))),
         _ => Err(AskError::strange()),
     }
 }
@@ -85,6 +85,7 @@ fn show(name: &str, node: &WhichNode, form: &AsJson) -> Result<String, AskError>
         return json(&shown);
     }
     let RoomShown { room, shard, home, epoch, exists, home_answered } = shown;
+    let room = terminal::escaped(&room);
     let home = home.map_or_else(|| "none right now".to_owned(), |node| format!("node {node}"));
     let epoch = epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
     let home = format!("{home} (shard {shard}{epoch})");

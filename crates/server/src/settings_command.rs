@@ -5,6 +5,7 @@ use std::io::Write;
 use crate::admin::asking::{AskError, connect};
 use crate::admin::{Answer, Ask};
 use crate::args::{ServiceSettings, SettingsCommand};
+use crate::{listing, terminal};
 
 /// Carries out a command, and prints the result.
 pub fn run(asked: &ServiceSettings, out: &mut impl Write) -> Result<(), AskError> {
@@ -13,10 +14,10 @@ pub fn run(asked: &ServiceSettings, out: &mut impl Write) -> Result<(), AskError
         SettingsCommand::List(form) => {
             let Answer::Settings { settings } = client.obtain(&Ask::Settings)? else { return Err(AskError::strange()) };
             if form.json {
-                serde_json::to_string_pretty(&settings).map_err(|cause| AskError::Output(cause.into()))? + "\n"
+                listing::json(&settings)?
             } else {
                 let width = settings.iter().map(|line| line.key.len()).max().unwrap_or_default();
-                settings.iter().map(|line| format!("{:width$}  {}", line.key, line.value).trim_end().to_owned() + "\n").collect()
+                settings.iter().map(|line| terminal::line(format!("{:width$}  {}", line.key, line.value).trim_end())).collect()
             }
         }
         SettingsCommand::Set { key, values } => {

@@ -9,6 +9,7 @@ use crate::admin::asking::{AskError, connect};
 use crate::admin::tokens::{TokenLine, now};
 use crate::admin::{Answer, Ask};
 use crate::args::{Token, TokenCommand};
+use crate::{listing, terminal};
 
 /// A token as JSON.
 #[derive(Serialize)]
@@ -36,7 +37,7 @@ pub fn run(asked: &Token, out: &mut impl Write) -> Result<(), AskError> {
         TokenCommand::Del { name } => {
             let ask = Ask::TokenDel { name: name.clone() };
             let Answer::TokenDeleted { name } = client.obtain(&ask)? else { return Err(AskError::strange()) };
-            format!("{name} deleted\n")
+            terminal::line(&format!("{name} deleted"))
         }
     };
     out.write_all(text.as_bytes()).map_err(AskError::Output)
@@ -44,7 +45,7 @@ pub fn run(asked: &Token, out: &mut impl Write) -> Result<(), AskError> {
 
 fn json(tokens: &[TokenLine], now: u64) -> Result<String, AskError> {
     let listed: Vec<Listed<'_>> = tokens.iter().map(|line| Listed { line, has_run_out: now >= line.until }).collect();
-    serde_json::to_string_pretty(&listed).map(|text| text + "\n").map_err(|cause| AskError::Output(cause.into()))
+    listing::json(&listed)
 }
 
 /// `billing: rooms, accounts; expires on 2027-03-23`
@@ -53,7 +54,7 @@ fn for_people(tokens: &[TokenLine], now: u64) -> String {
         let end = Timestamp(line.until.saturating_mul(1000)).to_string();
         let day = end.split('T').next().unwrap_or_default();
         let holds = if now >= line.until { "expired on" } else { "expires on" };
-        format!("{}: {}; {holds} {day}\n", line.name, line.may.join(", "))
+        terminal::line(&format!("{}: {}; {holds} {day}", line.name, line.may.join(", ")))
     };
     tokens.iter().map(line).collect()
 }

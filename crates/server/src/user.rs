@@ -1,7 +1,8 @@
 //! `conclave user`: the accounts of a running node.
 
+use std::env::{self, VarError};
 use std::fmt;
-use std::io::{self, BufRead, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use conclave_node::settings::SettingsError;
@@ -11,7 +12,8 @@ use crate::admin::client::{Client, ClientError};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{Answer, Ask};
 use crate::args::{AsJson, User, UserCommand, WhichNode, WithPassword};
-use crate::listing;
+use crate::terminal::escaped;
+use crate::{first_line, listing};
 
 /// The variable that may hold a password.
 pub const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
@@ -29,6 +31,8 @@ pub enum UserError {
     Refused(String),
     /// The file of the password cannot be read.
     PasswordFile(PathBuf, io::Error),
+    /// The variable with the password is not UTF-8.
+    PasswordVariable,
     /// There is no terminal to ask for the password.
     NoTerminal(io::Error),
     /// The two typed passwords are not the same.
@@ -57,7 +61,7 @@ pub fn run(user: &User, out: &mut impl Write) -> Result<(), UserError> {
         UserCommand::List => list(&mut client, out),
         UserCommand::Check(WithPassword { name, password_file }) => {
             let ask = Ask::UserCheck { name: name.clone(), password: password(password_file.as_deref(), Typed::Once)? };
-            check(&mut connect()?, name, &ask, out)
+            check(&mut connect()?, &escaped(name), &ask, out)
         }
         UserCommand::Rooms { name, form } => rooms(name, form, &user.node, out).map_err(UserError::Ask),
     }
@@ -65,7 +69,7 @@ pub fn run(user: &User, out: &mut impl Write) -> Result<(), UserError> {
 
 fn done(client: &mut Client, ask: &Ask, what: &str, out: &mut impl Write) -> Result<(), UserError> {
     match client.ask(ask).map_err(UserError::Client)? {
-        Answer::Done { account } => writeln!(out, "{account} {what}").map_err(UserError::Output),
+        Answer::Done { account } => writeln!(out, "{} {what}", escaped(&account)).map_err(UserError::Output),
         other => Err(not_done(other)),
     }
 }
@@ -99,7 +103,7 @@ fn list(client: &mut Client, out: &mut impl Write) -> Result<(), UserError> {
     loop {
         match client.ask(&Ask::UserList { behind }).map_err(UserError::Client)? {
             Answer::Accounts { accounts, more } => {
-                accounts.iter().try_for_each(|account| writeln!(out, "{account}")).map_err(UserError::Output)?;
+                accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(UserError::Output)?;
                 if !more {
                     return Ok(());
                 }
@@ -129,20 +133,16 @@ enum Typed {
 /// Reads the password from the file, from the environment, or from the terminal.
 fn password(file: Option<&Path>, typed: Typed) -> Result<String, UserError> {
     if let Some(path) = file {
-        return first_line(path).map_err(|cause| UserError::PasswordFile(path.to_owned(), cause));
+        return first_line::read(path).map_err(|cause| UserError::PasswordFile(path.to_owned(), cause));
     }
-    if let Ok(password) = std::env::var(PASSWORD_VARIABLE) {
-        return Ok(password);
+    match env::var(PASSWORD_VARIABLE) {
+        Ok(password) => return Ok(password),
+        Err(VarError::NotUnicode(_)) => return Err(UserError::PasswordVariable),
+        Err(VarError::NotPresent) => {}
     }
     let ask = |prompt| rpassword::prompt_password(prompt).map_err(UserError::NoTerminal);
     let password = ask("Password: ")?;
     if typed == Typed::Once || ask("Repeat the password: ")? == password { Ok(password) } else { Err(UserError::NotTheSame) }
-}
-
-fn first_line(path: &Path) -> io::Result<String> {
-    let mut line = String::new();
-    io::BufReader::new(std::fs::File::open(path)?).read_line(&mut line)?;
-    Ok(line.trim_end_matches(['\n', '\r']).to_owned())
 }
 
 impl fmt::Display for UserError {
@@ -153,9 +153,11 @@ impl fmt::Display for UserError {
             UserError::Ask(cause) => cause.fmt(f),
             UserError::Refused(text) => f.write_str(text),
             UserError::PasswordFile(path, cause) => write!(f, "cannot read the password from {}: {cause}", path.display()),
+            UserError::PasswordVariable => write!(f, "{PASSWORD_VARIABLE} is not UTF-8; set it in a UTF-8 locale"),
             UserError::NoTerminal(cause) => write!(
                 f,
-                "cannot prompt for the password without a terminal ({cause}); use --password-file FILE or set {PASSWORD_VARIABLE}"
+                "cannot prompt for the password without a terminal ({cause}); use --password-file FILE (- for standard input) \
+                 or set {PASSWORD_VARIABLE}"
             ),
             UserError::NotTheSame => f.write_str("the passwords do not match; nothing was changed"),
             UserError::Output(cause) => write!(f, "the request succeeded, but its result cannot be written: {cause}"),

@@ -7,19 +7,16 @@ use crate::admin::cluster::utc;
 use crate::admin::events::Event;
 use crate::admin::{Answer, Ask};
 use crate::args::{AsJson, WhichNode};
+use crate::{listing, terminal};
 
 pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let Answer::Events { events } = connect(which)?.obtain(&Ask::Events)? else { return Err(AskError::strange()) };
-    let text = if form.json {
-        serde_json::to_string_pretty(&events).map_err(|cause| AskError::Output(cause.into()))? + "\n"
-    } else {
-        lines(&events)
-    };
+    let text = if form.json { listing::json(&events)? } else { lines(&events) };
     out.write_all(text.as_bytes()).map_err(AskError::Output)
 }
 
 fn lines(events: &[Event]) -> String {
-    events.iter().map(|event| format!("{}  {}\n", utc(event.time_ms), event.text)).collect()
+    events.iter().map(|event| terminal::line(&format!("{}  {}", utc(event.time_ms), event.text))).collect()
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::admin::asking::{AskError, connect};
 use crate::admin::rooms::IdleRoomLine;
 use crate::admin::{Answer, Ask, Reason};
 use crate::args::{AsJson, WhichNode};
-use crate::listing;
+use crate::{listing, terminal};
 
 /// `garden@conference.example.org: last used on 2026-01-31`
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
@@ -28,7 +28,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
         match client.ask(&ask).map_err(AskError::Client)? {
             Answer::RoomDestroyed { room } => {
                 if !form.json {
-                    writeln!(out, "{room} destroyed").map_err(AskError::Output)?;
+                    writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(AskError::Output)?;
                 }
                 destroyed.push(room);
             }

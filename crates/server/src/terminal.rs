@@ -1,0 +1,64 @@
+//! Makes text from users, or from other machines, safe to print. Raw, it could forge lines, move the cursor or reverse its
+//! neighbours.
+
+/// Writes control characters, line breaks and bidi controls as `\n` or `\u{1b}`. A backslash stays, because JIDs contain it
+/// (XEP-0106), and so escaping twice changes nothing. `--json` has the exact text.
+pub(crate) fn escaped(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_control(character) {
+            safe.extend(character.escape_default());
+        } else {
+            safe.push(character);
+        }
+    }
+    safe
+}
+
+/// Exactly one line of output.
+pub(crate) fn line(text: &str) -> String {
+    escaped(text) + "\n"
+}
+
+/// The same JSON value, with `\u009b` for the controls that JSON allows unescaped. They occur only inside strings.
+pub(crate) fn json(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_control(character) && character != '\n' {
+            safe += &format!("\\u{:04x}", u32::from(character));
+        } else {
+            safe.push(character);
+        }
+    }
+    safe
+}
+
+/// Unicode's categories Cc, Zl and Zp, and its property Bidi_Control. Joiners stay: emoji and Persian need them.
+fn is_control(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CONTROLS: &str = "a\r\n\tb\0\u{1b}[2J\u{7f}\u{85}\u{9b}\u{2028}\u{202e}\u{2066}\u{200f}";
+
+    #[test]
+    fn controls_become_visible_and_all_scripts_stay() {
+        let safe = escaped(CONTROLS);
+        assert_eq!(safe, r"a\r\n\tb\u{0}\u{1b}[2J\u{7f}\u{85}\u{9b}\u{2028}\u{202e}\u{2066}\u{200f}");
+        assert_eq!(escaped(&safe), safe);
+        let plain = "Zoë's \"שלום\" d\\27artagnan 👩\u{200d}🌾 می\u{200c}روم";
+        assert_eq!(escaped(plain), plain);
+    }
+
+    #[test]
+    fn json_keeps_its_value_and_has_no_controls() {
+        let value = serde_json::json!({ CONTROLS: [CONTROLS, "\\\u{9b}"] });
+        let safe = json(&serde_json::to_string_pretty(&value).unwrap());
+        assert!(safe.lines().all(|line| escaped(line) == line), "{safe:?}");
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&safe).unwrap(), value);
+    }
+}
