@@ -64,6 +64,7 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
           lifecycle:
             # Waits until the other nodes can do without this one, and sends the clients away when balancers have let go of it.
+            # If another node fails meanwhile, it waits for that one, too. With two replicas it fails, and the pod stops anyway.
             preStop: {exec: {command: [conclave, cluster, drain, --self, --when-safe, --linger, "5", --wait]}}
           resources:
             requests: {cpu: 250m, memory: 512Mi}

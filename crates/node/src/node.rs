@@ -64,6 +64,8 @@ pub struct Node {
     pub shutdown: CancellationToken,
     /// Cancelled when the node shuts down; this also stops HTTP and the administration socket.
     pub ended: CancellationToken,
+    /// Cancelled to make the node shut down and start again, which ends a drain.
+    pub restart: CancellationToken,
     /// The connections of clients, whose end the node awaits for a moment.
     pub connections: TaskTracker,
     pub streams_ended: OnceCell<()>,

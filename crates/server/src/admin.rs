@@ -10,7 +10,9 @@ pub mod asking;
 pub mod backup;
 pub mod client;
 pub mod cluster;
+pub mod drained;
 pub mod events;
+pub mod identity;
 mod line;
 pub mod listener;
 mod of_node;
@@ -24,10 +26,12 @@ pub(crate) mod scripted;
 pub mod sessions;
 mod settings;
 pub mod standing;
+pub mod starting;
 pub mod stopping;
 #[cfg(test)]
 mod tests;
 pub mod tokens;
+mod undraining;
 mod upkeep;
 
 use std::path::{Path, PathBuf};

@@ -2,15 +2,18 @@
 
 mod events;
 mod figures;
+mod removing;
 mod rolling;
+mod starting;
 mod stopping;
 mod table;
 #[cfg(test)]
 mod tests;
+mod waiting;
 
 use std::fmt;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use conclave_node::{archives, membership};
 
@@ -18,9 +21,7 @@ use crate::admin::asking::{AskError, connect};
 use crate::admin::cluster::{Health, Upgraded};
 use crate::admin::{Answer, Ask};
 use crate::args::{AsJson, Cluster, ClusterCommand, ClusterInit, ClusterJoin, WhichNode};
-
-/// The most bytes that are read of a file with a token.
-const TOKEN_BYTES_MAX: u64 = 64 * 1024;
+use crate::{first_line, listing, terminal};
 
 /// Why a command failed.
 #[derive(Debug)]
@@ -44,21 +45,14 @@ pub fn run(cluster: &Cluster, out: &mut impl Write) -> Result<(), ClusterError> 
         ClusterCommand::Init(init) => make(init, node, out),
         ClusterCommand::Join(join) => enter(join, node, out),
         ClusterCommand::Invite { peer } => invite(peer, node, out).map_err(ClusterError::Ask),
-        ClusterCommand::Status(form) => match status(form, node, out).map_err(ClusterError::Ask)? {
-            Health::Healthy | Health::Degraded => Ok(()),
-            Health::Unavailable => Err(ClusterError::Unavailable),
-        },
+        ClusterCommand::Status(form) => status(form, node, out),
         ClusterCommand::Drain(drain) => stopping::drain(drain, node, out),
+        ClusterCommand::Undrain { node: number, force, timeout } => stopping::undrain(*number, *force, *timeout, node, out),
         ClusterCommand::CanStop { node: number } => stopping::can_stop(*number, node, out),
-        ClusterCommand::Wait { node: number, timeout } => stopping::wait(*number, *timeout, node, out),
+        ClusterCommand::Wait { node: number, timeout } => waiting::wait(*number, *timeout, node, out),
         ClusterCommand::Roll(roll) => rolling::roll(roll, node, out),
         ClusterCommand::Events(form) => events::show(form, node, out).map_err(ClusterError::Ask),
-        ClusterCommand::Remove { node: number, wait, timeout } => {
-            let said =
-                format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
-            decide(node, &Ask::Remove { node: *number }, &said, out).map_err(ClusterError::Ask)?;
-            if *wait { stopping::await_removed(*number, *timeout, node, out) } else { Ok(()) }
-        }
+        ClusterCommand::Remove { node: number, wait, timeout } => removing::remove(*number, wait.then_some(*timeout), node, out),
         ClusterCommand::Upgrade => upgrade(node, out).map_err(ClusterError::Ask),
         ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),
     }
@@ -78,8 +72,8 @@ fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<()
 fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
     let dir = directory(node)?;
     let token = match (&join.token, &join.token_file) {
-        (Some(token), _) => token.trim().to_owned(),
-        (None, Some(path)) => first_line(path).map_err(|cause| ClusterError::TokenFile(path.clone(), cause))?,
+        (Some(token), _) => token.trim_start_matches(first_line::BOM).to_owned(),
+        (None, Some(path)) => first_line::read(path).map_err(|cause| ClusterError::TokenFile(path.clone(), cause))?,
         (None, None) => String::new(),
     };
     let token = membership::join(&dir, &token).map_err(|error| ClusterError::Directory(error.to_string()))?;
@@ -102,7 +96,7 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
     let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
     let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
     match loss {
-        Some(loss) if lost.is_empty() || !loss.lost.is_empty() => say(out, &loss.to_string())?,
+        Some(loss) if lost.is_empty() || !loss.lost.is_empty() => loss.to_string().lines().try_for_each(|line| say(out, line))?,
         None if lost.is_empty() => say(out, "The archives are intact; nothing was discarded.")?,
         _ => {}
     }
@@ -117,15 +111,20 @@ fn invite(peer: &str, node: &WhichNode, out: &mut impl Write) -> Result<(), AskE
     }
 }
 
-fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<Health, AskError> {
-    let Answer::Cluster(status) = connect(node)?.obtain(&Ask::ClusterStatus)? else { return Err(AskError::strange()) };
-    let text = if form.json {
-        serde_json::to_string_pretty(&status).map_err(|cause| AskError::Output(cause.into()))? + "\n"
-    } else {
-        table::of(&status)
+fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+    let (text, outcome) = match stopping::status(node) {
+        Ok(status) => (
+            if form.json { listing::json(&status) } else { Ok(table::of(&status)) },
+            if status.health == Health::Unavailable { Err(ClusterError::Unavailable) } else { Ok(()) },
+        ),
+        Err(ClusterError::Ask(AskError::Starting(starting))) => (
+            if form.json { listing::json(&starting::object(&starting)) } else { Ok(starting::table(&starting)) },
+            Err(ClusterError::NotNow("this node does not serve yet; see the status for what it waits for".to_owned())),
+        ),
+        Err(error) => return Err(error),
     };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)?;
-    Ok(status.health)
+    text.and_then(|text| out.write_all(text.as_bytes()).map_err(AskError::Output)).map_err(ClusterError::Ask)?;
+    outcome
 }
 
 fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
@@ -151,14 +150,7 @@ fn directory(node: &WhichNode) -> Result<PathBuf, ClusterError> {
 }
 
 fn say(out: &mut impl Write, text: &str) -> Result<(), ClusterError> {
-    writeln!(out, "{text}").map_err(|cause| ClusterError::Ask(AskError::Output(cause)))
-}
-
-fn first_line(path: &Path) -> io::Result<String> {
-    use std::io::{BufRead, BufReader, Read};
-    let mut line = String::new();
-    BufReader::new(std::fs::File::open(path)?.take(TOKEN_BYTES_MAX)).read_line(&mut line)?;
-    Ok(line.trim().to_owned())
+    out.write_all(terminal::line(text).as_bytes()).map_err(|cause| ClusterError::Ask(AskError::Output(cause)))
 }
 
 impl fmt::Display for ClusterError {
@@ -166,7 +158,8 @@ impl fmt::Display for ClusterError {
         match self {
             ClusterError::Ask(cause) => cause.fmt(f),
             ClusterError::TokenFile(path, cause) => write!(f, "cannot read the token from {}: {cause}", path.display()),
-            ClusterError::Directory(text) | ClusterError::NotNow(text) => f.write_str(text),
+            ClusterError::Directory(text) => f.write_str(text),
+            ClusterError::NotNow(text) => f.write_str(&terminal::escaped(text)),
             ClusterError::Unavailable => f.write_str("some rooms or accounts are unavailable; see the status for the reasons"),
         }
     }

@@ -38,7 +38,7 @@ pub enum HealthError {
 pub fn run(node: &WhichNode) -> Result<(), HealthError> {
     let address = match where_it_says(node) {
         Ok(addresses) => *addresses.first().ok_or(HealthError::Silent)?,
-        // A node that waits for others has no socket yet, but it has its address.
+        // A node whose socket is missing or hangs may still answer at its address.
         Err(cause) => where_its_settings_say(node).ok_or(HealthError::Nowhere(cause))?,
     };
     let mut refused = None;
@@ -64,6 +64,7 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
     });
     match hears.recv_timeout(ASK_MAX) {
         Ok(Ok(Answer::Status(status))) => Ok(status.addresses.http),
+        Ok(Err(AskError::Starting(starting))) => Ok(starting.http),
         Ok(Ok(_)) => Err(AskError::strange()),
         Ok(Err(cause)) => Err(cause),
         Err(_) => Err(AskError::Refused(format!("the node did not report its addresses within {} s", ASK_MAX.as_secs()))),

@@ -2,10 +2,12 @@
 
 mod error;
 mod parts;
+pub(crate) mod restart;
 mod signals;
 
 use std::fmt::Display;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
@@ -26,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::admin::{self, listener::SocketFile};
+use crate::admin::{self, listener::SocketFile, starting::Early};
 use crate::health::Health;
 use crate::{api, drain, http, notify, open_files};
 use parts::Parts;
@@ -87,11 +89,11 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
         }
     };
     tokio::pin!(wanted);
-    let health = Arc::new(Health::default());
+    let (health, dir) = (Arc::new(Health::default()), settings.dir.clone());
     tokio::spawn(notify::follow(health.stage()));
     let running = tokio::select! {
         started = Running::start_seen(settings, health) => match started {
-            Err(StartError::Cluster(error)) if says_removed(&error.to_string()) => return over(&error),
+            Err(StartError::Cluster(error)) if says_removed(&error.to_string()) => return over(&error, &dir),
             started => started?,
         },
         // A node that still waits for its peers must react to a shutdown signal, too.
@@ -103,16 +105,35 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     tokio::select! {
         () = &mut wanted => notify::stopping(),
         reason = running.node.cluster.failed() => {
-            return if says_removed(&reason) { over(&reason) } else { Err(StartError::Failed(reason)) };
+            return if says_removed(&reason) { over(&reason, &dir) } else { Err(StartError::Failed(reason)) };
         }
+        () = running.node.restart.clone().cancelled_owned() => return stop_and_restart(running, wanted).await,
     }
     running.stop().await;
     Ok(())
 }
 
+/// If a shutdown is `wanted` meanwhile, the node stays stopped.
+async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) -> Result<(), StartError> {
+    info!(name: "node_restarts", "this node is being undrained; restarting");
+    running.stop().await;
+    tokio::select! {
+        biased;
+        () = wanted => notify::stopping(),
+        () = std::future::ready(()) => return Err(StartError::Restart(restart::exec())),
+    }
+    Ok(())
+}
+
 /// A removed node exits successfully. After an error, a service manager would restart it.
-fn over(reason: &dyn Display) -> Result<(), StartError> {
+fn over(reason: &dyn Display, dir: &Path) -> Result<(), StartError> {
     warn!("{reason}");
+    if let Err(cause) = admin::identity::mark_removed(dir) {
+        warn!(
+            "cannot record the removal in {}: {cause}; confirm it with `conclave cluster status` on another node",
+            dir.display()
+        );
+    }
     Ok(())
 }
 
@@ -145,15 +166,25 @@ impl Running {
         let given_up = ended.clone().drop_guard();
         let metrics = Arc::new(Metrics::new());
         metrics.register_directory(dir.clone());
-        let answers = Arc::new(health.answers(metrics.clone()));
+        let answers = Arc::new(health.answers(metrics.clone(), settings.clone()));
         for (listener, address) in listeners.http.into_iter().zip(&addresses.http) {
             info!("metrics and health on http://{address}");
             tokio::spawn(http::serve(listener, answers.clone(), ended.clone()));
         }
-        let parts = parts::start(&settings, &addresses, metrics, &health).await.map_err(StartError::Cluster)?;
-        let addresses = Addresses { peer: Some(parts.cluster.peer_address()), ..addresses };
         let socket = admin::socket(&dir);
-        let admin = admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?;
+        let bound = admin::starting::bind(&socket).await;
+        let early =
+            Early { settings: settings.clone(), health: health.clone(), http: addresses.http.clone(), ended: ended.clone() };
+        let parts = tokio::select! {
+            parts = parts::start(&settings, &addresses, metrics, &health) => parts.map_err(StartError::Cluster)?,
+            never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},
+        };
+        let addresses = Addresses { peer: Some(parts.cluster.peer_address()), ..addresses };
+        let (admin, socket) = match bound.filter(|(_, file)| file.is_in_place()) {
+            Some(bound) => bound,
+            // This process has locked the directory now, so no other node can be serving there.
+            None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
+        };
         let Parts { cluster, accounts, sessions, hub, replicas, archives, metrics } = parts;
         let streams_ended = OnceCell::new();
         let certificate = tls.clone();
@@ -172,11 +203,12 @@ impl Running {
             addresses,
             shutdown,
             ended,
+            restart: CancellationToken::new(),
             connections,
             streams_ended,
             linger_seconds: AtomicU32::new(0),
         };
-        let running = Running { node: Arc::new(node), _socket: SocketFile(socket) };
+        let running = Running { node: Arc::new(node), _socket: socket };
         tokio::spawn(admin::listener::serve(admin, running.node.clone()));
         for listener in listen(&running.node.settings, "api", &running.node.settings.api).await? {
             api::start(listener, &running.node, tls.as_ref());

@@ -9,6 +9,7 @@ use super::cluster::{ClusterStatus, Upgraded};
 use super::events;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomLine, RoomShown, UserRoomLine};
 use super::sessions::SessionLine;
+use super::starting::Starting;
 use super::tokens::TokenLine;
 
 /// An answer of the node.
@@ -17,6 +18,8 @@ use super::tokens::TokenLine;
 pub enum Answer {
     /// To [`Ask::Status`].
     Status(Status),
+    /// To [`Ask::Status`] and [`Ask::ClusterStatus`], from a node that is not registered yet.
+    Starting(Starting),
     /// The request was carried out for this account.
     Done {
         /// The bare JID.
@@ -49,6 +52,11 @@ pub enum Answer {
         waits: Vec<String>,
         /// Whether the node has no clients any more.
         is_done: bool,
+    },
+    /// To [`Ask::Undrain`].
+    Undrains {
+        /// The incarnation that ends with the node's restart. Null: the node is not drained.
+        ending: Option<u32>,
     },
     /// To [`Ask::Events`].
     Events {

@@ -46,6 +46,14 @@ pub enum Ask {
         /// The number of the node.
         node: u32,
     },
+    /// Makes a drained node take clients and homes again.
+    Undrain {
+        /// The number of the node.
+        node: u32,
+        /// Also if groups have no quorum while the node restarts.
+        #[serde(default)]
+        force: bool,
+    },
     /// Says whether a node can be stopped without harm.
     CanStop {
         /// The number of the node.

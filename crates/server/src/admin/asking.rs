@@ -6,8 +6,10 @@ use std::io;
 use conclave_node::settings::SettingsError;
 
 use super::client::{Client, ClientError};
+use super::starting::Starting;
 use super::{Answer, Ask};
 use crate::args::WhichNode;
+use crate::terminal;
 
 /// Why a request was not carried out.
 #[derive(Debug)]
@@ -16,6 +18,8 @@ pub enum AskError {
     Settings(SettingsError),
     /// The node cannot be asked.
     Client(ClientError),
+    /// The node runs, but is not registered yet.
+    Starting(Box<Starting>),
     /// The node refuses the request.
     Refused(String),
     /// The result cannot be written to the output.
@@ -32,6 +36,7 @@ impl Client {
     pub fn obtain(&mut self, ask: &Ask) -> Result<Answer, AskError> {
         match self.ask(ask).map_err(AskError::Client)? {
             Answer::Refused { text, .. } => Err(AskError::Refused(text)),
+            Answer::Starting(starting) => Err(AskError::Starting(Box::new(starting))),
             answer => Ok(answer),
         }
     }
@@ -49,6 +54,7 @@ impl fmt::Display for AskError {
         match self {
             AskError::Settings(cause) => cause.fmt(f),
             AskError::Client(cause) => cause.fmt(f),
+            AskError::Starting(starting) => f.write_str(&terminal::escaped(&starting.to_string())),
             AskError::Refused(text) => f.write_str(text),
             AskError::Output(cause) => write!(f, "the request succeeded, but its result cannot be written: {cause}"),
         }

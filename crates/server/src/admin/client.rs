@@ -6,7 +6,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{ANSWER_BYTES_MAX, Answer, Ask, socket};
+use super::{ANSWER_BYTES_MAX, Answer, Ask, identity, socket};
+use crate::terminal;
 
 /// The timeout for one response. The node may be deriving password keys for several administrators at once.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
@@ -18,11 +19,13 @@ pub struct Client {
     path: PathBuf,
 }
 
-/// Why there is no answer. Each error names the socket.
+/// Why there is no answer. Each error names the socket or its directory.
 #[derive(Debug)]
 pub enum ClientError {
     /// No node runs with this directory.
     NoNode(PathBuf),
+    /// The node of this directory has exited, because it was removed from its cluster.
+    Removed(PathBuf),
     /// The socket belongs to another user.
     Forbidden(PathBuf),
     /// The socket cannot be used.
@@ -45,17 +48,24 @@ impl Client {
         match connected {
             Ok(stream) => Ok(Client { stream, path }),
             Err(cause) => Err(match cause.kind() {
-                io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => ClientError::NoNode(path),
+                io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => match identity::removed(directory) {
+                    Some(_) => ClientError::Removed(directory.to_owned()),
+                    None => ClientError::NoNode(path),
+                },
                 io::ErrorKind::PermissionDenied => ClientError::Forbidden(path),
                 _ => ClientError::Unreachable(path, cause),
             }),
         }
     }
 
-    /// Asks, and waits for the answer.
+    /// Asks, and waits for the answer. The text of a refusal may quote a user, and is returned escaped.
     pub fn ask(&mut self, ask: &Ask) -> Result<Answer, ClientError> {
         let line = self.exchange(ask).map_err(|cause| ClientError::NoAnswer(self.path.clone(), cause))?;
-        serde_json::from_str(&line).map_err(|cause| ClientError::Strange(self.path.clone(), cause.to_string()))
+        match serde_json::from_str(&line) {
+            Ok(Answer::Refused { reason, text }) => Ok(Answer::Refused { reason, text: terminal::escaped(&text) }),
+            Ok(answer) => Ok(answer),
+            Err(cause) => Err(ClientError::Strange(self.path.clone(), cause.to_string())),
+        }
     }
 
     /// The raw connection, for a response that is followed by more data.
@@ -81,6 +91,11 @@ impl fmt::Display for ClientError {
                 "no node is running here: nothing is listening on {}. Start one with `conclave serve`, or pass the data \
                  directory of a running node with --dir",
                 path.display()
+            ),
+            ClientError::Removed(dir) => write!(
+                f,
+                "no node is running here: the node of {} was removed from its cluster; run this command on another node",
+                dir.display()
             ),
             ClientError::Forbidden(path) => {
                 write!(f, "permission denied on {}; run this command as the user that the node runs as", path.display())

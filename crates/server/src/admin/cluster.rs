@@ -79,7 +79,7 @@ pub struct ClusterStatus {
 pub enum Health {
     /// Nothing is missing.
     Healthy,
-    /// Everything is served, but the cluster would survive fewer failures than it should.
+    /// Everything is served, but the cluster would survive fewer failures than it should, or a node has raised an alarm.
     Degraded,
     /// Some rooms or accounts are not served.
     Unavailable,
@@ -172,6 +172,26 @@ impl NodeLine {
             http: None,
             figures: None,
         }
+    }
+}
+
+#[cfg(test)]
+impl ClusterStatus {
+    /// Nodes from 1 on, which all vote in meta and in one shard. The first node leads both.
+    pub(crate) fn for_tests(stands: &[NodeStands]) -> ClusterStatus {
+        let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, *stands)).collect();
+        let group = |shard| GroupLine {
+            shard,
+            leader: Some(1),
+            preferred: None,
+            voters: nodes.iter().map(|line| line.node).collect(),
+            learners: Vec::new(),
+            committed: Some(9),
+            applied: Some(9),
+            behind: Vec::new(),
+        };
+        let groups = vec![group(None), group(Some(0))];
+        ClusterStatus::new("c".to_owned(), 1, 1, nodes, groups)
     }
 }
 

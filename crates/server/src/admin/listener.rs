@@ -1,8 +1,9 @@
 //! The node's end of the administration socket.
 
+use std::convert::Infallible;
 use std::fs::Permissions;
 use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,21 +22,22 @@ use super::addresses::Domains;
 use super::cluster::{Later, Membership};
 use super::{
     ANSWER_BYTES_MAX, Answer, Ask, LIST_MAX, Reason, Status, backup, events, line, record, room_requests, sessions, settings,
-    stopping, tokens, upkeep,
+    stopping, tokens, undraining, upkeep,
 };
+use crate::terminal;
 
 /// How many administrators are served at one time; others wait. Deriving the keys of a password costs milliseconds of computing.
 const CONNECTIONS_MAX: usize = 8;
 
 /// The timeout for an admin client that neither sends nor reads.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
-/// Creates the socket, which only this user can open. A stale socket is replaced: the caller holds the node's database, so no
-/// other node can be listening.
-pub fn bind(path: &Path) -> io::Result<UnixListener> {
+/// Creates the socket, which only this user can open. A stale socket is replaced: the caller has made sure that no other node
+/// is listening.
+pub fn bind(path: &Path) -> io::Result<(UnixListener, SocketFile)> {
     match std::fs::remove_file(path) {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => return Err(cause),
         _ => {}
@@ -44,36 +46,54 @@ pub fn bind(path: &Path) -> io::Result<UnixListener> {
     socket.bind(path)?;
     // No program can connect before `listen`, so none can use the permissions that the file had at first.
     std::fs::set_permissions(path, Permissions::from_mode(0o600))?;
-    socket.listen(CONNECTIONS_MAX as u32)
+    let file = SocketFile { path: path.to_owned(), inode: std::fs::metadata(path)?.ino() };
+    Ok((socket.listen(CONNECTIONS_MAX as u32)?, file))
 }
 
 /// The socket's file. It is removed when this is dropped.
-pub struct SocketFile(pub PathBuf);
+pub struct SocketFile {
+    path: PathBuf,
+    inode: u64,
+}
+
+impl SocketFile {
+    /// Whether the file is still this socket. Another process that starts with the same directory may have replaced it.
+    pub fn is_in_place(&self) -> bool {
+        std::fs::metadata(&self.path).is_ok_and(|file| file.ino() == self.inode)
+    }
+}
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        // If this fails, the next start replaces the file.
-        let _ = std::fs::remove_file(&self.0);
+        if self.is_in_place() {
+            // If this fails, the next start replaces the file.
+            let _ = std::fs::remove_file(&self.path);
+        }
     }
 }
 
 /// Serves admin requests until the node shuts down.
 pub async fn serve(listener: UnixListener, node: Arc<Node>) {
+    let serving = accept(&listener, |stream| {
+        let node = node.clone();
+        async move { converse(stream, &node).await }
+    });
+    node.ended.run_until_cancelled(serving).await;
+}
+
+/// Gives each connection a task.
+pub(super) async fn accept<F>(listener: &UnixListener, converse: impl Fn(UnixStream) -> F) -> Infallible
+where
+    F: Future<Output = io::Result<()>> + Send + 'static,
+{
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
-        let accept = async {
-            let place = places.clone().acquire_owned().await;
-            (listener.accept().await, place)
-        };
-        let (accepted, place) = tokio::select! {
-            () = node.ended.cancelled() => return,
-            accepted = accept => accepted,
-        };
-        match accepted {
+        let place = places.clone().acquire_owned().await;
+        match listener.accept().await {
             Ok((stream, _)) => {
-                let node = node.clone();
+                let conversation = converse(stream);
                 tokio::spawn(async move {
-                    if let Err(cause) = converse(stream, &node).await {
+                    if let Err(cause) = conversation.await {
                         debug!("admin connection failed: {cause}");
                     }
                     drop(place);
@@ -106,7 +126,7 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
                 let change = record::of(&ask);
                 let answer = answer(ask, node).await;
                 if let Some(change) = change {
-                    info!("admin request: {change}: {}", record::outcome(&answer));
+                    info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(record::outcome(&answer)));
                 }
                 answer
             }
@@ -142,6 +162,7 @@ pub(crate) async fn answer(ask: Ask, node: &Node) -> Answer {
             cluster(ask, node).await
         }
         Ask::CanStop { .. } | Ask::DrainWhenSafe { .. } | Ask::Linger { .. } => stopping::answer(ask, node).await,
+        Ask::Undrain { node: number, force } => undraining::answer(number, force, node).await,
         Ask::Events => events::answer(node).await,
         Ask::Log { .. } | Ask::Reload | Ask::Backup => upkeep::answer(ask, node).await,
         Ask::Settings | Ask::Set { .. } => settings::answer(ask, node).await,
@@ -224,6 +245,6 @@ fn refused(error: &AccountError) -> Answer {
     Answer::Refused { reason, text: error.to_string() }
 }
 
-fn malformed(cause: &dyn std::fmt::Display) -> Answer {
+pub(super) fn malformed(cause: &dyn std::fmt::Display) -> Answer {
     Answer::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }
 }

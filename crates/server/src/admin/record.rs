@@ -7,6 +7,7 @@ pub(super) fn of(ask: &Ask) -> Option<String> {
     Some(match ask {
         Ask::Invite { peer } => format!("invite a node at {peer}"),
         Ask::Drain { node } => format!("drain node {node}"),
+        Ask::Undrain { node, .. } => format!("undrain node {node}"),
         Ask::Remove { node } => format!("remove node {node}"),
         Ask::Upgrade => "raise the feature level".to_owned(),
         Ask::Set { key, value } => format!("set {key} to {value:?}"),

@@ -11,9 +11,10 @@ use conclave_node::about::{EVENTS_MAX, Event};
 use conclave_raft::{Group, GroupId, Leader, Node, NodeId};
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use super::cluster::{Behind, GroupLine, NodeFigures};
+use super::undraining;
 
 pub use super::of_node::overview;
 
@@ -28,6 +29,9 @@ pub use wire::standing_server::StandingServer;
 
 /// How long a node may take to answer. A frozen node never does.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
+
+/// How long a node may take to accept an undrain. It reads its settings file first.
+const UNDRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// Answers for its groups as soon as the node is open, and for the node itself a little later.
 #[derive(Clone, Default)]
@@ -75,6 +79,12 @@ impl wire::standing_server::Standing for StandingService {
         let most = usize::try_from(request.into_inner().most).unwrap_or(EVENTS_MAX);
         Ok(Response::new(wire::EventsReply { events: node.about.newest(most).into_iter().map(wire::Event::from).collect() }))
     }
+
+    async fn undrain(&self, request: Request<wire::UndrainRequest>) -> Result<Response<wire::UndrainReply>, Status> {
+        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        undraining::obey(&node, request.into_inner().incarnation).map_err(Status::failed_precondition)?;
+        Ok(Response::new(wire::UndrainReply {}))
+    }
 }
 
 /// What the nodes have said.
@@ -106,6 +116,19 @@ pub async fn answers(raft: &Node, node: u32, within: Duration) -> bool {
 async fn ask(raft: &Node, node: NodeId, within: Duration) -> Option<wire::GroupsReply> {
     let mut client = StandingClient::new(raft.channel(node)?);
     Some(timeout(within, client.groups(wire::GroupsRequest {})).await.ok()?.ok()?.into_inner())
+}
+
+/// Tells another node to end its drain.
+pub(super) async fn undrain(raft: &Node, node: u32, incarnation: u32) -> Result<(), String> {
+    let silent =
+        |why: &str| format!("node {node} has not confirmed the request ({why}); check `conclave cluster status`, and retry");
+    let mut client = StandingClient::new(raft.channel(NodeId(node.into())).ok_or_else(|| silent("it is not a known peer"))?);
+    let reply = timeout(UNDRAIN_MAX, client.undrain(wire::UndrainRequest { incarnation })).await;
+    reply.map_err(|_| silent("timed out"))?.map(drop).map_err(|status| match status.code() {
+        Code::Unimplemented => format!("node {node} runs an older version, which cannot undrain; restart it instead"),
+        Code::FailedPrecondition => status.message().to_owned(),
+        _ => silent(status.message()),
+    })
 }
 
 /// Asks all other nodes for their newest events, at most so many of each. Returns the events, and the nodes that do not tell any.

@@ -69,7 +69,7 @@ impl ClusterStatus {
 
     /// Why a node should wait before it is drained. Two replicas always need each other for a quorum, so the best moment is when
     /// the other one has caught up.
-    fn worth_waiting_for(&self, node: u32) -> Vec<String> {
+    pub(super) fn worth_waiting_for(&self, node: u32) -> Vec<String> {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters || voters <= 2 && left + 1 == voters)
     }
 
@@ -107,11 +107,11 @@ impl ClusterStatus {
         reasons
     }
 
-    /// Whether there is nothing to wait for: the cluster is healthy, or is degraded only because it has two nodes.
+    /// Whether there is nothing to wait for: the cluster has no fault, or only that of having two nodes.
     pub fn is_settled(&self) -> bool {
         let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
         let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);
-        self.health == Health::Healthy || self.health == Health::Degraded && two_serve && self.reasons.len() == 1
+        self.health != Health::Unavailable && self.faults().len() <= usize::from(two_serve)
     }
 
     /// How many serving, up-to-date voters a group would have without `node`.

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use conclave_node::settings::Settings;
 use conclave_node::{Node, logging};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 use tracing::info;
 
 use super::listener::unavailable;
@@ -16,7 +18,7 @@ const LOOK_MAX: Duration = Duration::from_secs(10);
 pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
     match ask {
         Ask::Reload => reload(node).await,
-        Ask::Log { level, seconds } => log(level, seconds, node),
+        Ask::Log { level, seconds } => log(level, seconds, &node.settings, &node.ended),
         _ => unavailable("not a log or reload request".to_owned()),
     }
 }
@@ -38,15 +40,15 @@ async fn reload(node: &Node) -> Answer {
     }
 }
 
-fn log(level: String, seconds: Option<u64>, node: &Node) -> Answer {
+pub(super) fn log(level: String, seconds: Option<u64>, settings: &Settings, ended: &CancellationToken) -> Answer {
     let change = match logging::change(&level) {
         Ok(change) => change,
         Err(text) => return Answer::Refused { reason: Reason::Invalid, text },
     };
-    let usual = node.settings.log.clone();
+    let usual = settings.log.clone();
     let text = match seconds {
         Some(seconds) => {
-            let (ended, settled) = (node.ended.clone(), usual.clone());
+            let (ended, settled) = (ended.clone(), usual.clone());
             tokio::spawn(ended.run_until_cancelled_owned(async move {
                 sleep(Duration::from_secs(seconds)).await;
                 if logging::change_back(change, &settled) {

@@ -33,12 +33,23 @@ pub enum ClusterCommand {
     Status(AsJson),
     /// Move leadership and clients off a node before it is stopped, upgraded or removed
     Drain(ClusterDrain),
+    /// End a drain: the node restarts itself, and takes clients and leadership again
+    Undrain {
+        /// The node number
+        node: u32,
+        /// Also if some shards have no quorum until the node is back
+        #[arg(long)]
+        force: bool,
+        /// The timeout for the node to come back, in seconds
+        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+        timeout: u64,
+    },
     /// Check whether a node can be stopped safely now. Exits with 0 if it can, otherwise with 1 and the reasons
     CanStop {
         /// The node number [default: the local node]
         node: Option<u32>,
     },
-    /// Wait until the cluster is healthy and the given node has caught up
+    /// Wait until the cluster is healthy and the given node has caught up. Alarms do not count
     Wait {
         /// The node number
         node: Option<u32>,
@@ -102,7 +113,8 @@ pub struct ClusterDrain {
     /// Fail /readyz first, so that load balancers react, and disconnect clients this many seconds later. Local node only
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=600))]
     pub linger: u32,
-    /// Wait until the node has no clients left
+    /// Wait until the node has no clients left. Exits with 1 if stopping it is not safe then; with --when-safe, waits until it
+    /// is
     #[arg(long)]
     pub wait: bool,
 }
@@ -141,7 +153,7 @@ pub struct ClusterJoin {
     /// The token that `cluster invite` printed
     #[arg(required_unless_present = "token_file", conflicts_with = "token_file")]
     pub token: Option<String>,
-    /// Read the token from the first line of this file; on the command line, other local users can see it
+    /// Read the token from the first line of this file (- for standard input); on the command line, other local users can see it
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
 }

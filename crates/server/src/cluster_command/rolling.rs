@@ -1,9 +1,11 @@
 //! `conclave cluster roll`: restarts or upgrades all nodes, one after the other.
 
 use std::io::Write;
+use std::net::Ipv6Addr;
 use std::process::Command;
 
-use super::stopping::{await_drained, drain_when_safe, status, until};
+use super::stopping::{after_drain, await_drained, drain_when_safe, status};
+use super::waiting::until;
 use super::{ClusterError, say};
 use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use crate::args::{ClusterRoll, WhichNode};
@@ -15,6 +17,8 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     for node in left.extract_if(.., |node| runs_it(node)) {
         say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
+    // A bad address fails the roll before any node is drained.
+    left.iter().try_for_each(|node| filled_in(&asked.run, node).map(drop))?;
     while let Some(node) = left.first() {
         if let Err(error) = restart(node, asked, which, out) {
             let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
@@ -44,19 +48,24 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     let number = node.node;
     let command = filled_in(&asked.run, node)?;
     // A node that was drained or stopped by an earlier attempt is no reason to wait.
-    let others_serve =
-        |status: &ClusterStatus| status.nodes.iter().all(|line| line.node == number || line.stands != NodeStands::Down);
+    let others_serve = |status: &ClusterStatus| {
+        let down = status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down);
+        down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
+    };
     if node.stands == NodeStands::Serving {
-        until(asked.timeout, which, out, |status| if others_serve(status) { Ok(()) } else { Err("a node is down".to_owned()) })?;
+        until(asked.timeout, which, out, others_serve)?;
         drain_when_safe(number, Some(asked.timeout), which, out)?;
         await_drained(number, which)?;
+        // Harm that no waiting avoids, as with two nodes, does not stop a roll.
+        after_drain(number, true, asked.timeout, which, out)?;
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;
     let ended = Command::new("/bin/sh").arg("-c").arg(&command).status();
     let ended = ended.map_err(|cause| ClusterError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
     if !ended.success() {
         return Err(ClusterError::NotNow(format!(
-            "the command for node {number} failed ({ended}); the node accepts no clients until it is restarted"
+            "the command for node {number} failed ({ended}); the node accepts no clients until a restart or `conclave cluster \
+             undrain {number}`"
         )));
     }
     let is_back = |status: &ClusterStatus| {
@@ -77,16 +86,24 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
 
 /// Fills in the node's number and address. Both go through a shell, and the address comes from the settings of another machine.
 fn filled_in(command: &str, node: &NodeLine) -> Result<String, ClusterError> {
-    let host = node.peer.rsplit_once(':').map_or(node.peer.as_str(), |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    if !host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter)) {
-        return Err(ClusterError::NotNow(format!(
-            "the peer address of node {} is not a valid HOST:PORT: {:?}",
+    let command = command.replace("{node}", &node.node.to_string());
+    match plain_host(&node.peer) {
+        Some(host) => Ok(command.replace("{host}", host).replace("{address}", &node.peer)),
+        None if !command.contains("{host}") && !command.contains("{address}") => Ok(command),
+        None => Err(ClusterError::NotNow(format!(
+            "the peer address of node {} is not a valid HOST:PORT: {:?}; correct its `peer_advertise`, and restart it by hand",
             node.node, node.peer
-        )));
+        ))),
     }
-    let command = command.replace("{node}", &node.node.to_string()).replace("{host}", host);
-    Ok(command.replace("{address}", &node.peer))
+}
+
+/// The host of an address in which a shell finds no code, and a program no option.
+fn plain_host(address: &str) -> Option<&str> {
+    let (host, port) = address.rsplit_once(':')?;
+    let is_name = host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter));
+    let name = Some(host).filter(|host| is_name && !host.is_empty() && !host.starts_with('-'));
+    let ip = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).filter(|ip| ip.parse::<Ipv6Addr>().is_ok());
+    name.or(ip).filter(|_| port.parse::<u16>().is_ok())
 }
 
 #[cfg(test)]
@@ -120,6 +137,10 @@ mod tests {
             |peer: &str| filled_in("ssh {host} restart {node} # {address}", &node(peer)).map_err(|error| error.to_string());
         assert_eq!(filled("db2.example.org:7400").unwrap(), "ssh db2.example.org restart 2 # db2.example.org:7400");
         assert_eq!(filled("[::1]:7400").unwrap(), "ssh ::1 restart 2 # [::1]:7400");
-        assert!(filled("$(reboot):1").unwrap_err().contains("not a valid HOST:PORT"));
+        for peer in ["$(reboot):1", "-v:1", "[-v]:1", "db2:1;true", "db2:$(true)", "db2:1\n", "[a-z]:1", "[[::1]]:1", ":1", "-v"]
+        {
+            assert!(filled(peer).unwrap_err().contains("not a valid HOST:PORT"), "{peer}");
+        }
+        assert_eq!(filled_in("restart {node}", &node("-v:1")).unwrap(), "restart 2");
     }
 }

@@ -1,17 +1,19 @@
-//! `conclave cluster can-stop`, `drain` and `wait`.
+//! `conclave cluster can-stop`, `drain` and `undrain`.
 
 use std::io::Write;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use super::waiting::{Pending, look, poll};
 use super::{ClusterError, say};
 use crate::admin::asking::{AskError, connect};
-use crate::admin::cluster::ClusterStatus;
+use crate::admin::cluster::{ClusterStatus, NodeLine};
+use crate::admin::drained::AfterDrain;
 use crate::admin::{Answer, Ask};
 use crate::args::{ClusterDrain, WhichNode};
 
 /// The pause before the node is asked again.
-const AGAIN: Duration = Duration::from_secs(1);
+pub(super) const AGAIN: Duration = Duration::from_secs(1);
 
 pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
     let number = number.map_or_else(|| asked_node(which), Ok)?;
@@ -49,11 +51,10 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         return say(out, &said);
     }
     await_drained(number, which)?;
-    match ask(which, &Ask::CanStop { node: number }) {
-        Ok(Answer::CanStop { reasons }) if !reasons.is_empty() => {
-            say(out, &format!("node {number} is drained, but stopping it is not safe: {}", reasons.join("; ")))
-        }
-        _ => say(out, &format!("node {number} is drained; it can be stopped")),
+    match after_drain(number, asked.when_safe, u64::MAX, which, out)? {
+        AfterDrain::Safe => say(out, &format!("node {number} is drained; it can be stopped")),
+        AfterDrain::NobodyServes => say(out, &format!("no other node serves clients, so node {number} can be stopped")),
+        AfterDrain::Wait(reasons) | AfterDrain::Harm(reasons) => Err(ClusterError::NotNow(not_safe(number, &reasons))),
     }
 }
 
@@ -95,68 +96,41 @@ pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), Cluste
     }
 }
 
-/// Waits until a node that is being removed is gone, and the cluster is healthy without it.
-pub(super) fn await_removed(number: u32, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
-    let is_there = |status: &ClusterStatus| status.nodes.iter().any(|line| line.node == number);
-    until(
-        seconds,
-        which,
-        out,
-        |status| {
-            if is_there(status) { Err(format!("node {number} still has replicas")) } else { Ok(()) }
-        },
-    )?;
-    say(out, &format!("node {number} is removed; its directory can be deleted"))
-}
-
-/// Waits until the cluster is healthy, and the node, if one is named, has caught up.
-pub(super) fn wait(number: Option<u32>, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
-    if let Some(number) =
-        number.filter(|number| !status(which).is_ok_and(|status| status.nodes.iter().any(|line| line.node == *number)))
-    {
-        return Err(ClusterError::NotNow(format!("there is no node {number}")));
-    }
-    let is_ready = |status: &ClusterStatus| number.is_none_or(|number| status.has_caught_up(number));
-    until(seconds, which, out, |status| if is_ready(status) { Ok(()) } else { Err(not_caught_up(status, number)) })?;
-    say(out, &number.map_or("healthy".to_owned(), |number| format!("healthy; node {number} has caught up")))
-}
-
-fn not_caught_up(status: &ClusterStatus, number: Option<u32>) -> String {
-    let number = number.unwrap_or_default();
-    match status.lag_of(number) {
-        _ if !status.nodes.iter().any(|line| line.node == number) => format!("there is no node {number}"),
-        0 => format!("node {number} is not serving yet"),
-        1 => format!("node {number} is 1 entry behind"),
-        lag => format!("node {number} is {lag} entries behind"),
-    }
-}
-
-/// Polls until the cluster is healthy and `is_so` succeeds. The local node may restart meanwhile.
-pub(super) fn until(
+/// Says whether a drained node can be stopped. With `when_safe` it waits while that may improve, because a preStop hook that
+/// returns lets Kubernetes stop the node, whatever its exit status.
+pub(super) fn after_drain(
+    number: u32,
+    when_safe: bool,
     seconds: u64,
     which: &WhichNode,
     out: &mut impl Write,
-    is_so: impl Fn(&ClusterStatus) -> Result<(), String>,
-) -> Result<ClusterStatus, ClusterError> {
-    let (began, mut said) = (Instant::now(), String::new());
-    loop {
-        let why = match status(which) {
-            Ok(status) => match is_so(&status) {
-                Ok(()) if status.is_settled() => return Ok(status),
-                Ok(()) => status.reasons.join("; "),
-                Err(why) => [why].into_iter().chain(status.reasons).collect::<Vec<_>>().join("; "),
-            },
-            Err(error) => error.to_string(),
-        };
-        if began.elapsed() >= Duration::from_secs(seconds) {
-            return Err(ClusterError::NotNow(format!("timed out after {seconds} s: {why}")));
-        }
-        if why != said {
-            say(out, &format!("waiting: {why}"))?;
-            said = why;
-        }
-        sleep(AGAIN);
-    }
+) -> Result<AfterDrain, ClusterError> {
+    poll(seconds, out, || match status(which).map(|status| (status.after_drain(number, when_safe), status)) {
+        Ok((AfterDrain::Wait(reasons), status)) => Err(Pending::new(not_safe(number, &reasons), &status)),
+        other => Ok(other.map(|(verdict, _)| verdict)),
+    })?
+}
+
+fn not_safe(number: u32, reasons: &[String]) -> String {
+    format!("node {number} is drained, but stopping it is not safe: {}", reasons.join("; "))
+}
+
+pub(super) fn undrain(
+    number: u32,
+    force: bool,
+    seconds: u64,
+    which: &WhichNode,
+    out: &mut impl Write,
+) -> Result<(), ClusterError> {
+    let Answer::Undrains { ending } = ask(which, &Ask::Undrain { node: number, force })? else { return Err(strange()) };
+    let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
+    // A node reports its figures once it has started all its parts.
+    let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
+    poll(seconds, out, || match look(which)? {
+        status if status.nodes.iter().any(is_back) => Ok(()),
+        status => Err(Pending::new(format!("node {number} is restarting"), &status)),
+    })?;
+    say(out, &format!("node {number} serves again"))
 }
 
 pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, ClusterError> {

@@ -4,20 +4,21 @@ use std::fmt::Write as _;
 
 use super::figures;
 use crate::admin::cluster::{ClusterStatus, GroupLine, Health, NodeLine, NodeStands, ranges, utc};
+use crate::terminal::{self, escaped};
 
 /// The columns of a terminal that is as wide as most.
 const WIDTH: usize = 120;
 
 /// The whole text. With three nodes, every line fits a terminal of 120 columns.
 pub fn of(status: &ClusterStatus) -> String {
-    let mut text = format!("{}\n", health(status.health));
+    let mut text = format!("{}\n", health(status));
     let mut line = |words: &str| {
         // Writing to a string does not fail.
         let _ = writeln!(text, "{words}");
     };
     status.reasons.iter().for_each(|reason| line(&wrapped(reason)));
     let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
-    line(&format!("cluster {}, {shards} shards, feature level {}", status.cluster, status.feature_level));
+    line(&format!("cluster {}, {shards} shards, feature level {}", escaped(&status.cluster), status.feature_level));
     line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
     if status.nodes.len() > 1 {
         line(&stopping(status));
@@ -38,15 +39,15 @@ pub fn of(status: &ClusterStatus) -> String {
     text += &aligned(["SHARDS", "LEADER", "REPLICAS", "BEHIND"], group_rows(status));
     if !status.failovers.is_empty() {
         text += "\nrecent failovers (`conclave cluster events` shows more):\n";
-        text.extend(status.failovers.iter().map(|event| format!("  {}  {}\n", utc(event.time_ms), event.text)));
+        text.extend(status.failovers.iter().map(|event| terminal::line(&format!("  {}  {}", utc(event.time_ms), event.text))));
     }
     text
 }
 
 /// A sentence below a headline, in lines that fit the terminal.
-fn wrapped(sentence: &str) -> String {
+pub(super) fn wrapped(sentence: &str) -> String {
     let (mut text, mut width) = (" ".to_owned(), 1);
-    for word in sentence.split(' ') {
+    for word in escaped(sentence).split(' ') {
         let length = word.chars().count() + 1;
         if width + length > WIDTH {
             text.push_str("\n   ");
@@ -59,9 +60,10 @@ fn wrapped(sentence: &str) -> String {
     text
 }
 
-fn health(health: Health) -> &'static str {
-    match health {
+fn health(status: &ClusterStatus) -> &'static str {
+    match status.health {
         Health::Healthy => "healthy",
+        Health::Degraded if !status.alarms().is_empty() => "degraded: an alarm needs attention",
         Health::Degraded => "degraded: everything works, but one more failure may interrupt it",
         Health::Unavailable => "unavailable: some rooms or accounts are not served",
     }
@@ -151,8 +153,9 @@ fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     if all.is_empty() { "none".to_owned() } else { all.join(", ") }
 }
 
-fn aligned<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    let rows: Vec<[String; N]> = std::iter::once(head.map(str::to_owned)).chain(rows).collect();
+pub(super) fn aligned<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows: Vec<[String; N]> =
+        std::iter::once(head.map(str::to_owned)).chain(rows.map(|row| row.map(|cell| escaped(&cell)))).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let widths: [usize; N] = std::array::from_fn(width);
     let line = |row: &[String; N]| {

@@ -1,3 +1,6 @@
+mod waiting;
+
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use clap::Parser;

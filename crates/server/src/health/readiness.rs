@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use conclave_node::Node;
 use conclave_node::metrics::Metrics;
+use conclave_node::settings::Settings;
 use conclave_raft::Leader;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -59,6 +60,15 @@ impl Health {
         self.stage.send_replace(Stage::Waits(why));
     }
 
+    /// What the node waits for before it takes clients.
+    pub fn waits_for(&self) -> Option<String> {
+        match &*self.stage.borrow() {
+            Stage::Opens => Some("for its data files to open".to_owned()),
+            Stage::Waits(why) => Some(why.clone()),
+            Stage::Serves => None,
+        }
+    }
+
     /// Notes that the node takes clients from now on.
     pub fn serves(&self, node: &Arc<Node>) {
         // It is set only here, and once.
@@ -83,11 +93,11 @@ impl Health {
     }
 
     /// The answers for the HTTP listener.
-    pub fn answers(self: &Arc<Self>, metrics: Arc<Metrics>) -> Answers {
+    pub fn answers(self: &Arc<Self>, metrics: Arc<Metrics>, settings: Arc<Settings>) -> Answers {
         let (alive, ready, seen) = (self.clone(), self.clone(), self.clone());
         let look = move || -> Looking {
-            let health = seen.clone();
-            Box::pin(async move { overview::of(&health).await })
+            let (health, settings) = (seen.clone(), settings.clone());
+            Box::pin(async move { overview::of(&health, &settings).await })
         };
         Answers {
             metrics,

@@ -22,6 +22,8 @@ pub enum StartError {
     Admin(PathBuf, io::Error),
     /// The process cannot listen for the signals that end it.
     Signals(io::Error),
+    /// The process cannot run its program again.
+    Restart(io::Error),
     /// The node can no longer be a member of its cluster.
     Failed(String),
 }
@@ -60,6 +62,7 @@ impl fmt::Display for StartError {
                 }
                 Ok(())
             }
+            StartError::Restart(cause) => write!(f, "this node has stopped, but cannot restart itself: {cause}; start it again"),
             StartError::Signals(cause) => write!(f, "cannot install the signal handlers: {cause}"),
         }
     }

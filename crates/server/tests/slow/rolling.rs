@@ -13,18 +13,18 @@ use conclave_server::admin::cluster::ClusterStatus;
 use rustix::process::Signal;
 
 /// No step of this test takes longer, even on a slow machine.
-const LIMIT: Duration = Duration::from_secs(90);
+pub const LIMIT: Duration = Duration::from_secs(90);
 
 /// Asks for a restart of a node, and waits until that is done.
 const RESTART: &str = "echo '{address}' > restart.new && mv restart.new restart && while [ -e restart ]; do sleep 0.05; done";
 
-struct Machines {
+pub struct Machines {
     root: tempfile::TempDir,
     at: Vec<(SocketAddr, SocketAddr)>,
 }
 
 impl Machines {
-    fn new() -> Machines {
+    pub fn new() -> Machines {
         let host = own_host();
         let held: Vec<_> = (0..6).map(|_| free_port(host).unwrap()).collect();
         let ports: Vec<_> = held.iter().map(|port| port.local_addr().unwrap()).collect();
@@ -34,7 +34,7 @@ impl Machines {
         Machines { root, at: ports.chunks(2).map(|pair| (pair[0], pair[1])).collect() }
     }
 
-    fn start(&self, machine: usize) -> Serving {
+    pub fn start(&self, machine: usize) -> Serving {
         let (peers, door) = self.at[machine];
         let seeds: Vec<String> = self.at.iter().map(|(_, door)| door.to_string()).collect();
         let secret = self.root.path().join("secret");
@@ -50,7 +50,7 @@ impl Machines {
     }
 
     /// A command for the node of a machine.
-    fn command(&self, machine: usize, words: &[&str]) -> Command {
+    pub fn command(&self, machine: usize, words: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
         command.current_dir(self.root.path()).arg("cluster").args(words).arg("--dir").arg(self.data(machine));
         command
@@ -108,6 +108,7 @@ fn a_cluster_forms_is_restarted_node_by_node_and_stops() {
     });
     let told = said(rolled.unwrap());
     assert!(told.contains("all nodes are done"), "{told}");
+    assert!(!told.contains("cluster remove") && !told.contains("conclave serve"), "a restart needs no advice: {told}");
     assert_eq!(restarted.len(), 3, "{told}");
     let after = lives(&machines.status());
     assert!(before.iter().all(|(node, life)| after[node] > *life), "{before:?} {after:?}");

@@ -45,6 +45,17 @@ impl ClusterStatus {
         self.groups.iter().all(GroupLine::is_led)
     }
 
+    /// The reasons that are alarms of nodes.
+    pub fn alarms(&self) -> Vec<String> {
+        self.by_text(|_, figures| figures.alarms.values().cloned().collect())
+    }
+
+    /// The other reasons. Commands wait only for these, because a restart may be the cure for an alarm.
+    pub fn faults(&self) -> Vec<String> {
+        let alarms = self.alarms();
+        self.reasons.iter().filter(|reason| !alarms.contains(reason)).cloned().collect()
+    }
+
     /// A leader counts only if it has answered itself. Other nodes may only have heard of it.
     fn judge_leaders(&mut self) {
         let homeless: Vec<Option<u16>> = self.groups.iter().filter(|group| !group.is_led()).map(|group| group.shard).collect();
@@ -87,7 +98,9 @@ impl ClusterStatus {
             NodeStands::Silent => {
                 format!("node {node} is not responding; the other nodes have not declared it down yet")
             }
-            NodeStands::Drained => format!("node {node} is drained: it accepts no clients until it is restarted"),
+            NodeStands::Drained => {
+                format!("node {node} is drained: it accepts no clients until a restart or `conclave cluster undrain {node}`")
+            }
             NodeStands::Leaving => {
                 format!("node {node} is being removed: it stays in this list until its replicas have moved to other nodes")
             }
@@ -131,7 +144,7 @@ impl ClusterStatus {
     }
 
     fn judge_alarms(&mut self) {
-        for text in self.by_text(|_, figures| figures.alarms.values().cloned().collect()) {
+        for text in self.alarms() {
             self.say(Health::Degraded, text);
         }
     }

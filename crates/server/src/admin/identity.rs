@@ -1,0 +1,40 @@
+//! What the data directory says about its node, for times when the node cannot ask its cluster.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+
+/// The part of `identity/node.json` that operators need.
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct Identity {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The number of the node.
+    pub node: u32,
+    /// The last known addresses of the other nodes, by number. Inside a tagged enum, serde cannot read numeric keys.
+    pub peers: BTreeMap<String, String>,
+}
+
+impl Identity {
+    /// `None`: the directory belongs to no cluster yet, or the file is unreadable. The node's start reports that.
+    pub fn read(dir: &Path) -> Option<Identity> {
+        serde_json::from_slice(&fs::read(file(dir, "node.json")).ok()?).ok()
+    }
+}
+
+/// Records that the node was removed from its cluster. A removed node exits, and without this a command could not tell that from
+/// a crash.
+pub fn mark_removed(dir: &Path) -> io::Result<()> {
+    fs::write(file(dir, "removed"), "")
+}
+
+/// The number of the directory's node, if that has learned of its removal.
+pub fn removed(dir: &Path) -> Option<u32> {
+    Identity::read(dir).filter(|_| file(dir, "removed").exists()).map(|identity| identity.node)
+}
+
+fn file(dir: &Path, name: &str) -> PathBuf {
+    dir.join("identity").join(name)
+}

@@ -1,0 +1,80 @@
+//! The admin socket of a node that is not registered yet. Without a majority, that lasts indefinitely.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::{fmt, io};
+
+use conclave_node::settings::Settings;
+use serde::{Deserialize, Serialize};
+use tokio::io::BufReader;
+use tokio::net::{UnixListener, UnixStream};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::identity::Identity;
+use super::listener::{self, SILENCE_MAX, SocketFile, malformed, say, unavailable};
+use super::{Answer, Ask, line, upkeep};
+use crate::health::Health;
+
+/// All that such a node knows.
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct Starting {
+    /// What it waits for; begins with "for".
+    pub waits: String,
+    /// Null: it has not joined a cluster yet.
+    pub identity: Option<Identity>,
+    /// Where it listens for monitoring.
+    pub http: Vec<SocketAddr>,
+}
+
+impl fmt::Display for Starting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the node is running, but does not serve yet: it waits {}", self.waits)
+    }
+}
+
+/// The parts of a node that exist from its first moment.
+#[derive(Clone)]
+pub struct Early {
+    pub settings: Arc<Settings>,
+    pub health: Arc<Health>,
+    /// The monitoring addresses.
+    pub http: Vec<SocketAddr>,
+    /// Cancelled when the node shuts down.
+    pub ended: CancellationToken,
+}
+
+/// Creates the socket unless another process listens there: this one has not locked the directory yet. After an error the node
+/// tries again when it is registered, and reports it then.
+pub async fn bind(path: &Path) -> Option<(UnixListener, SocketFile)> {
+    let cause = UnixStream::connect(path).await.err()?;
+    let is_free = matches!(cause.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused);
+    if is_free { listener::bind(path).ok() } else { None }
+}
+
+impl Early {
+    /// Answers commands until this future is dropped.
+    pub async fn serve(self, socket: Option<&UnixListener>) -> Infallible {
+        match socket {
+            Some(socket) => listener::accept(socket, |stream| self.clone().answer_once(stream)).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Closes the connection after one request, so that none outlasts the start.
+    async fn answer_once(self, stream: UnixStream) -> io::Result<()> {
+        let mut stream = BufReader::new(stream);
+        let Some(asked) = timeout(SILENCE_MAX, line::read(&mut stream)).await?? else { return Ok(()) };
+        let waits = self.health.waits_for().unwrap_or_else(|| "for nothing any more; retry".to_owned());
+        let starting = Starting { waits, identity: Identity::read(&self.settings.dir), http: self.http };
+        let answer = match serde_json::from_slice(&asked) {
+            Ok(Ask::Status | Ask::ClusterStatus) => Answer::Starting(starting),
+            Ok(Ask::Log { level, seconds }) => upkeep::log(level, seconds, &self.settings, &self.ended),
+            Ok(_) => unavailable(starting.to_string()),
+            Err(cause) => malformed(&cause),
+        };
+        say(&mut stream, &answer).await
+    }
+}

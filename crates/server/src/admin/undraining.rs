@@ -1,0 +1,50 @@
+//! Ends a drain. A drain ends the node's incarnation and closes its listeners, so the node restarts itself. Nothing is stored.
+
+use conclave_cluster::meta::{MetaRefusal, NodeState};
+use conclave_node::Node;
+
+use super::listener::unavailable;
+use super::of_node::cluster_status_now;
+use super::{Answer, standing};
+use crate::run::restart;
+
+pub(super) async fn answer(number: u32, force: bool, node: &Node) -> Answer {
+    undrain(number, force, node).await.map_or_else(unavailable, |ending| Answer::Undrains { ending })
+}
+
+/// Returns the incarnation that ends, if the node was drained.
+async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, String> {
+    let entry = node.cluster.meta().borrow().nodes().get(&number).cloned();
+    let entry = entry.ok_or_else(|| MetaRefusal::NoSuchNode(number).to_string())?;
+    if entry.state == NodeState::Leaving {
+        return Err(format!("node {number} is being removed, which cannot be undone; add a new node instead"));
+    }
+    if !entry.runs() {
+        return Err(format!("node {number} is not running; start it, which also ends a drain"));
+    }
+    if !entry.draining {
+        return Ok(None);
+    }
+    if !force && let Some(groups) = cluster_status_now(node).await.paused_by_restart(number) {
+        return Err(format!(
+            "node {number} has to restart, and {groups} would have no quorum until it is back; start the missing nodes first, \
+             or accept the pause with --force"
+        ));
+    }
+    if node.cluster.me().borrow().node == number {
+        obey(node, entry.incarnation)?;
+    } else {
+        standing::undrain(node.cluster.raft(), number, entry.incarnation).await?;
+    }
+    Ok(Some(entry.incarnation))
+}
+
+/// Restarts this node, unless it has restarted since that incarnation.
+pub(super) fn obey(node: &Node, incarnation: u32) -> Result<(), String> {
+    let me = *node.cluster.me().borrow();
+    if me.number <= incarnation {
+        restart::check().map_err(|why| format!("node {} stays drained, because it could not start again: {why}", me.node))?;
+        node.restart.cancel();
+    }
+    Ok(())
+}

@@ -1,0 +1,36 @@
+//! `conclave cluster remove`.
+
+use std::io::Write;
+
+use super::waiting::{poll, settled};
+use super::{ClusterError, decide, directory, say};
+use crate::admin::cluster::ClusterStatus;
+use crate::admin::{Ask, identity};
+use crate::args::WhichNode;
+
+/// With a timeout in `wait`, returns when the node is gone and the cluster is healthy without it. The local node exits when it is
+/// removed, so then only its directory can confirm the removal.
+pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+    let dir = directory(which)?;
+    let has_left = || identity::removed(&dir) == Some(number);
+    let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
+    match (decide(which, &Ask::Remove { node: number }, &said, out), wait) {
+        // A node without replicas may exit before it has answered.
+        (Err(_), _) if has_left() => {}
+        (Err(error), _) => return Err(ClusterError::Ask(error)),
+        (Ok(()), None) => return Ok(()),
+        (Ok(()), Some(seconds)) => {
+            poll(seconds, out, || if has_left() { Ok(()) } else { settled(which, |status| is_gone(status, number)).map(drop) })?;
+        }
+    }
+    say(out, &format!("node {number} is removed; its directory can be deleted"))
+}
+
+/// The faults of other nodes say why the replicas do not move.
+fn is_gone(status: &ClusterStatus, number: u32) -> Result<(), String> {
+    if status.nodes.iter().all(|line| line.node != number) {
+        return Ok(());
+    }
+    let of_others = status.faults().into_iter().filter(|fault| !fault.starts_with(&format!("node {number} is ")));
+    Err([format!("node {number} still has replicas")].into_iter().chain(of_others).collect::<Vec<_>>().join("; "))
+}

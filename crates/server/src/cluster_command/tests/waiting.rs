@@ -1,0 +1,129 @@
+//! The commands that wait, against a node whose cluster follows a script.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use NodeStands::{Down, Drained, Serving};
+use conclave_node::alarms::Alarm;
+
+use super::*;
+use crate::run::Running;
+
+/// Every drain is over at once. `script` gets whether a drain was asked for, and how many statuses were since.
+fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'static) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    let (drained, looks) = (AtomicBool::new(false), Mutex::new(0..));
+    scripted::serve(dir.path(), move |ask| {
+        let answer = match ask {
+            Ask::ClusterStatus if drained.load(Ordering::Relaxed) => {
+                Answer::Cluster(script(true, looks.lock().unwrap().next().unwrap()))
+            }
+            Ask::ClusterStatus => Answer::Cluster(script(false, 0)),
+            Ask::CanStop { node } => Answer::CanStop { reasons: script(true, 0).against_stopping(node) },
+            _ => {
+                drained.store(true, Ordering::Relaxed);
+                Answer::Drains { waits: Vec::new(), is_done: true }
+            }
+        };
+        Box::pin(async { answer })
+    });
+    dir
+}
+
+/// The same cluster after a change to every node.
+fn with(mut status: ClusterStatus, change: impl Fn(&mut NodeLine)) -> ClusterStatus {
+    status.nodes.iter_mut().for_each(change);
+    ClusterStatus::new(status.cluster, 1, 1, status.nodes, status.groups)
+}
+
+fn alarmed(line: &mut NodeLine) {
+    let alarms = BTreeMap::from([("open_files".to_owned(), "no file descriptors are left".to_owned())]);
+    line.figures = three().nodes.remove(0).figures.map(|figures| NodeFigures { alarms, ..figures });
+}
+
+#[test]
+fn a_drain_fails_if_stopping_would_do_harm() {
+    let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Drained, Down]));
+    expect![[r#"
+        not done: node 2 is drained, but stopping it is not safe: node 3 is down; meta and shard 0 would have no quorum of up-to-date replicas
+    "#]]
+    .assert_eq(&typed("drain 2 --wait --dir DIR", dir.path()));
+}
+
+#[test]
+fn a_safe_drain_waits_for_a_node_that_fails_meanwhile() {
+    let dir = scripted_cluster(|_, look| ClusterStatus::for_tests(&[Serving, Drained, if look == 0 { Down } else { Serving }]));
+    expect![[r#"
+        waiting: node 2 is drained, but stopping it is not safe: node 3 is down; meta and shard 0 would have no quorum of up-to-date replicas
+        node 2 is drained; it can be stopped
+    "#]]
+    .assert_eq(&typed("drain 2 --when-safe --wait --dir DIR", dir.path()));
+}
+
+#[test]
+fn a_roll_passes_alarms_and_advises_no_removal() {
+    let dir = scripted_cluster(|drained, look| {
+        let second = if drained { [Drained, Down, Serving][look.min(2)] } else { Serving };
+        with(ClusterStatus::for_tests(&[Serving, second, Serving]), |line| {
+            alarmed(line);
+            if line.node != 2 || look >= 2 {
+                (line.version, line.incarnation) = ("0.2.0".to_owned(), 2);
+            }
+        })
+    });
+    expect![[r#"
+        node 3 already runs 0.2.0
+        node 1 already runs 0.2.0
+        node 2 is drained; running: true
+        waiting: node 2 has not restarted yet
+        node 2 runs 0.2.0 and has caught up
+        all nodes are done
+    "#]]
+    .assert_eq(&typed("roll --to 0.2.0 --run true --timeout 20 --dir DIR", dir.path()));
+}
+
+#[test]
+fn only_a_timeout_advises_a_removal() {
+    let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Down, Serving]));
+    let said = typed("wait 2 --timeout 1 --dir DIR", dir.path());
+    let (progress, error) = said.split_once("not done: timed out after 1 s: node 2 is not serving yet; ").unwrap();
+    assert!(!progress.contains("remove") && error.contains("`conclave cluster remove 2`"), "{said}");
+}
+
+#[test]
+fn a_roll_refuses_a_bad_address_before_it_drains_any_node() {
+    let dir = scripted_cluster(|drained, _| {
+        assert!(!drained);
+        with(ClusterStatus::for_tests(&[Serving; 3]), |line| line.peer = line.peer.replace("10.0.0.3", "-v"))
+    });
+    let said = typed("roll --run true#{host} --timeout 0 --dir DIR", dir.path());
+    assert!(said.starts_with("not done: the peer address of node 3 is not a valid HOST:PORT: \"-v:7400\""), "{said}");
+}
+
+#[test]
+fn alarms_keep_no_node_from_stopping() {
+    for nodes in 1..=3 {
+        assert!(with(ClusterStatus::for_tests(&vec![Serving; nodes]), alarmed).is_settled(), "{nodes} nodes");
+    }
+    assert!(!with(ClusterStatus::for_tests(&[Serving, Serving, Down]), alarmed).is_settled());
+    let mut status = with(ClusterStatus::for_tests(&[Serving; 3]), alarmed);
+    status.look_ahead(NOW, None);
+    assert_eq!(status.reasons, ["nodes 1, 2, 3: no file descriptors are left"]);
+    assert_eq!((status.health, status.may_stop), (Health::Degraded, vec![1, 2, 3]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_status_shows_the_alarm_of_a_running_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let running = Running::start(crate::run::tests::settings(dir.path(), &[])).await.unwrap();
+    running.node.metrics.alarms.set(Alarm::TimeAhead, Some("shard 3\nis ahead".to_owned()));
+    let path = dir.path().to_owned();
+    let commands =
+        move || ["wait --timeout 20", "status", "status --json"].map(|words| typed(&format!("{words} --dir DIR"), &path));
+    let [waited, table, json] = tokio::task::spawn_blocking(commands).await.unwrap();
+    assert!(waited.ends_with("healthy but for alarms\n  node 1: shard 3\\nis ahead\n"), "{waited}");
+    assert!(table.starts_with("degraded: an alarm needs attention\n  node 1: shard 3\\nis ahead\n"), "{table}");
+    let status: serde_json::Value = serde_json::from_str(&json).unwrap();
+    assert_eq!(status["nodes"][0]["figures"]["alarms"]["time_ahead"], "shard 3\nis ahead");
+    running.stop().await;
+}

@@ -1,0 +1,26 @@
+//! A node restarts itself with `exec`. Its process id stays, so systemd, a container runtime and `conclave dev` see no exit.
+
+use std::os::unix::process::CommandExt;
+use std::{env, io, process};
+
+use clap::Parser;
+use conclave_node::settings::Settings;
+
+use crate::args::{Arguments, Command};
+
+/// Checks the settings, which may have been edited since the last start.
+pub(crate) fn check() -> Result<(), String> {
+    let Ok(Command::Serve(serve)) = Arguments::try_parse().map(|arguments| arguments.command) else {
+        return Err("its process is not `conclave serve`".to_owned());
+    };
+    Settings::load(serve.config.as_deref(), env::vars_os(), &serve.settings).map(drop).map_err(|error| error.to_string())
+}
+
+/// Runs the same program with the same arguments. Returns only if that fails.
+pub(super) fn exec() -> io::Error {
+    // A restart must not be an upgrade. If the file was replaced, Linux names a path that does not exist, and only /proc leads to
+    // the running program. The path is better otherwise, because it becomes the name of the process.
+    let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    let mut arguments = env::args_os();
+    process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
+}
