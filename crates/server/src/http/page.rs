@@ -10,8 +10,8 @@ const PAGE: &str = include_str!("page.html");
 /// The page may load nothing but `/status.json`, and a browser runs only the script and the styles with these hashes. Whoever
 /// changes the page has to change them, too: a test names the new ones.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
-                      frame-ancestors 'none'; style-src 'sha256-4tydqoic52/mqhaya+3G1uVprMpxMrQJb+4ejcg0bXE='; \
-                      script-src 'sha256-BdsnAH7zRnpY34/8YqxreXAjNAquUaK2ZlB8MWQEk/c='";
+                      frame-ancestors 'none'; style-src 'sha256-vzrJlGvHNphHOP7CrwSiRckFTRPiaT+y/nDzvsfrdJI='; \
+                      script-src 'sha256-M8sJvh/uUWIjhtQQLWC/s9jbymqPFUEBYzeZv3zNEXY='";
 
 pub(super) fn answer() -> Response<Full<Bytes>> {
     let mut page = super::answer(StatusCode::OK, "text/html; charset=utf-8", PAGE);

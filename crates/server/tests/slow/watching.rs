@@ -5,7 +5,9 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::time::Instant;
 
-use crate::running::{LIMIT, Running};
+use crate::chromium::Chromium;
+use crate::dev_process::Dev;
+use crate::running::{Client, LIMIT, Running};
 use conclave_server::admin::events::Event;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -67,4 +69,36 @@ fn the_death_of_a_node_is_told_once_by_each_new_home() {
     for event in &failovers {
         assert_eq!(log.matches(&event.text).count(), 1, "{log}");
     }
+}
+
+/// Adds an alarm to the node's real status, once `alarmed` is set.
+const WITH_ALARM: &str = "
+const real = window.fetch;
+window.fetch = async (...asked) => {
+  const status = await (await real(...asked)).json();
+  if (window.alarmed) {
+    status.nodes[0].figures.alarms = { disk_full: 'the disk is full' };
+    Object.assign(status, { health: 'degraded', reasons: ['node 1: the disk is full'] });
+  }
+  return Response.json(status);
+};
+window.text = selector => document.querySelector(selector).innerText.replace(/\\s+/g, ' ');";
+
+#[test]
+fn the_status_page_names_the_domain_the_totals_the_last_backup_and_alarms() {
+    let mut page = Chromium::start();
+    let dev = Dev::start(&[]);
+    dev.on(1, &["room", "create", "hill"]);
+    let rooms = dev.on(1, &["room", "list"]).lines().count();
+    let _client = Client::after(dev.nodes()[0]["c2s"].as_str().unwrap().parse().unwrap(), 4, "user", "phone");
+    page.open(&format!("http://{}/", dev.nodes()[0]["http"].as_str().unwrap()), WITH_ALARM);
+    page.until("text('h1') === 'localhost' && document.title === 'healthy: localhost'");
+    page.until(&format!("text('#totals') === '1 clients {rooms} rooms at conference.localhost 4 accounts none last backup'"));
+
+    dev.on(1, &["backup", "create", dev.dir.path().join("backup").to_str().unwrap()]);
+    page.eval("window.alarmed = true");
+    page.until("/seconds? ago last backup, .* UTC$/.test(text('#totals'))");
+    page.until("text('#head').includes('an alarm needs attention') && text('.facts').includes('alarms disk_full')");
+    assert_eq!(page.eval("text('#notes')").as_str().map(|notes| notes.contains("node 1: the disk is full")), Some(true));
+    assert_eq!(page.exceptions, [] as [Value; 0]);
 }
