@@ -22,7 +22,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use escaping::EscapedFields;
 use lines::Lines;
 
-pub use escaping::escaped;
+pub use escaping::{escaped, is_control};
 pub use lines::name_node;
 pub use seldom::Seldom;
 

@@ -4,19 +4,17 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
+use conclave_node::settings::decode_text;
+
 /// The most bytes of the line. The longest, a join token, has about 2 KiB, and twice that in UTF-16.
 const BYTES_MAX: usize = 64 * 1024;
-
-/// The byte order mark.
-pub(crate) const BOM: char = '\u{feff}';
 
 /// The first line, without BOM and line ending. The path `-` is standard input.
 pub(crate) fn read(path: &Path) -> io::Result<String> {
     if path == Path::new("-") { decode(io::stdin().lock().bytes()) } else { decode(BufReader::new(File::open(path)?).bytes()) }
 }
 
-/// Takes nothing after the line, because a terminal or a pipe may stay open. Only a BOM selects UTF-16: a wrong guess at an
-/// encoding would set a password that nobody can type.
+/// Takes nothing after the line, because a terminal or a pipe may stay open. UTF-16 without a BOM is cut in the middle of its line feed, and refused.
 fn decode(bytes: impl Iterator<Item = io::Result<u8>>) -> io::Result<String> {
     let mut line = Vec::new();
     for byte in bytes {
@@ -33,22 +31,8 @@ fn decode(bytes: impl Iterator<Item = io::Result<u8>>) -> io::Result<String> {
             return Err(invalid(format!("its first line is longer than {BYTES_MAX} bytes")));
         }
     }
-    let text = match line[..] {
-        [0xff, 0xfe, ..] => utf16(&line, u16::from_le_bytes).ok_or("it is damaged UTF-16"),
-        [0xfe, 0xff, ..] => utf16(&line, u16::from_be_bytes).ok_or("it is damaged UTF-16"),
-        _ => String::from_utf8(line).map_err(|_| "it is not UTF-8, but perhaps Windows-1252 or Latin-1"),
-    };
-    let text = text.and_then(|text| match text.contains('\0') {
-        true => Err("it has zero bytes, so it is perhaps UTF-16 without a byte order mark, or UTF-32"),
-        false => Ok(text),
-    });
-    let text = text.map_err(|what| invalid(format!("{what}; save it as UTF-8")))?;
-    Ok(text.trim_start_matches(BOM).trim_end_matches(['\n', '\r']).to_owned())
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let units: Option<Vec<u16>> = bytes.chunks(2).map(|pair| pair.try_into().ok().map(unit)).collect();
-    String::from_utf16(&units?).ok()
+    let text = decode_text(&line).map_err(|cause| invalid(format!("it {cause}")))?;
+    Ok(text.trim_end_matches(['\n', '\r']).to_owned())
 }
 
 fn invalid(text: String) -> io::Error {
@@ -72,7 +56,7 @@ mod tests {
         // In UTF-16, these letters contain the bytes of a line feed.
         let line = " é\u{10a}\u{a15}\u{100}\u{a15}🌱 ";
         for text in [line.to_owned(), format!("{line}\n"), format!("{line}\r\nmore\r\n")] {
-            let marked = format!("{BOM}{text}");
+            let marked = format!("\u{feff}{text}");
             assert_eq!(decoded(text.as_bytes()), line);
             assert_eq!(decoded(marked.as_bytes()), line);
             assert_eq!(decoded(&in_utf16(&marked, u16::to_le_bytes)), line);
@@ -86,9 +70,9 @@ mod tests {
     fn another_encoding_is_named() {
         for (bytes, named) in [
             (b"caf\xe9\r\n".to_vec(), "Windows-1252"),
-            (in_utf16("cafe\r\n", u16::to_le_bytes), "UTF-16 without a byte order mark"),
+            (in_utf16("cafe\r\n", u16::to_le_bytes), "UTF-16"),
             (b"\xff\xfe\0\0c\0\0\0".to_vec(), "UTF-32"),
-            (b"\xff\xfec".to_vec(), "damaged UTF-16"),
+            (b"\xff\xfec".to_vec(), "truncated"),
             (vec![b'x'; BYTES_MAX + 1], "longer than"),
         ] {
             let said = decoded(&bytes);

@@ -1,19 +1,8 @@
 //! Makes text from users, or from other machines, safe to print. Raw, it could forge lines, move the cursor or reverse its
 //! neighbours.
 
-/// Writes control characters, line breaks and bidi controls as `\n` or `\u{1b}`. A backslash stays, because JIDs contain it
-/// (XEP-0106), and so escaping twice changes nothing. `--json` has the exact text.
-pub(crate) fn escaped(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
-    for character in text.chars() {
-        if is_control(character) {
-            safe.extend(character.escape_default());
-        } else {
-            safe.push(character);
-        }
-    }
-    safe
-}
+pub(crate) use conclave_node::logging::escaped;
+use conclave_node::logging::is_control;
 
 /// Exactly one line of output.
 pub(crate) fn line(text: &str) -> String {
@@ -31,12 +20,6 @@ pub(crate) fn json(text: &str) -> String {
         }
     }
     safe
-}
-
-/// Unicode's categories Cc, Zl and Zp, and its property Bidi_Control. Joiners stay: emoji and Persian need them.
-fn is_control(character: char) -> bool {
-    character.is_control()
-        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

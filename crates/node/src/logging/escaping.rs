@@ -17,15 +17,22 @@ impl<'writer> FormatFields<'writer> for EscapedFields {
     }
 }
 
-/// The text with escapes for control characters, line separators, and the characters that reorder a line (UAX #9).
+/// Writes control characters, line breaks and bidi controls as `\n` or `\u{1b}`. A backslash stays, because JIDs contain it
+/// (XEP-0106), and so escaping twice changes nothing.
 pub fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for char in text.chars() {
-        if char.is_control() || matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
-            escaped.extend(char.escape_default());
+    let mut safe = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_control(character) {
+            safe.extend(character.escape_default());
         } else {
-            escaped.push(char);
+            safe.push(character);
         }
     }
-    escaped
+    safe
+}
+
+/// Unicode's categories Cc, Zl and Zp, and its property Bidi_Control. Joiners stay: emoji and Persian need them.
+pub fn is_control(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

@@ -45,7 +45,7 @@ pub enum UserCommand {
 pub struct WithPassword {
     /// romeo or romeo@example.org
     pub name: String,
-    /// Read the password from the first line of this file
+    /// Read the password from the first line of this file (- for standard input)
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
 }

@@ -5,15 +5,17 @@ use std::{env, io, process};
 
 use clap::Parser;
 use conclave_node::settings::Settings;
+use conclave_streams::tls::Tls;
 
 use crate::args::{Arguments, Command};
 
-/// Checks the settings, which may have been edited since the last start.
+/// Checks the settings and the certificate, which may have been edited since the last start.
 pub(crate) fn check() -> Result<(), String> {
     let Ok(Command::Serve(serve)) = Arguments::try_parse().map(|arguments| arguments.command) else {
         return Err("its process is not `conclave serve`".to_owned());
     };
-    Settings::load(serve.config.as_deref(), env::vars_os(), &serve.settings).map(drop).map_err(|error| error.to_string())
+    let settings = Settings::load(serve.config.as_deref(), env::vars_os(), &serve.settings).map_err(|error| error.to_string())?;
+    settings.certificate.as_ref().map(Tls::load).transpose().map(drop).map_err(|error| error.to_string())
 }
 
 /// Runs the same program with the same arguments. Returns only if that fails.

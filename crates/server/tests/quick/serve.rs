@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use conclave_server::admin::client::Client as Admin;
+use conclave_server::admin::{Answer, Ask};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::serving::{Serving, WITHOUT_TLS};
@@ -87,7 +88,10 @@ fn a_node_goes_on_when_nobody_reads_its_log() {
         .unwrap();
     drop(node.stderr.take());
     let start = Instant::now();
-    while Admin::connect(dir.path()).is_err() {
+    while !Admin::connect(dir.path())
+        .and_then(|mut node| node.ask(&Ask::Status))
+        .is_ok_and(|answer| matches!(answer, Answer::Status(_)))
+    {
         assert!(node.try_wait().unwrap().is_none(), "it has ended");
         assert!(start.elapsed() < Duration::from_secs(90), "it does not serve");
         std::thread::sleep(Duration::from_millis(10));
