@@ -13,6 +13,7 @@
 //! Steps come in one order only: header, STARTTLS, header, SASL, header, bind or resume, stanzas; or those of `inline`. While a question is open nothing
 //! is read, so that no answer can overtake another.
 
+mod action;
 mod authentication;
 mod bind;
 mod features;
@@ -31,15 +32,14 @@ use std::sync::Arc;
 use compact_str::CompactString;
 
 use crate::element::Element;
-use crate::encoded::Encoded;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
 use crate::parser::{Event, Limits, Parser, StreamHeader};
 use crate::sasl::{ChannelBinding, Credentials, Exchange};
-use crate::stanza::Stanza;
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{self, Frames, Framing};
+pub use action::Action;
 use bind::PendingBind;
 use inline::Inline;
 pub use installation::Installation;
@@ -87,46 +87,6 @@ pub enum TlsPolicy {
     Optional,
     /// There is no certificate.
     Unavailable,
-}
-
-/// What has to be done next, in order.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Action {
-    /// Write this XML, by [`Framing::element`].
-    Send(Vec<u8>),
-    /// Write this control frame of WebSocket as it is.
-    Frame(Vec<u8>),
-    /// The client ends its connection without closing its stream (RFC 7395 §3.6).
-    Broken,
-    /// Once everything is written, begin the TLS handshake; then [`Stream::tls_established`].
-    StartTls,
-    /// Find what is stored of this account; then [`Stream::credentials`].
-    LookUp {
-        /// The account may not exist.
-        account: BareJid,
-    },
-    /// The client is who it says; from now on the limits of authenticated clients hold.
-    Authenticated {
-        /// Who that is.
-        account: BareJid,
-    },
-    /// Make a session; then [`Stream::bound`].
-    Bind {
-        /// Prepared: the client's wish, or one that nobody can guess.
-        resource: String,
-    },
-    /// Handle this stanza. Its `from` is the session.
-    Stanza(Stanza),
-    /// A stanza of a managed stream was faulty. Count it, and queue its answer, which counts, too.
-    Refused(Option<Encoded>),
-    /// XEP-0198.
-    Manage(Managing),
-    /// XEP-0352: whether the client is in active use.
-    Active(bool),
-    /// The client has said its last word. Commit what its leaving means; then [`Stream::close`].
-    Closing,
-    /// Write what is left, then close the connection. Nothing follows.
-    Close,
 }
 
 /// One client's stream.
