@@ -3,6 +3,9 @@
 
 use std::fmt;
 use std::fs;
+use std::sync::LazyLock;
+use std::thread;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -13,6 +16,14 @@ use rustix::process::{Resource, getrlimit};
 
 /// Linux counts processor time for `/proc` in hundredths of a second, whatever its own clock does.
 const TICKS_A_SECOND: f64 = 100.0;
+
+/// When the system started, in seconds since the Unix epoch. `ProcSubset=pid` of systemd hides `/proc/stat` and `/proc/uptime`,
+/// but the start of a new thread is the uptime, too.
+static BOOTED: LazyLock<Option<f64>> = LazyLock::new(|| {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
+    let stat = thread::Builder::new().spawn(|| fs::read_to_string("/proc/thread-self/stat")).ok()?.join().ok()?.ok()?;
+    Some(now.as_secs_f64() - Stat::parse(&stat)?.started)
+});
 
 /// The figures of this process, read at each reading.
 #[derive(Debug)]
@@ -57,8 +68,8 @@ impl Collector for Process {
         };
         let cpu = ConstCounter::new(stat.cpu_seconds);
         one("process_cpu", "Total user and system CPU time spent in seconds.", Some(Unit::Seconds), &cpu)?;
-        if let Some(booted) = line(&read("/proc/stat"), "btime ") {
-            let started = ConstGauge::new(booted as f64 + stat.started);
+        if let Some(booted) = *BOOTED {
+            let started = ConstGauge::new(booted + stat.started);
             one("process_start_time", "Start time of the process since unix epoch in seconds.", Some(Unit::Seconds), &started)?;
         }
         let resident = line(&read("/proc/self/status"), "VmRSS:").unwrap_or(0) * 1024;
@@ -82,6 +93,13 @@ impl Collector for Process {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_start_of_the_system_is_known_without_the_files_that_systemd_hides() {
+        let booted = line(&fs::read_to_string("/proc/stat").unwrap(), "btime ").unwrap() as f64;
+        assert!((BOOTED.unwrap() - booted).abs() < 10.0, "{:?}, and not {booted}", *BOOTED);
+    }
 
     #[test]
     fn the_name_of_the_program_does_not_move_the_fields() {
