@@ -4,6 +4,8 @@
 //! An account that does not exist and a password that is wrong are the same to the client: same messages, same work,
 //! and a failure only at the end.
 
+mod brake;
+mod buckets;
 mod channel_binding;
 mod credentials;
 mod failure;
@@ -11,12 +13,16 @@ mod hash;
 mod plain;
 mod scram;
 mod scram_message;
+mod source;
 
 use stringprep::saslprep;
 
+pub use brake::{Attempt, Brake};
+pub use buckets::Buckets;
 pub use channel_binding::ChannelBinding;
 pub use credentials::{Credentials, CredentialsError, Decoy, ITERATIONS_DEFAULT, ITERATIONS_MIN, SALT_BYTES, ScramKeys};
 pub use failure::{Failure, FailureCondition};
+pub use source::Source;
 
 use crate::jid::BareJid;
 pub(crate) use hash::Hash;
@@ -88,6 +94,8 @@ pub enum Step {
 pub struct Exchange {
     domain: String,
     mechanism: Running,
+    /// The account that the client has named.
+    account: Option<BareJid>,
 }
 
 enum Running {
@@ -105,15 +113,19 @@ impl Exchange {
             Mechanism::ScramSha1Plus | Mechanism::ScramSha1 => scram(Hash::Sha1),
             Mechanism::Plain => Running::Plain(Plain::Start),
         };
-        Exchange { domain: domain.to_owned(), mechanism: running }
+        Exchange { domain: domain.to_owned(), mechanism: running, account: None }
     }
 
     /// Takes the initial response or a later one, decoded.
     pub fn respond(&mut self, data: &[u8]) -> Result<Step, Failure> {
-        match &mut self.mechanism {
+        let step = match &mut self.mechanism {
             Running::Plain(plain) => plain.respond(data, &self.domain),
             Running::Scram(scram) => scram.respond(data, &self.domain),
+        };
+        if let Ok(Step::LookUp { account }) = &step {
+            self.account = Some(account.clone());
         }
+        step
     }
 
     /// Takes the answer to [`Step::LookUp`]; none where there is no such account.
@@ -122,6 +134,12 @@ impl Exchange {
             Running::Plain(plain) => plain.credentials(found, decoy),
             Running::Scram(scram) => scram.credentials(found, decoy),
         }
+    }
+
+    /// The attempt, if this result of a step says whether the name and the password were right.
+    pub(crate) fn attempt(&self, result: &Result<Step, Failure>) -> Option<Attempt> {
+        let is_right = matches!(result, Ok(Step::Success { .. }));
+        (is_right || *result == Err(Failure::REJECTED)).then(|| Attempt { account: self.account.clone(), is_right })
     }
 }
 

@@ -4,6 +4,7 @@
 //!  client bytes ──► received ─┐                    ┌─► Send        bytes for the client
 //!  TLS is up ─────► tls_established                ├─► StartTls    answered by tls_established
 //!  what is stored ► credentials ──► Stream ────────┼─► LookUp      answered by credentials
+//!  the brake ─────► admitted  ─┤                   ├─► Admit       answered by admitted
 //!  the session ───► bound     ─┘                   ├─► Bind        answered by bound
 //!  we end it ─────► fail, close                    ├─► Authenticated, Stanza
 //!                                                  └─► Closing     answered by close
@@ -16,6 +17,7 @@
 mod action;
 mod authentication;
 mod bind;
+mod braking;
 mod features;
 mod header;
 mod inline;
@@ -35,10 +37,10 @@ use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
 use crate::parser::{Event, Limits, Parser, StreamHeader};
-use crate::sasl::{ChannelBinding, Credentials, Exchange};
+use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, Step};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
-use crate::web_socket::{self, Frames, Framing};
+use crate::web_socket::{Frames, Framing};
 pub use action::Action;
 use bind::PendingBind;
 use inline::Inline;
@@ -125,6 +127,7 @@ enum Stage {
 enum Question {
     Tls,
     Credentials,
+    Admit,
     Bind,
     Resume,
     Enable,
@@ -138,6 +141,9 @@ struct Negotiation {
     exchange: Option<Exchange>,
     /// Only if that attempt is one of XEP-0388.
     inline: Option<Box<Inline>>,
+    has_brake: bool,
+    /// The result that waits for [`Stream::admitted`].
+    withheld: Option<Result<Step, Failure>>,
     failed_logins: u8,
     /// Who the header says that the client is.
     from: Option<BareJid>,
@@ -156,6 +162,8 @@ impl Stream {
             tls: direct_tls,
             exchange: None,
             inline: None,
+            has_brake: false,
+            withheld: None,
             failed_logins: 0,
             from: None,
             account: None,
@@ -238,6 +246,7 @@ impl Stream {
 
     /// Ends the stream from our side with an error: our header if it was not sent yet, the error, our closing tag.
     pub fn fail(&mut self, error: StreamError, out: &mut Vec<Action>) {
+        self.frames.iter_mut().for_each(|frames| frames.note_error(&error));
         self.end_with(&error.to_string(), out);
     }
 
@@ -400,7 +409,7 @@ impl Stream {
         if self.stage != Stage::Closed {
             self.stage = Stage::Closed;
             self.negotiation = None;
-            out.extend(self.frames.is_some().then(|| Action::Frame(web_socket::close())));
+            out.extend(self.frames.as_ref().map(|frames| Action::Frame(frames.close())));
             out.push(Action::Close);
         }
     }

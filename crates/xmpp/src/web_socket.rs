@@ -12,12 +12,27 @@ const FINAL: u8 = 0x80;
 const MASKED: u8 = 0x80;
 const CONTINUATION: u8 = 0;
 const TEXT: u8 = 1;
+const BINARY: u8 = 2;
 const CLOSE: u8 = 8;
 const PING: u8 = 9;
 const PONG: u8 = 10;
 
 /// Bytes of a control frame, at most (RFC 6455 §5.5). It is also the longest length that the second byte of a frame holds.
 const SHORT_BYTES_MAX: u8 = 125;
+
+/// Why the server closes a connection (RFC 6455 §7.4.1; 1013 is from the IANA registry).
+#[derive(Clone, Copy)]
+enum Status {
+    Normal = 1000,
+    GoingAway = 1001,
+    ProtocolError = 1002,
+    UnsupportedData = 1003,
+    InvalidPayload = 1007,
+    PolicyViolation = 1008,
+    TooBig = 1009,
+    InternalError = 1011,
+    TryAgainLater = 1013,
+}
 
 /// How the elements of a stream are told apart.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,11 +87,6 @@ pub(crate) fn pong(payload: &[u8]) -> Vec<u8> {
     frame(PONG, payload.len(), &[payload])
 }
 
-/// A normal closure. If there was a fault, the stream error before it has said which.
-pub(crate) fn close() -> Vec<u8> {
-    frame(CLOSE, 2, &[&1000_u16.to_be_bytes()])
-}
-
 /// `Sec-WebSocket-Accept` for a client's key; `None` if that is not 16 bytes in base64 (RFC 6455 §4.2).
 pub fn accept(key: &str) -> Option<String> {
     STANDARD.decode(key).ok().filter(|nonce| nonce.len() == 16)?;
@@ -99,6 +109,10 @@ pub(crate) struct Frames {
     at: usize,
     /// The fragments of a message that is not finished.
     message: Option<Vec<u8>>,
+    /// Bytes so far that were no XML, so that the parser has not counted them.
+    pub overhead: usize,
+    /// The first fault.
+    status: Option<Status>,
 }
 
 impl Frames {
@@ -109,6 +123,25 @@ impl Frames {
 
     pub fn unread(&self) -> usize {
         self.buffer.len() - self.at
+    }
+
+    /// The stream ends with this error.
+    pub fn note_error(&mut self, error: &StreamError) {
+        self.status.get_or_insert(match error.condition {
+            // The client has done nothing wrong.
+            StreamCondition::Conflict | StreamCondition::ConnectionTimeout => Status::Normal,
+            StreamCondition::SystemShutdown => Status::GoingAway,
+            StreamCondition::UnsupportedEncoding => Status::InvalidPayload,
+            StreamCondition::InternalServerError => Status::InternalError,
+            StreamCondition::ResourceConstraint => Status::TryAgainLater,
+            _ if error.specific.as_ref().is_some_and(|specific| specific.name() == "stanza-too-big") => Status::TooBig,
+            _ => Status::PolicyViolation,
+        });
+    }
+
+    /// The server's last frame.
+    pub fn close(&self) -> Vec<u8> {
+        frame(CLOSE, 2, &[&(self.status.unwrap_or(Status::Normal) as u16).to_be_bytes()])
     }
 
     /// `None` if more bytes are needed. A message that is too long is refused by its head, before its bytes are kept.
@@ -136,8 +169,11 @@ impl Frames {
     /// The first byte of the next frame, and its payload without the mask.
     fn next_frame(&mut self, bytes_max: usize) -> Result<Option<(u8, Vec<u8>)>, StreamError> {
         let [first, second, ref rest @ ..] = self.buffer[self.at..] else { return Ok(None) };
-        self.check(first, second)
-            .map_err(|text| StreamError::new(StreamCondition::BadFormat).text(format!("WebSocket: {text}")))?;
+        if let Err(text) = self.check(first, second) {
+            let is_binary = first & !FINAL == BINARY && second & MASKED != 0;
+            self.status = Some(if is_binary { Status::UnsupportedData } else { Status::ProtocolError });
+            return Err(StreamError::new(StreamCondition::BadFormat).text(format!("WebSocket: {text}")));
+        }
         let length = match second & !MASKED {
             126 => rest.split_first_chunk().map(|(length, rest)| (u16::from_be_bytes(*length).into(), rest)),
             127 => rest.split_first_chunk().map(|(length, rest)| (u64::from_be_bytes(*length), rest)),
@@ -152,7 +188,10 @@ impl Frames {
         let Some((mask, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
         let Some((masked, rest)) = rest.split_at_checked(length as usize) else { return Ok(None) };
         let payload = masked.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask).collect();
-        self.at = self.buffer.len() - rest.len();
+        let end = self.buffer.len() - rest.len();
+        let of_message = if first & !FINAL < CLOSE { masked.len() } else { 0 };
+        self.overhead = self.overhead.saturating_add(end - self.at - of_message);
+        self.at = end;
         Ok(Some((first, payload)))
     }
 

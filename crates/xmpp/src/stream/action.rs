@@ -5,6 +5,7 @@ use super::Managing;
 use super::Stream;
 use crate::encoded::Encoded;
 use crate::jid::BareJid;
+use crate::sasl::Attempt;
 use crate::stanza::Stanza;
 
 /// What has to be done next, in order.
@@ -23,6 +24,8 @@ pub enum Action {
         /// The account may not exist.
         account: BareJid,
     },
+    /// Ask the brake whether the client may learn the result; then [`Stream::admitted`]. Only after [`Stream::with_brake`].
+    Admit(Attempt),
     /// The client is who it says; from now on the limits of authenticated clients hold.
     Authenticated {
         /// Who that is.

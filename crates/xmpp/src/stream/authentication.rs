@@ -94,10 +94,20 @@ impl Stream {
     }
 
     fn with_exchange(&mut self, run: impl FnOnce(&mut Exchange) -> Result<Step, Failure>, out: &mut Vec<Action>) -> Done {
-        let Some(exchange) = self.negotiation.as_mut().and_then(|negotiation| negotiation.exchange.as_mut()) else {
-            return Ok(());
+        let Some(negotiation) = self.negotiation.as_deref_mut() else { return Ok(()) };
+        let Some(exchange) = &mut negotiation.exchange else { return Ok(()) };
+        let result = run(exchange);
+        let Some(attempt) = exchange.attempt(&result).filter(|_| negotiation.has_brake) else {
+            return self.take_step(result, out);
         };
-        match run(exchange) {
+        negotiation.withheld = Some(result);
+        self.stage = Stage::Waiting(Question::Admit);
+        out.push(Action::Admit(attempt));
+        Ok(())
+    }
+
+    pub(super) fn take_step(&mut self, result: Result<Step, Failure>, out: &mut Vec<Action>) -> Done {
+        match result {
             Ok(Step::Challenge(data)) => {
                 out.push(send(&Element::new("challenge", self.profile()).with_text(&STANDARD.encode(data))));
                 Ok(())

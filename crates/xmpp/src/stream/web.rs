@@ -33,7 +33,13 @@ impl Stream {
     pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<Event>, StreamError> {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
         while let Some(frames) = &mut self.frames {
-            match frames.next(limits.stanza_bytes_max).map_err(with_size_condition)? {
+            let received = frames.next(limits.stanza_bytes_max);
+            // A limit of its own, so that the elements may have all the bytes that the features announce.
+            if let Some(max) = limits.stream_bytes_max.filter(|max| frames.overhead > *max) {
+                let text = format!("WebSocket: more than {max} bytes of framing and blanks were sent before authentication");
+                return Err(error(StreamCondition::PolicyViolation, text));
+            }
+            match received.map_err(with_size_condition)? {
                 None => return Ok(None),
                 Some(Received::Ping(payload)) => out.push(Action::Frame(web_socket::pong(&payload))),
                 Some(Received::Close) => {
@@ -41,23 +47,31 @@ impl Stream {
                     self.end(out);
                     return Ok(None);
                 }
-                // §3.8 forbids blanks as keepalives, but they do no harm.
-                Some(Received::Text(message)) if message.trim_ascii().is_empty() => {}
-                Some(Received::Text(message)) => return self.only_element(&message).and_then(event).map(Some),
+                Some(Received::Text(message)) => {
+                    let xml = without_declaration(&message).trim_ascii();
+                    frames.overhead = frames.overhead.saturating_add(message.len() - xml.len());
+                    // §3.8 forbids blanks as keepalives, but they do no harm.
+                    if !message.trim_ascii().is_empty() {
+                        return self.only_element(xml).and_then(event).map(Some);
+                    }
+                }
             }
         }
         self.parser.next()
     }
 
-    /// §3.3.3: a message is a whole document. It may begin with a declaration.
-    fn only_element(&mut self, message: &[u8]) -> Result<Element, StreamError> {
-        let declared = message.strip_prefix(b"<?xml ").and_then(|rest| rest.splitn(2, |byte| *byte == b'>').nth(1));
-        self.parser.push(declared.unwrap_or(message).trim_ascii());
+    /// §3.3.3: a message is a whole document.
+    fn only_element(&mut self, xml: &[u8]) -> Result<Element, StreamError> {
+        self.parser.push(xml);
         match self.parser.next()? {
             Some(Event::Element(element)) if self.parser.unread() == 0 => Ok(element),
             _ => Err(error(StreamCondition::BadFormat, "WebSocket: a message must contain exactly one complete element")),
         }
     }
+}
+
+fn without_declaration(message: &[u8]) -> &[u8] {
+    message.strip_prefix(b"<?xml ").and_then(|rest| rest.splitn(2, |byte| *byte == b'>').nth(1)).unwrap_or(message)
 }
 
 /// The only policy of the framing is the size of a message, which is one stanza.

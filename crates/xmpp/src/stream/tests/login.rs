@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::*;
-use crate::sasl::Hash;
+use crate::sasl::{Attempt, Hash};
 
 #[test]
 fn attempts_fail_and_may_be_repeated() {
@@ -151,6 +151,43 @@ fn scram_is_bound_to_the_connection() {
     assert!(content(&out[0]).starts_with("v="), "{out:?}");
     assert_eq!(out[1..], [Action::Authenticated { account: BareJid::parse("user@localhost").unwrap() }]);
     assert!(stream.is_authenticated());
+}
+
+/// A stream with a brake whose client has just shown this user's password, and the actions that followed.
+fn shown_password(mechanism: &str, is_inline: bool, stored: &str) -> (Stream, Vec<Action>) {
+    let (mut stream, mut out) = (open(Way::Direct).with_brake(), Vec::new());
+    let first = STANDARD.encode(if mechanism == "PLAIN" { "\0user\0secret" } else { "p=tls-exporter,,n=user,r=client" });
+    let (profile, auth) = match is_inline {
+        true => (ns::SASL2, format!("<initial-response>{first}</initial-response></authenticate>")),
+        false => (ns::SASL, format!("{first}</auth>")),
+    };
+    let name = if is_inline { "authenticate" } else { "auth" };
+    step(&mut stream, &format!("{OPEN}<{name} xmlns='{profile}' mechanism='{mechanism}'>{auth}"), usize::MAX, &mut Vec::new());
+    step(&mut stream, stored, usize::MAX, &mut out);
+    if mechanism != "PLAIN" {
+        let proof = proof("n=user,r=client", &content(&out.remove(0)));
+        step(&mut stream, &format!("C: <response xmlns='{profile}'>{proof}</response>"), usize::MAX, &mut out);
+    }
+    (stream, out)
+}
+
+#[test]
+fn no_mechanism_tells_its_result_before_the_brake_admits_it() {
+    for (mechanism, is_inline) in ["PLAIN", "SCRAM-SHA-256-PLUS"].into_iter().flat_map(|name| [(name, false), (name, true)]) {
+        let told = |stored: &str, is_admitted| {
+            let (mut stream, mut out) = shown_password(mechanism, is_inline, stored);
+            let attempt = Attempt { account: BareJid::parse("user@localhost").ok(), is_right: stored == "L: known" };
+            assert_eq!(std::mem::take(&mut out), [Action::Admit(attempt)], "{mechanism}");
+            assert!(!stream.is_authenticated());
+            stream.admitted(is_admitted, &mut out);
+            assert_eq!(stream.is_authenticated(), is_admitted && stored == "L: known");
+            out.iter().map(shown).collect::<String>()
+        };
+        assert!(told("L: known", true).contains("<success"));
+        assert!(told("L: unknown", true).contains("<not-authorized"));
+        assert!(told("L: known", false).contains("<temporary-auth-failure"));
+        assert_eq!(told("L: known", false), told("L: unknown", false));
+    }
 }
 
 #[test]

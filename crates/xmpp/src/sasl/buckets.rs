@@ -1,0 +1,62 @@
+//! Leaky buckets for any number of keys, in bounded memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+/// Buckets that are remembered, at most; they take about 2.5 MB. The emptiest is forgotten first, so a flood of new keys does not
+/// empty a full one.
+const BUCKETS_MAX: usize = 32_768;
+
+/// The level of a bucket is the time that it needs to drain. `now` is the time since any fixed moment.
+#[derive(Default)]
+pub struct Buckets {
+    /// When each bucket is empty, by the hash of its key. Keys with the same hash only fill their bucket sooner.
+    empty_at: BTreeMap<u64, Duration>,
+    emptiest_first: BTreeSet<(Duration, u64)>,
+}
+
+impl Buckets {
+    /// The level of this key's bucket.
+    pub fn level(&self, key: impl Hash, now: Duration) -> Duration {
+        self.empty_at.get(&hashed(key)).map_or(Duration::ZERO, |at| at.saturating_sub(now))
+    }
+
+    /// Raises the level by `amount`, but not above `max`.
+    pub fn add(&mut self, key: impl Hash, amount: Duration, max: Duration, now: Duration) {
+        let key = hashed(key);
+        let before = self.empty_at.remove(&key).unwrap_or_default();
+        self.emptiest_first.remove(&(before, key));
+        while let Some(&(at, emptiest)) = self.emptiest_first.first()
+            && (at <= now || self.empty_at.len() >= BUCKETS_MAX)
+        {
+            self.emptiest_first.pop_first();
+            self.empty_at.remove(&emptiest);
+        }
+        let at = (before.max(now) + amount).min(now + max);
+        self.empty_at.insert(key, at);
+        self.emptiest_first.insert((at, key));
+    }
+}
+
+fn hashed(key: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    key.hash(&mut hasher);
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_keys_takes_bounded_memory_and_empties_no_full_bucket() {
+        let (mut buckets, second) = (Buckets::default(), Duration::from_secs(1));
+        (0..9).for_each(|_| buckets.add("full", second, 5 * second, Duration::ZERO));
+        (0..2 * BUCKETS_MAX).for_each(|key| buckets.add(key, second, 5 * second, Duration::ZERO));
+        assert_eq!((buckets.empty_at.len(), buckets.emptiest_first.len()), (BUCKETS_MAX, BUCKETS_MAX));
+        assert_eq!(buckets.level("full", second), 4 * second);
+        buckets.add("later", second, second, 2 * second);
+        assert_eq!(buckets.empty_at.len(), 2, "drained buckets are forgotten");
+    }
+}
