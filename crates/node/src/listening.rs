@@ -1,15 +1,21 @@
 //! Listening sockets on machines with and without IPv6.
 
+pub mod descriptors;
+
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tracing::info;
+
+/// Connections that may wait to be accepted. When a node fails, all its clients come to the others at once, and one that finds the
+/// queue full retries only after a second. The system lowers this to its own limit, `net.core.somaxconn`.
+const BACKLOG: u32 = 65_535;
 
 /// Listens. The default addresses are `[::]`, which is IPv4, too. Where IPv6 is switched off, a default address falls back to
 /// `0.0.0.0`; an address that was set by hand does not.
 pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpListener> {
-    let listening = TcpListener::bind(address).await;
+    let listening = bind(address);
     let cause = match listening {
         Err(cause) if is_default && address.is_ipv6() && address.ip().is_unspecified() => cause,
         listening => return listening,
@@ -20,5 +26,30 @@ pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpList
     let everywhere = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port());
     info!("this machine has no IPv6 ({cause}); listening on {everywhere}");
     // The first error says more about the machine.
-    TcpListener::bind(everywhere).await.map_err(|_| cause)
+    bind(everywhere).map_err(|_| cause)
+}
+
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    // A restarted node must not wait for the connections of its predecessor to time out.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::net::TcpStream;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn hundreds_of_connections_can_wait_to_be_accepted() {
+        let listener = listen((Ipv4Addr::LOCALHOST, 0).into(), false).await.unwrap();
+        for number in 0..300 {
+            let connected = TcpStream::connect_timeout(&listener.local_addr().unwrap(), Duration::from_secs(5));
+            assert!(connected.is_ok(), "connection {number}: {connected:?}");
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! How many files and connections this process may have open.
 
+use conclave_node::listening::descriptors::{Purpose, connections_max};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;
 
@@ -15,8 +16,9 @@ pub fn raise() {
         Err(_) => current,
     };
     if let Some(limit) = raised.filter(|limit| *limit < ENOUGH) {
+        let clients = connections_max(Purpose::Client);
         warn!(
-            "the open file limit is {limit}, so only about that many clients can connect; for more, raise it to {ENOUGH} \
+            "the open file limit is {limit}, so only about {clients} clients can connect; for more, raise it to {ENOUGH} \
              (LimitNOFILE= in a systemd unit, ulimit -n in a shell)"
         );
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_node::listening::descriptors;
 use conclave_node::metrics::Metrics;
 use conclave_node::node::Node;
 use conclave_node::session::handle::End;
@@ -17,6 +18,7 @@ use tokio::sync::watch;
 use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
 use crate::connection::{Entrance, Terms};
 use crate::listener;
+use crate::logins::Logins;
 use crate::pace::Pace;
 use crate::parking::Parking;
 use crate::places::Places;
@@ -56,7 +58,9 @@ pub async fn end_deleted(node: Arc<Node>) {
 /// Lets clients in until the node's `shutdown`.
 pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: impl Iterator<Item = (TcpListener, Entrance)>) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
-    let places = Places::new(connections_max, connections_per_address_max);
+    let places = Places::for_clients(connections_max, connections_per_address_max);
+    descriptors::reserve_for(node.hub.shards().len());
+    let logins = logins(node);
     let parking = Parking::new(node);
     tokio::spawn(parking.clone().inherit(node.hub.peers.keeper.bequests()));
     let farewells = Farewells::new(node.metrics.clone());
@@ -65,13 +69,8 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     }
     for (listener, entrance) in listeners {
         let loopback = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-        let mut places = places.clone();
-        // All clients have the address of the proxy, unless it speaks the PROXY protocol.
-        if matches!(&entrance, Entrance::Web(web) if web.is_behind_proxy) && node.settings.proxy_protocol_from.is_empty() {
-            places.per_address_max = 0;
-        }
-        let terms = Arc::new(terms(node, tls, entrance, loopback, parking.clone()));
-        node.connections.spawn(listener::accept(listener, terms, places, farewells.clone(), node.connections.clone()));
+        let terms = Arc::new(Terms { logins: logins.clone(), ..terms(node, tls, entrance, loopback, parking.clone()) });
+        node.connections.spawn(listener::accept(listener, terms, places.clone(), farewells.clone(), node.connections.clone()));
     }
 }
 
@@ -108,10 +107,15 @@ pub fn terms(
         rooms_max: limits.rooms_per_session_max,
         pace: Pace::of(limits),
         look_up: Arc::new(move |account| accounts.get(account)),
+        logins: logins(node),
         parking,
         hub: node.hub.clone(),
         shutdown: node.shutdown.clone(),
     }
+}
+
+fn logins(node: &Node) -> Arc<Logins> {
+    Arc::new(Logins::new(node.settings.limits.login_failures_per_minute, node.metrics.clone()))
 }
 
 fn stream_settings(node: &Node, tls: TlsPolicy, plain_without_tls: bool) -> StreamSettings {

@@ -4,6 +4,7 @@ mod binding;
 mod ending;
 pub(crate) mod handshake;
 mod holding;
+mod login;
 mod managing;
 mod refusals;
 pub mod silence;
@@ -13,7 +14,6 @@ mod transfer;
 use std::collections::VecDeque;
 use std::future::pending;
 use std::io;
-use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -29,10 +29,10 @@ use conclave_xmpp::{BareJid, Stanza};
 use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::debug;
 
+use crate::client::Client;
 use crate::io::Io;
 use crate::pace::Meter;
 use crate::router;
@@ -49,14 +49,16 @@ pub use terms::{Entrance, LookUp, Terms};
 const WRITE_MAX: Duration = Duration::from_secs(10);
 
 /// Serves a connection to its end.
-pub async fn serve(tcp: TcpStream, peer: SocketAddr, terms: Arc<Terms>) {
-    match served(tcp, terms).await {
+pub async fn serve(tcp: TcpStream, client: impl Into<Client>, terms: Arc<Terms>) {
+    let client: Client = client.into();
+    let peer = client.socket();
+    match served(tcp, client, terms).await {
         Ok(()) => debug!(%peer, "closed"),
         Err(error) => debug!(%peer, %error, "lost"),
     }
 }
 
-async fn served(tcp: TcpStream, terms: Arc<Terms>) -> io::Result<()> {
+async fn served(tcp: TcpStream, client: Client, terms: Arc<Terms>) -> io::Result<()> {
     let deadline = Instant::now() + terms.unauthenticated_max;
     // The connection writes all stanzas that are ready at once, so a delay by the system would gain nothing.
     tcp.set_nodelay(true)?;
@@ -68,6 +70,7 @@ async fn served(tcp: TcpStream, terms: Arc<Terms>) -> io::Result<()> {
     let farewell = SessionEnd::Error;
     let mut connection = Connection {
         io,
+        client,
         stream,
         terms,
         account: None,
@@ -90,6 +93,7 @@ async fn served(tcp: TcpStream, terms: Arc<Terms>) -> io::Result<()> {
 
 struct Connection {
     io: Io,
+    client: Client,
     stream: Stream,
     terms: Arc<Terms>,
     /// The account that has logged in.
@@ -280,13 +284,11 @@ impl Connection {
                 Action::Frame(bytes) => self.write(&bytes).await?,
                 Action::Broken => self.farewell = SessionEnd::Lost,
                 Action::StartTls => return Ok(ControlFlow::Break(Stop::Done(Done::StartTls))),
-                Action::LookUp { account } => {
-                    let found = (self.terms.look_up)(&account);
-                    self.generation = found.as_ref().map_or(0, |found| found.generation);
-                    // Checking a PLAIN password derives keys, which takes milliseconds.
-                    self.answer(|stream, out| {
-                        block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out))
-                    });
+                Action::LookUp { account } => self.look_up(&account),
+                Action::Admit(attempt) => {
+                    if let Err(error) = Box::pin(self.admit(attempt)).await {
+                        return Ok(ControlFlow::Break(Stop::End(error)));
+                    }
                 }
                 Action::Authenticated { account } => self.account = Some(account),
                 Action::Bind { resource } => Box::pin(self.bind(&resource)).await,

@@ -2,11 +2,13 @@
 //!
 //! The machines of `conclave_xmpp` judge what a client says; [`connection`] carries out what they want, and [`router`] hands stanzas on.
 
+pub mod client;
 pub mod clients;
 pub mod connection;
 pub mod domain;
 mod io;
 pub mod listener;
+pub mod logins;
 pub mod pace;
 pub mod parking;
 pub mod places;

@@ -11,7 +11,8 @@ use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use tracing::{debug, warn};
 
-use crate::connection::{self, Terms};
+use crate::client::Client;
+use crate::connection::{self, Entrance, Terms};
 use crate::places::{OfAll, Place, Places};
 use crate::proxy_protocol;
 use crate::turned_away::Farewells;
@@ -53,21 +54,23 @@ fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door>, connections: &TaskT
     let is_balancer = door.terms.balancers.iter().any(|network| network.contains(peer.ip()));
     let of_all = match door.places.take() {
         Ok(of_all) => of_all,
-        Err(why) => return door.turn_away(tcp, peer, why),
+        Err(why) => return door.turn_away(tcp, peer.into(), why),
     };
     if is_balancer {
         let door = door.clone();
         connections.spawn(async move { door.admit_from_balancer(tcp, peer, of_all).await });
         return;
     }
-    match door.places.take_for(of_all, peer.ip()) {
-        Ok(place) => drop(connections.spawn(serve(tcp, peer, door.terms.clone(), place))),
-        Err(why) => door.turn_away(tcp, peer, why),
+    let is_proxy = matches!(&door.terms.entrance, Entrance::Web(web) if web.is_behind_proxy);
+    let client = if is_proxy { Client::Behind(peer) } else { Client::At(peer) };
+    match door.places.take_for(of_all, client.address()) {
+        Ok(place) => drop(connections.spawn(serve(tcp, client, door.terms.clone(), place))),
+        Err(why) => door.turn_away(tcp, client, why),
     }
 }
 
-async fn serve(tcp: TcpStream, peer: SocketAddr, terms: Arc<Terms>, place: Place) {
-    connection::serve(tcp, peer, terms).await;
+async fn serve(tcp: TcpStream, client: Client, terms: Arc<Terms>, place: Place) {
+    connection::serve(tcp, client, terms).await;
     drop(place);
 }
 
@@ -77,20 +80,20 @@ impl Door {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
         let Some(header) = self.terms.shutdown.run_until_cancelled(header).await else { return };
         let client = match header.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-            Ok(client) => client.unwrap_or(balancer),
+            Ok(client) => client.map_or(Client::Behind(balancer), Client::At),
             // Health checks of load balancers open a connection and close it again.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return debug!(%balancer, "closed"),
             Err(error) => return self.farewells.without_header(balancer, &error),
         };
-        match self.places.take_for(of_all, client.ip()) {
+        match self.places.take_for(of_all, client.address()) {
             Ok(place) => serve(tcp, client, self.terms.clone(), place).await,
             Err(why) => self.turn_away(tcp, client, why),
         }
     }
 
-    fn turn_away(&self, tcp: TcpStream, client: SocketAddr, why: TurnedAway) {
+    fn turn_away(&self, tcp: TcpStream, client: Client, why: TurnedAway) {
         let max = if why == TurnedAway::AddressMax { self.places.per_address_max } else { self.places.max };
-        self.farewells.without_place(tcp, client.ip(), (why, max), &self.terms);
+        self.farewells.without_place(tcp, client.peer(), (why, max), &self.terms);
     }
 }
 

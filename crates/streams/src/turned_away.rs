@@ -5,6 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_node::alarms::{Alarm, Alarms};
+use conclave_node::listening::descriptors::{self, Descriptor, Purpose};
 use conclave_node::logging::Seldom;
 use conclave_node::metrics::{Metrics, TurnedAway};
 use conclave_xmpp::stream::Action;
@@ -12,7 +14,7 @@ use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use crate::connection::{Terms, handshake};
@@ -30,6 +32,9 @@ const FAREWELL_MAX: Duration = Duration::from_millis(500);
 /// Bytes that the server reads of such a client, at most. It has sent its header by now; closing before that is read would reset the
 /// connection, and the client could lose the reason.
 const UNDER_WAY_MAX: u64 = 16 * 1024;
+
+/// How often the node looks whether the alarm `open_files` can be cleared.
+const ALARM_CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Speaks for all listeners. Cheap to clone.
 #[derive(Clone)]
@@ -52,23 +57,32 @@ impl Farewells {
         Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header }))
     }
 
-    /// There are `max` connections already, of all clients or of this address.
+    /// There are `max` connections already, of all clients or of this address, or no descriptor is left.
     pub(crate) fn without_place(&self, tcp: TcpStream, client: IpAddr, (why, max): (TurnedAway, usize), terms: &Arc<Terms>) {
         self.0.metrics.turned_away.count(why);
-        let client = client.to_canonical();
-        let error = if why == TurnedAway::AddressMax {
-            self.0.address_full.note((client, max), log_address_full);
-            (StreamCondition::PolicyViolation, "too many connections from your address; close one")
-        } else {
-            self.0.full.note((client, max), log_full);
-            (StreamCondition::ResourceConstraint, "the server has reached its maximum number of connections; try again later")
+        let full =
+            (StreamCondition::ResourceConstraint, "the server has reached its maximum number of connections; try again later");
+        let error = match why {
+            TurnedAway::AddressMax => {
+                self.0.address_full.note((client, max), log_address_full);
+                (StreamCondition::PolicyViolation, "too many connections from your address; close one")
+            }
+            TurnedAway::OpenFiles => {
+                raise_open_files(&self.0.metrics.alarms);
+                full
+            }
+            _ => {
+                self.0.full.note((client, max), log_full);
+                full
+            }
         };
+        let Some(descriptor) = Descriptor::take(Purpose::Farewell) else { return };
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
         let (error, terms) = (StreamError::new(error.0).text(error.1), terms.clone());
         tokio::spawn(async move {
             // The client may be gone already.
             let _ = tell(tcp, error, &terms).await;
-            drop(permit);
+            drop((permit, descriptor));
         });
     }
 
@@ -95,6 +109,28 @@ async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<(
         copy(&mut (&mut io).take(UNDER_WAY_MAX), &mut sink()).await.map(drop)
     };
     timeout(FAREWELL_MAX, told).await?
+}
+
+/// The alarm lasts until a tenth of the clients' descriptors is free, so that it does not flap with each connection.
+fn raise_open_files(alarms: &Alarms) {
+    if alarms.is_raised(Alarm::OpenFiles) {
+        return;
+    }
+    let (limit, max) = (descriptors::limit(), descriptors::connections_max(Purpose::Client));
+    let text = format!(
+        "new clients are rejected, because the open file limit of {limit} allows only {max} connections; raise it (LimitNOFILE= in \
+         a systemd unit, ulimit -n in a shell)"
+    );
+    alarms.set(Alarm::OpenFiles, Some(text));
+    let alarms = alarms.clone();
+    tokio::spawn(async move {
+        loop {
+            sleep(ALARM_CHECK_EVERY).await;
+            if descriptors::taken() <= descriptors::connections_max(Purpose::Client) / 10 * 9 {
+                return alarms.set(Alarm::OpenFiles, None);
+            }
+        }
+    });
 }
 
 fn log_address_full((address, max): &(IpAddr, usize), number: u64) {

@@ -43,7 +43,7 @@ pub(crate) trait Routes: Send + Sync + 'static {
 
 /// Accepts connections until `shutdown`.
 pub(crate) async fn serve<R: Routes>(listener: TcpListener, routes: Arc<R>, shutdown: CancellationToken) {
-    let places = Places::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
+    let places = Places::for_monitoring(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
     loop {
         let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await else { return };
         match accepted {

@@ -45,6 +45,25 @@ fn the_limits_are_for_the_clients_and_not_for_the_balancer() {
 }
 
 #[test]
+fn ipv6_clients_are_counted_by_their_prefix_and_unnamed_ones_are_not_counted() {
+    let server = Running::start_with(&SETTINGS);
+    let named = |address| format!("TCP6 {address} 2001:db8:ffff::1 40000 5222");
+    let mut open = Vec::new();
+    for (header, is_served) in [
+        (named("2001:db8:0:1::1"), true),
+        (named("2001:db8:0:2::1"), true),
+        (named("2001:db8:0:1::2"), false),
+        ("UNKNOWN".to_owned(), true),
+        ("UNKNOWN".to_owned(), true),
+    ] {
+        let mut client = server.connect();
+        client.send(&format!("PROXY {header}\r\n{}", *HEADER));
+        assert_eq!(client.until("</stream:").contains("<stream:features>"), is_served, "{header}");
+        open.push(client);
+    }
+}
+
+#[test]
 fn a_balancer_has_to_name_its_client() {
     let server = Running::start_with(&SETTINGS);
     // A check of health connects and closes, which is nothing to count.

@@ -79,3 +79,21 @@ fn a_page_from_elsewhere_and_half_a_stanza_are_refused() {
     assert!(Page::open(&server, "https://elsewhere.example").is_err_and(|error| error.contains("403")));
     Page::logged_in(&server).ask("<iq type='set'", "a message must contain exactly one complete element");
 }
+
+#[test]
+fn a_web_server_is_not_counted_as_one_client_when_a_balancer_serves_the_other_ports() {
+    let server = Running::start_with(&[
+        ("CONCLAVE_WEBSOCKET_BEHIND_PROXY", "true"),
+        ("CONCLAVE_PROXY_PROTOCOL_FROM", "192.0.2.1"),
+        ("CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX", "1"),
+        ("CONCLAVE_LOG", "info"),
+    ]);
+    let _pages = [(); 3].map(|()| Page::logged_in(&server));
+
+    // Nor is fail2ban told to ban it.
+    let mut page = Page::open(&server, "https://chat.example.org").unwrap();
+    page.ask(OPEN, "PLAIN");
+    page.ask(&PLAIN.replace("cGFzc3dvcmQ=", "d3Jvbmc="), "<not-authorized/>");
+    let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    assert!(said.contains("login failed proxy=127.0.0.1 account="), "{said}");
+}

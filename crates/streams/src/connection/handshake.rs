@@ -33,7 +33,7 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
         }
         _ => (Io::Plain(tcp), None),
     };
-    Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding).idle_after(idle_seconds(terms))))
+    Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding).with_brake().idle_after(idle_seconds(terms))))
 }
 
 fn idle_seconds(terms: &Terms) -> Option<u32> {
@@ -79,7 +79,7 @@ async fn upgrade(
             response.text.lines().next().unwrap_or_default()
         )));
     };
-    let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), binding).idle_after(idle_seconds(terms));
+    let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), binding).with_brake().idle_after(idle_seconds(terms));
     stream.received(&request[frames_at..], out);
     Ok((io, stream))
 }

@@ -22,7 +22,7 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
         }
         End::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account was deleted"),
         End::ByAdministrator => stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session"),
-        End::Stopped => stream_error(StreamCondition::SystemShutdown, "the server is shutting down"),
+        End::Stopped => shutting_down(),
         End::Moved => resumed_elsewhere(),
     }
 }
@@ -43,11 +43,15 @@ pub(crate) fn why_ended(handle: &SessionHandle, is_stopping: bool) -> Option<Ses
 /// The same for a client that is not bound yet.
 pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Instant) -> StreamError {
     tokio::select! {
-        () = shutdown.cancelled() => stream_error(StreamCondition::SystemShutdown, "the server is shutting down"),
+        () = shutdown.cancelled() => shutting_down(),
         () = sleep_until(deadline) => {
             stream_error(StreamCondition::ConnectionTimeout, "login timed out; reconnect")
         }
     }
+}
+
+pub(super) fn shutting_down() -> StreamError {
+    stream_error(StreamCondition::SystemShutdown, "the server is shutting down")
 }
 
 /// XEP-0198 §5.

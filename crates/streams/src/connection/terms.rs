@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::silence::Pings;
+use crate::logins::Logins;
 use crate::pace::Pace;
 use crate::parking::Parking;
 use crate::tls::Tls;
@@ -53,6 +54,8 @@ pub struct Terms {
     pub pace: Pace,
     /// The accounts that may log in.
     pub look_up: LookUp,
+    /// The login attempts, of all listeners.
+    pub logins: Arc<Logins>,
     /// The sessions that can be resumed, of all listeners.
     pub parking: Arc<Parking>,
     /// The way to the homes.

@@ -1,0 +1,105 @@
+//! The file descriptors that accepted connections may take. The rest is a reserve for the log, the archives, peers and commands,
+//! because a node that cannot open a file has to exit.
+//!
+//! The open file limit belongs to the process, so the count does, too.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use rustix::process::{Resource, getrlimit};
+
+/// Descriptors that any node needs: about 20 at rest, 8 for commands, 32 for readers of archives, and 20 for peers.
+const RESERVE_FOR_NODE: usize = 80;
+
+/// Descriptors for each shard: the last segment of its archive, and a snapshot in each direction.
+const RESERVE_PER_SHARD: usize = 3;
+
+/// Descriptors that a generous limit adds to the reserve, at most. They cover large clusters, and strangers at the peers' ports.
+const RESERVE_EXTRA_MAX: usize = 512;
+
+/// Descriptors that each [`Purpose`] leaves to the next one, at most.
+const HEADROOM_MAX: usize = 64;
+
+static TAKEN: AtomicUsize = AtomicUsize::new(0);
+
+/// The default number of shards, until the node knows its cluster.
+static SHARDS: AtomicUsize = AtomicUsize::new(16);
+
+/// What a connection is for. When descriptors run short, these are rejected in this order.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Purpose {
+    /// An XMPP client, over any transport.
+    Client,
+    /// A rejected client that is told why.
+    Farewell,
+    /// The HTTP API.
+    Api,
+    /// Metrics and health. A node that fails its probes is restarted, so they come last.
+    Monitoring,
+}
+
+/// The right to one descriptor. Dropping it gives it back.
+#[derive(Debug)]
+pub struct Descriptor(());
+
+impl Descriptor {
+    /// `None` if connections have all the descriptors that this purpose may use.
+    pub fn take(purpose: Purpose) -> Option<Descriptor> {
+        let max = connections_max(purpose);
+        TAKEN.fetch_update(Relaxed, Relaxed, |taken| (taken < max).then_some(taken + 1)).ok().map(|_| Descriptor(()))
+    }
+}
+
+impl Drop for Descriptor {
+    fn drop(&mut self) {
+        TAKEN.fetch_sub(1, Relaxed);
+    }
+}
+
+/// Sizes the reserve for a cluster of this many shards.
+pub fn reserve_for(shards: usize) {
+    SHARDS.store(shards, Relaxed);
+}
+
+/// The open file limit. It is read each time, so that `prlimit` takes effect without a restart.
+pub fn limit() -> usize {
+    getrlimit(Resource::Nofile).current.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX)
+}
+
+/// The descriptors that connections of all purposes have now.
+pub fn taken() -> usize {
+    TAKEN.load(Relaxed)
+}
+
+/// The number of connections, of all purposes together, at which this purpose gets no more.
+pub fn connections_max(purpose: Purpose) -> usize {
+    share(limit(), SHARDS.load(Relaxed), purpose)
+}
+
+fn share(limit: usize, shards: usize, purpose: Purpose) -> usize {
+    let extra = (limit.saturating_sub(256) / 8).min(RESERVE_EXTRA_MAX);
+    // The reserve is for the worst case. A node whose limit is below it still serves some clients.
+    let reserve = (RESERVE_FOR_NODE + RESERVE_PER_SHARD * shards + extra).min(limit / 4 * 3);
+    let shared = limit - reserve;
+    let later_purposes = Purpose::Monitoring as usize - purpose as usize;
+    shared - later_purposes * (shared / 16).min(HEADROOM_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_leave_descriptors_to_the_api_to_monitoring_and_to_the_node() {
+        let purposes = [Purpose::Client, Purpose::Farewell, Purpose::Api, Purpose::Monitoring];
+        for (limit, shards, expected) in [
+            (0, 16, [0; 4]),
+            (128, 16, [26, 28, 30, 32]),
+            (256, 16, [104, 112, 120, 128]),
+            (1024, 16, [650, 700, 750, 800]),
+            (65_536, 16, [64_704, 64_768, 64_832, 64_896]),
+            (65_536, 1024, [61_680, 61_744, 61_808, 61_872]),
+        ] {
+            assert_eq!(purposes.map(|purpose| share(limit, shards, purpose)), expected, "{limit} files, {shards} shards");
+        }
+    }
+}
