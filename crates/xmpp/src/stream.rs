@@ -4,6 +4,7 @@
 //!  client bytes ──► received ─┐                    ┌─► Send        bytes for the client
 //!  TLS is up ─────► tls_established                ├─► StartTls    answered by tls_established
 //!  what is stored ► credentials ──► Stream ────────┼─► LookUp      answered by credentials
+//!  the brake ─────► admitted  ─┤                   ├─► Admit       answered by admitted
 //!  the session ───► bound     ─┘                   ├─► Bind        answered by bound
 //!  we end it ─────► fail, close                    ├─► Authenticated, Stanza
 //!                                                  └─► Closing     answered by close
@@ -13,8 +14,10 @@
 //! Steps come in one order only: header, STARTTLS, header, SASL, header, bind or resume, stanzas; or those of `inline`. While a question is open nothing
 //! is read, so that no answer can overtake another.
 
+mod action;
 mod authentication;
 mod bind;
+mod braking;
 mod features;
 mod header;
 mod inline;
@@ -31,15 +34,14 @@ use std::sync::Arc;
 use compact_str::CompactString;
 
 use crate::element::Element;
-use crate::encoded::Encoded;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
 use crate::parser::{Event, Limits, Parser, StreamHeader};
-use crate::sasl::{ChannelBinding, Credentials, Exchange};
-use crate::stanza::Stanza;
+use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, Step};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
-use crate::web_socket::{self, Frames, Framing};
+use crate::web_socket::{Frames, Framing};
+pub use action::Action;
 use bind::PendingBind;
 use inline::Inline;
 pub use installation::Installation;
@@ -89,46 +91,6 @@ pub enum TlsPolicy {
     Unavailable,
 }
 
-/// What has to be done next, in order.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Action {
-    /// Write this XML, by [`Framing::element`].
-    Send(Vec<u8>),
-    /// Write this control frame of WebSocket as it is.
-    Frame(Vec<u8>),
-    /// The client ends its connection without closing its stream (RFC 7395 §3.6).
-    Broken,
-    /// Once everything is written, begin the TLS handshake; then [`Stream::tls_established`].
-    StartTls,
-    /// Find what is stored of this account; then [`Stream::credentials`].
-    LookUp {
-        /// The account may not exist.
-        account: BareJid,
-    },
-    /// The client is who it says; from now on the limits of authenticated clients hold.
-    Authenticated {
-        /// Who that is.
-        account: BareJid,
-    },
-    /// Make a session; then [`Stream::bound`].
-    Bind {
-        /// Prepared: the client's wish, or one that nobody can guess.
-        resource: String,
-    },
-    /// Handle this stanza. Its `from` is the session.
-    Stanza(Stanza),
-    /// A stanza of a managed stream was faulty. Count it, and queue its answer, which counts, too.
-    Refused(Option<Encoded>),
-    /// XEP-0198.
-    Manage(Managing),
-    /// XEP-0352: whether the client is in active use.
-    Active(bool),
-    /// The client has said its last word. Commit what its leaving means; then [`Stream::close`].
-    Closing,
-    /// Write what is left, then close the connection. Nothing follows.
-    Close,
-}
-
 /// One client's stream.
 pub struct Stream {
     settings: Arc<StreamSettings>,
@@ -165,6 +127,7 @@ enum Stage {
 enum Question {
     Tls,
     Credentials,
+    Admit,
     Bind,
     Resume,
     Enable,
@@ -178,6 +141,9 @@ struct Negotiation {
     exchange: Option<Exchange>,
     /// Only if that attempt is one of XEP-0388.
     inline: Option<Box<Inline>>,
+    has_brake: bool,
+    /// The result that waits for [`Stream::admitted`].
+    withheld: Option<Result<Step, Failure>>,
     failed_logins: u8,
     /// Who the header says that the client is.
     from: Option<BareJid>,
@@ -196,6 +162,8 @@ impl Stream {
             tls: direct_tls,
             exchange: None,
             inline: None,
+            has_brake: false,
+            withheld: None,
             failed_logins: 0,
             from: None,
             account: None,
@@ -278,6 +246,7 @@ impl Stream {
 
     /// Ends the stream from our side with an error: our header if it was not sent yet, the error, our closing tag.
     pub fn fail(&mut self, error: StreamError, out: &mut Vec<Action>) {
+        self.frames.iter_mut().for_each(|frames| frames.note_error(&error));
         self.end_with(&error.to_string(), out);
     }
 
@@ -440,7 +409,7 @@ impl Stream {
         if self.stage != Stage::Closed {
             self.stage = Stage::Closed;
             self.negotiation = None;
-            out.extend(self.frames.is_some().then(|| Action::Frame(web_socket::close())));
+            out.extend(self.frames.as_ref().map(|frames| Action::Frame(frames.close())));
             out.push(Action::Close);
         }
     }
