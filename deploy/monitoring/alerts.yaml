@@ -117,7 +117,26 @@ groups:
           description: >-
             connections_max and connections_per_address_max: the setting of that name is reached, and the log names an address. A
             load balancer has to send the PROXY protocol, and `proxy_protocol_from` has to name it. tls: clients refuse the
-            certificate, or offer only old versions. too_slow: clients connect and do not log in.
+            certificate, or offer only old versions. too_slow: clients connect and do not log in. open_files: raise the
+            open file limit.
+
+      - alert: ConclaveLoginsFail
+        expr: sum by (namespace, job) (rate(conclave_login_failures_total[15m])) * 60 > 10
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} logins fail per minute"
+          description: >-
+            Somebody guesses passwords, or a client retries an old one. The event `login_failed` names addresses and accounts.
+
+      - alert: ConclaveAlarm
+        expr: conclave_alarm == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has raised the alarm {{ $labels.alarm }}"
+          description: >-
+            `conclave cluster status` says what is wrong, and what to do.
 
       - alert: ConclaveCertificateExpires
         expr: min by (namespace, job) (conclave_certificate_expiry_timestamp_seconds) - time() < 14 * 86400

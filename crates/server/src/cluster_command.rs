@@ -75,7 +75,7 @@ fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<()
 fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
     let dir = directory(node)?;
     let token = match (&join.token, &join.token_file) {
-        (Some(token), _) => token.trim_start_matches(first_line::BOM).to_owned(),
+        (Some(token), _) => token.clone(),
         (None, Some(path)) => first_line::read(path).map_err(|cause| ClusterError::TokenFile(path.clone(), cause))?,
         (None, None) => String::new(),
     };

@@ -58,7 +58,8 @@ limits! {
     attributes_max: usize = 64, 16..=1_024, "attributes";
     /// Maximum number of concurrent client connections. Each needs a file descriptor.
     connections_max: usize = 20_000, 1..=1_000_000, "connections";
-    /// Maximum number of concurrent connections from one IP address. A whole office may share one address.
+    /// Maximum number of concurrent connections from one IP address. A whole office may share one address. An IPv6 /64 counts as
+    /// one address.
     connections_per_address_max: usize = 256, 0..=1_000_000, "connections; 0 for no limit";
     /// Maximum number of concurrent sessions of one account, including stale ones that have not timed out yet.
     sessions_per_account_max: usize = 32, 1..=10_000, "sessions", for_all;
@@ -114,6 +115,6 @@ limits! {
     archive_bytes_max: u64 = 0, 0..=1_125_899_906_842_624, "bytes; 0 for no limit", for_all;
     /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.
     disk_reserve_bytes: u64 = 0, 0..=1_099_511_627_776, "bytes; 0 to derive it from the size of the disk";
-    /// Rate of failed logins, from one address or for one account, above which the node delays further attempts.
+    /// Rate of failed logins, from one address or for one account, above which the node delays or refuses further attempts.
     login_failures_per_minute: u32 = 10, 0..=1_000_000, "failures per minute; 0 for no limit";
 }

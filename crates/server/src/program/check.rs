@@ -9,10 +9,10 @@ use std::fmt::Display;
 use std::io::Write;
 use std::time::SystemTime;
 
+use conclave_node::listening::descriptors::{self, Purpose};
 use conclave_node::logging::escaped;
 use conclave_node::settings::{InForce, Settings};
 use conclave_streams::tls::Tls;
-use rustix::process::{Resource, getrlimit};
 
 use running::RunningNode;
 
@@ -104,19 +104,15 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
     }
 }
 
-/// The node raises its limit to the hard limit.
+/// The node raises its limit to the hard limit, and so does this check.
 fn open_files(settings: &Settings, findings: &mut Findings) {
-    const TOPIC: &str = "open files";
-    let connections = settings.limits.connections_max;
-    match getrlimit(Resource::Nofile).maximum {
-        Some(limit) if limit <= connections as u64 => findings.warn(
-            TOPIC,
-            format!(
-                "the limit of this process is {limit}, too low for `connections_max`, which is {connections}; make sure that the \
-                 node gets more (LimitNOFILE= in a systemd unit, ulimit -n in a shell)"
-            ),
-        ),
-        Some(limit) => findings.ok(TOPIC, format!("the limit of this process is {limit}, for {connections} connections")),
-        None => findings.ok(TOPIC, "this process has no limit"),
+    crate::open_files::raise();
+    descriptors::reserve_for(settings.shards.into());
+    let (limit, clients) = (descriptors::limit(), descriptors::connections_max(Purpose::Client));
+    let text = format!("the limit of this process is {limit}, which allows {clients} clients");
+    if clients >= settings.limits.connections_max {
+        return findings.ok("open files", text);
     }
+    let advice = "make sure that the node gets more (LimitNOFILE= in a systemd unit, ulimit -n in a shell)";
+    findings.warn("open files", format!("{text}, too few for `connections_max`; {advice}"));
 }
