@@ -3,14 +3,14 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::{LinearizerOption, ReadPolicy};
 use tokio::sync::{mpsc, oneshot};
 
 use super::promises::Promises;
 use super::types::{Raft, Types};
 use crate::node::held;
-use crate::{NodeId, Refusal};
+use crate::{NodeId, Refusal, Timing};
 
 /// The maximum number of queued barriers; further callers wait for a free slot.
 const WAITING_MAX: usize = 4096;
@@ -25,14 +25,14 @@ pub(crate) struct Barrier(mpsc::Sender<Asked>);
 
 impl Barrier {
     /// Starts the task; it ends with the last handle.
-    pub fn start(raft: Raft, promises: Arc<Mutex<Promises>>) -> Self {
+    pub fn start(raft: Raft, promises: Arc<Mutex<Promises>>, timing: Timing) -> Self {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
         tokio::spawn(async move {
             let mut batch = Vec::new();
             // A round confirms only those who asked before it began.
             while waiting.recv_many(&mut batch, WAITING_MAX).await > 0 {
                 held(&promises).is_proving = true;
-                let outcome = round(&raft).await;
+                let outcome = round(&raft, timing).await;
                 held(&promises).is_proving = false;
                 for asked in batch.drain(..) {
                     let _ = asked.send(outcome.clone());
@@ -51,8 +51,10 @@ impl Barrier {
     }
 }
 
-async fn round(raft: &Raft) -> Result<u64, Refusal> {
-    match tokio::time::timeout(ROUND_MAX, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
+async fn round(raft: &Raft, timing: Timing) -> Result<u64, Refusal> {
+    // A follower gets one heartbeat at a time, so that of this round may have to wait for an earlier one.
+    let read_index = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(2 * timing.election_min);
+    match tokio::time::timeout(ROUND_MAX, raft.ensure_linearizable(read_index)).await {
         Ok(Ok(read)) => Ok(read.index()),
         Ok(Err(error)) => Err(refusal(error)),
         Err(_) => Err(Refusal::NoMajority),

@@ -187,7 +187,7 @@ fn limited<T>(message: T, limit: Duration) -> Request<T> {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = Snapshot;
 
-    /// openraft's limit is one heartbeat, however long the message and the line are: with that a replica behind a slow line would never get anything. For
+    /// openraft's limit is that of a heartbeat, however long the message and the line are: with that a replica behind a slow line would never get anything. For
     /// heartbeats openraft sees to it itself.
     async fn append_entries(
         &mut self,

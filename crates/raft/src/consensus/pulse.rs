@@ -67,11 +67,11 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
     if hangs || replica.is_leaving() || followers.is_empty() {
         return false;
     }
-    // openraft sends one heartbeat for a barrier, and gives up an answer that is a little late.
+    // openraft sends one heartbeat for a barrier, and does not repeat it if it gets no answer.
     let mut needs_heartbeat = replica.promises().is_proving;
     for (peer, committed) in followers {
         let holds = replica.promises().holds(peer, vote, now);
-        needs_heartbeat |= !holds && !replica.transport.is_dead(peer);
+        needs_heartbeat |= !holds && !replica.transport.is_dead(peer) && !has_just_answered(replica, peer, now);
         let committed = committed.as_ref().map(codec::write_log_id);
         let led = wire::Led { group: replica.group.0, term: vote.leader_id.term, committed };
         pulses.entry(peer).or_default().push((replica.clone(), led));
@@ -80,6 +80,12 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
         heartbeat(replica);
     }
     true
+}
+
+/// The answer to an append is as good a sign of life as that to a heartbeat.
+fn has_just_answered(replica: &Replica, peer: NodeId, now: Instant) -> bool {
+    let acknowledged = replica.metrics.borrow_watched().heartbeat.as_ref().and_then(|all| *all.get(&peer.0)?);
+    acknowledged.is_some_and(|at| now < instant(at) + replica.timing.heartbeat)
 }
 
 /// A group whose core hangs is named no more, so that its followers elect another leader.

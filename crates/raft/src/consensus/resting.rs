@@ -10,11 +10,11 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use super::trial::{Trial, follow};
 use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
 
-/// Some twenty ticks of openraft's clock, each of which is news in its metrics. It is less than the time between two questions
+/// Some eight ticks of openraft's clock, each of which is news in its metrics. It is less than the time between two questions
 /// whether the core runs.
 const QUIET: Duration = Duration::from_millis(750);
 
-/// More than a group needs to begin, and less than it ticks in ten seconds.
+/// More than a group needs to begin, and less than it ticks in twenty seconds.
 const NEWS_MAX: usize = 200;
 
 async fn rests(group: &Group) {

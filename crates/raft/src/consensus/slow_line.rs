@@ -49,3 +49,26 @@ async fn a_replica_behind_a_slow_line_catches_up() {
         trial.end().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_barrier_passes_between_distant_nodes_but_not_without_a_majority() {
+    let trial = Trial::start_apart(Line { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(100) }).await;
+    let passing = async {
+        // The first leader may still be deposed by a node that stood at the same time.
+        loop {
+            let leader = trial.leader().await;
+            let group = &trial.groups[&leader];
+            // The first round may be confirmed by the leader's first appends.
+            if group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() {
+                return leader;
+            }
+        }
+    };
+    let leader = trial.limited("three barriers pass in a row", passing).await;
+    let group = &trial.groups[&leader];
+    for node in (1..=3).filter(|node| *node != leader) {
+        trial.nodes[&node].stop(group.id()).await;
+    }
+    assert!(group.read_barrier().await.is_err(), "an answer that was under way confirmed a later barrier");
+    trial.end().await;
+}

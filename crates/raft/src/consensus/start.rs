@@ -78,7 +78,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     let replica = Arc::new(Replica {
         node: node.id,
         group,
-        barrier: Barrier::start(raft.clone(), promises.clone()),
+        barrier: Barrier::start(raft.clone(), promises.clone(), node.settings.timing),
         metrics: raft.metrics(),
         server: raft.server_metrics(),
         promises,
@@ -185,9 +185,9 @@ fn config(settings: &Settings) -> Result<Arc<Config>, String> {
     let millis = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
         cluster_name: settings.identity.cluster.clone(),
-        heartbeat_interval: millis(settings.timing.heartbeat),
-        // The answer to an append is as good a sign of life as that to a heartbeat.
-        heartbeat_min_interval: Some(millis(settings.timing.heartbeat)),
+        // The pulses decide when a heartbeat is sent. What remains of this interval is the timeout for its answer, and so the
+        // longest round trip at which a barrier passes. This is the most that openraft allows.
+        heartbeat_interval: millis(settings.timing.election_min).saturating_sub(1),
         election_timeout_min: millis(settings.timing.election_min),
         election_timeout_max: millis(settings.timing.election_max),
         // A node that was cut off must not take leadership away from one that works when it comes back.

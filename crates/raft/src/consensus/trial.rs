@@ -22,21 +22,26 @@ const LIMIT: Duration = Duration::from_secs(30);
 pub(super) struct Trial {
     pub nodes: BTreeMap<u64, Node>,
     pub groups: BTreeMap<u64, Group>,
-    _line: Option<NearEnd>,
+    _lines: Vec<NearEnd>,
     _root: TempDir,
 }
 
 impl Trial {
     pub async fn start() -> Trial {
-        Self::start_with(None).await
+        Self::start_with(&[]).await
     }
 
     /// The last node is reached over this line.
     pub async fn start_behind(line: Line) -> Trial {
-        Self::start_with(Some(line)).await
+        Self::start_with(&[(4, line)]).await
     }
 
-    async fn start_with(line: Option<Line>) -> Trial {
+    /// All nodes are reached over such lines.
+    pub async fn start_apart(line: Line) -> Trial {
+        Self::start_with(&[1, 2, 3, 4].map(|node| (node, line))).await
+    }
+
+    async fn start_with(behind: &[(u64, Line)]) -> Trial {
         let (root, authority) = (tempfile::tempdir().unwrap(), Authority::new());
         let (mut nodes, mut addresses) = (BTreeMap::new(), BTreeMap::new());
         for id in 1..=4 {
@@ -51,9 +56,11 @@ impl Trial {
             };
             nodes.insert(id, Node::open(settings, listener).await.unwrap());
         }
-        let line = line.map(|line| line.to(addresses[&NodeId(4)].parse().unwrap()));
-        if let Some(line) = &line {
-            addresses.insert(NodeId(4), line.address.to_string());
+        let mut lines = Vec::new();
+        for (node, line) in behind {
+            let line = line.to(addresses[&NodeId(*node)].parse().unwrap());
+            addresses.insert(NodeId(*node), line.address.to_string());
+            lines.push(line);
         }
         nodes.values().for_each(|node| node.set_peers(addresses.clone(), None));
         let mut groups = BTreeMap::new();
@@ -63,7 +70,7 @@ impl Trial {
             tokio::spawn(follow(applied));
             groups.insert(*id, group);
         }
-        Trial { nodes, groups, _line: line, _root: root }
+        Trial { nodes, groups, _lines: lines, _root: root }
     }
 
     /// Whoever leads; the first members are committed, so that others can be.
