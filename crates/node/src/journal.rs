@@ -5,6 +5,7 @@
 //!  edge ─► session ─► batch ─► keeper ─► confirmation ─► connection ─► client
 //! ```
 
+mod alarm;
 pub mod bequeathing;
 pub mod fetching;
 pub mod keeper;
@@ -14,10 +15,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use conclave_cluster::journal::Batch;
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::session::handle::SessionHandle;
@@ -60,6 +62,8 @@ pub struct Journal {
     /// The numbers of the last batch that was made, and of the last that a keeper has.
     made: AtomicU64,
     confirmed: watch::Sender<u64>,
+    /// Since when a batch has waited for a standby.
+    waits_since: Mutex<Option<Instant>>,
     /// Cancelled when the keeper is to hear nothing more.
     closed: CancellationToken,
 }
@@ -77,6 +81,7 @@ impl Journal {
             urgent: Notify::new(),
             made: AtomicU64::new(0),
             confirmed: watch::Sender::new(0),
+            waits_since: Mutex::default(),
             closed: CancellationToken::new(),
         })
     }
@@ -141,6 +146,10 @@ impl Journal {
         self.sessions.load(Ordering::SeqCst) == 0
     }
 
+    fn waits_since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.waits_since.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn is_touched(&self) -> bool {
         !self.touched.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
@@ -151,6 +160,7 @@ impl Journal {
             self.mode.store(mode as u8, Ordering::SeqCst);
             sessions.all().iter().filter(|handle| handle.is_kept()).for_each(|handle| handle.set_mode(mode));
             self.confirmed.send_modify(|_| {});
+            self.waits_since().take_if(|_| mode == Mode::Alone);
         }
     }
 

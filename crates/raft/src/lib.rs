@@ -64,7 +64,7 @@ pub use restoring::Restoring;
 pub use settings::{Settings, Sizes, Timing};
 pub use state::StateHash;
 pub use stopped::{Position, Stopped};
-pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus};
+pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus, Progress, TrackedChannel};
 
 /// What will be known later. Functions return this rather than being `async`, so that the future is compiled here: every crate that awaits an `async fn` compiles it
 /// again, and with it all of openraft that it reaches.

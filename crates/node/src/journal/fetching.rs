@@ -8,7 +8,7 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::journal::{Journal, Parcel};
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::journal::decode;
-use conclave_raft::{Channel, Node, NodeId};
+use conclave_raft::{Channel, Node, NodeId, Progress, TrackedChannel};
 use conclave_xmpp::Session;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -22,7 +22,7 @@ use super::wire::keeper_client::KeeperClient;
 use super::{MESSAGE_BYTES_MAX, wire};
 use crate::session::arriving::NotResumed;
 
-/// Timeout for a node's answer. The snapshot of a session with a long queue has some megabytes.
+/// Timeout for each chunk of a node's answer. The snapshot of a session with a long queue has some megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// Timeout for the count of an ended session: a few round trips between distant nodes. A client waits for it only if a node is
@@ -63,9 +63,16 @@ impl Peers {
     }
 
     pub(super) fn client(&self, node: u32) -> Result<KeeperClient<Channel>, Status> {
-        let channel =
-            self.raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("the target node is not a known peer"))?;
-        Ok(KeeperClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX))
+        Ok(KeeperClient::new(self.channel(node)?))
+    }
+
+    /// A client for messages that may be long.
+    pub(super) fn tracked_client(&self, node: u32, progress: &Progress) -> Result<KeeperClient<TrackedChannel>, Status> {
+        Ok(KeeperClient::new(progress.track(self.channel(node)?)).max_decoding_message_size(MESSAGE_BYTES_MAX))
+    }
+
+    fn channel(&self, node: u32) -> Result<Channel, Status> {
+        self.raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("the target node is not a known peer"))
     }
 
     /// The parcel of a session that has come to the node `holder` by its Nth move; `None` if no node has it. A
@@ -113,14 +120,14 @@ impl Peers {
     }
 
     async fn ask(&self, node: u32, wanted: &wire::Wanted) -> Result<Given, Unreachable> {
-        let is_me = node == self.me.borrow().node;
+        let (is_me, progress) = (node == self.me.borrow().node, Progress::default());
         let asked = async {
             match is_me {
                 true => self.keeper.give_to(wanted.clone()).await,
-                false => Ok(self.client(node)?.give(wanted.clone()).await?.into_inner()),
+                false => Ok(self.tracked_client(node, &progress)?.give(wanted.clone()).await?.into_inner()),
             }
         };
-        let given = timeout(ANSWER_MAX, asked).await.ok().and_then(Result::ok).ok_or(Unreachable)?;
+        let given = progress.timeout(ANSWER_MAX, asked).await.and_then(Result::ok).ok_or(Unreachable)?;
         if let Some(sent) = given.sent {
             return Ok(Given::TooHigh(sent));
         }

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::wire::keeper_server::{self, KeeperServer};
-use super::{MESSAGE_BYTES_MAX, wire};
+use super::{MESSAGE_BYTES_MAX, alarm, wire};
 use crate::bouncing;
 use crate::delivery::caller;
 use crate::hub::Hub;
@@ -66,10 +66,11 @@ impl Keeper {
         KeeperServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    /// Answers calls from now on.
+    /// Answers calls from now on, and watches whether this node has a standby itself.
     pub(crate) fn open(&self, hub: &Arc<Hub>) {
         // It is set only here, and once.
         let _ = self.0.hub.set(Arc::downgrade(hub));
+        tokio::spawn(alarm::watch(hub.journal.clone(), hub.metrics.alarms.clone()));
     }
 
     /// This node accepts migrated sessions for as long as the receiver is open.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::journal::encode;
+use conclave_raft::Progress;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -26,7 +27,7 @@ const BATCH_EVERY: Duration = Duration::from_millis(2);
 /// How often the standby gets the changes that nothing waits for: positions, and the acknowledgements of clients.
 const LIGHT_EVERY: Duration = Duration::from_secs(1);
 
-/// The minimum timeout for a standby to acknowledge a batch.
+/// The minimum timeout for a standby to take the next chunk of a batch, or to acknowledge it.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 
 /// How long stanzas wait for any standby. That is enough to take a second one.
@@ -34,6 +35,9 @@ const WITHHELD_MAX: Duration = Duration::from_millis(500);
 
 /// The maximum timeout for a standby. Each timeout doubles the next one, so that slow links still work.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
+
+/// A batch is long from this size on: the minimum timeout at two megabits per second.
+const LONG_BYTES: usize = 64 * 1024;
 
 /// The pause after all nodes have failed as standbys.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -46,8 +50,7 @@ const FORGET_TRIES: usize = 20;
 pub(crate) async fn run(journal: Arc<Journal>, sessions: Arc<SessionTable>, peers: Peers, process: u64) {
     let (meta, closed) = (peers.meta.clone(), journal.closed.clone());
     let (link, former, patience) = (None, BTreeSet::new(), PATIENCE_MIN);
-    let telling =
-        Telling { journal, sessions, peers, meta, process, link, keeper: 0, former, failed: 0, patience, waits_since: None };
+    let telling = Telling { journal, sessions, peers, meta, process, link, keeper: 0, former, failed: 0, patience };
     closed.run_until_cancelled(telling.run()).await;
 }
 
@@ -65,8 +68,6 @@ struct Telling {
     /// How many standbys have failed in a row.
     failed: usize,
     patience: Duration,
-    /// Since when a batch has waited for a standby.
-    waits_since: Option<Instant>,
 }
 
 /// The stream to the standby.
@@ -76,6 +77,9 @@ struct Link {
     confirmations: Streaming<wire::Nothing>,
     /// The positions that the standby has.
     positions: BTreeMap<u16, u64>,
+    progress: Arc<Progress>,
+    /// How long the last long batch took. It tells the speed of the line, which the short ones in between do not.
+    long_took: Duration,
 }
 
 impl Telling {
@@ -131,9 +135,12 @@ impl Telling {
         let keeper = link.as_ref().map_or(candidates[next % candidates.len()], |link| link.keeper);
         self.keeper = keeper.node;
         self.former.insert(keeper.node);
-        let late = *self.waits_since.get_or_insert(began) + WITHHELD_MAX;
+        let late = *self.journal.waits_since().get_or_insert(began) + WITHHELD_MAX;
+        let (progress, long_took) = link.as_ref().map(|link| (link.progress.clone(), link.long_took)).unwrap_or_default();
+        let is_long = told.batch.len() >= LONG_BYTES;
+        let patience = if is_long { self.patience.max(4 * long_took).min(PATIENCE_MAX) } else { self.patience };
         let confirmed = {
-            let mut confirmed = pin!(timeout(self.patience, send(&self.peers, link, keeper, told)));
+            let mut confirmed = pin!(progress.timeout(patience, send(&self.peers, link, keeper, &progress, told)));
             tokio::select! {
                 biased;
                 confirmed = &mut confirmed => confirmed,
@@ -143,16 +150,16 @@ impl Telling {
                 }
             }
         };
-        let Ok(link) = confirmed else {
+        let Some(link) = confirmed else {
             self.patience = (2 * self.patience).min(PATIENCE_MAX);
             return Err(Status::deadline_exceeded(format!("timed out waiting for node {}", keeper.node)));
         };
-        self.link = Some(Link { positions, ..link? });
+        self.link = Some(Link { positions, long_took: if is_long { began.elapsed() } else { long_took }, ..link? });
         marks.into_iter().for_each(|mark| mark.confirm());
         self.journal.confirmed.send_replace(batch.number);
-        (self.failed, self.waits_since) = (0, None);
+        (self.failed, *self.journal.waits_since()) = (0, None);
         self.patience = (4 * began.elapsed()).clamp(PATIENCE_MIN, PATIENCE_MAX);
-        if began.elapsed() < PATIENCE_MIN {
+        if began.elapsed() < WITHHELD_MAX {
             self.journal.set_mode(Mode::Withholding, &self.sessions);
         }
         let former = wire::Former { process: self.process, number: batch.number };
@@ -165,15 +172,29 @@ impl Telling {
 }
 
 /// Sends a batch, by a new stream if there is none, and waits until it is confirmed.
-async fn send(peers: &Peers, link: Option<Link>, keeper: Incarnation, told: wire::Told) -> Result<Link, Status> {
+async fn send(
+    peers: &Peers,
+    link: Option<Link>,
+    keeper: Incarnation,
+    progress: &Arc<Progress>,
+    told: wire::Told,
+) -> Result<Link, Status> {
     let ended = || Status::unavailable("the stream is closed");
     let mut link = match link {
         Some(link) => link.batches.try_send(told).map(|()| link).map_err(|_| ended())?,
         None => {
             let (batches, receiver) = mpsc::channel(1);
             batches.try_send(told).map_err(|_| ended())?;
-            let confirmations = peers.client(keeper.node)?.keep(ReceiverStream::new(receiver)).await?.into_inner();
-            Link { keeper, batches, confirmations, positions: BTreeMap::new() }
+            let confirmations =
+                peers.tracked_client(keeper.node, progress)?.keep(ReceiverStream::new(receiver)).await?.into_inner();
+            Link {
+                keeper,
+                batches,
+                confirmations,
+                positions: BTreeMap::new(),
+                progress: progress.clone(),
+                long_took: Duration::ZERO,
+            }
         }
     };
     link.confirmations.message().await?.ok_or_else(ended)?;

@@ -1,3 +1,7 @@
+mod slow_line;
+
+use std::time::Duration;
+
 use conclave_cluster::journal::{self, Cover, Parcel, numbers};
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, StanzaName, StanzaWriter, Timestamp};
@@ -19,7 +23,11 @@ struct Bench {
 
 impl Bench {
     fn new() -> Bench {
-        let (journal, table) = (Journal::new(1), SessionTable::new(LIMITS, 1, Arc::new(Metrics::new())));
+        Bench::with(LIMITS)
+    }
+
+    fn with(limits: Amount) -> Bench {
+        let (journal, table) = (Journal::new(1), SessionTable::new(limits, 1, Arc::new(Metrics::new())));
         let (handle, tally) = (table.begin(&BareJid::parse("a@h").unwrap(), 0, "r").unwrap(), Arc::<Tally>::default());
         let (jid, shards) = (handle.session.jid.clone(), [(0, None)].into());
         journal.set_mode(Mode::Withholding, &table);
@@ -101,4 +109,20 @@ fn the_keeper_has_the_presences_that_are_held_back() {
     bench.journal.set_position(0, 7);
     let parcel = bench.tell().unwrap();
     assert_eq!((parcel.backlog.held, parcel.cover.shards), (vec![(presence, Timestamp(5))], [(0, Some(7))].into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_alarm_needs_a_long_wait_a_session_and_another_node() {
+    let bench = Bench::new();
+    let is_raised_after = async |seconds| {
+        *bench.journal.waits_since() = Some(Instant::now());
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+        alarm::text(&bench.journal).is_some()
+    };
+    assert_eq!([is_raised_after(2).await, is_raised_after(3).await], [false, true]);
+    bench.journal.set_mode(Mode::Alone, &bench.table);
+    assert_eq!(alarm::text(&bench.journal), None);
+    bench.journal.set_mode(Mode::Late, &bench.table);
+    bench.handle.unkeep();
+    assert!(!is_raised_after(3).await);
 }

@@ -4,7 +4,7 @@
 //! ```text
 //! identity, founding, token     DIR/identity: init, invite, join
 //! restoring                     an empty directory becomes what a backup was of
-//! entering, succession          nodes with empty directories form a cluster, enter it, and follow lost ones
+//! entering, succession          nodes form a cluster, enter it, find moved ones, and follow lost ones
 //! meta_task                     applies meta's log and publishes the result
 //! asking, deciding              how a request gets to the leader of meta, and how the leader handles it
 //! registering, liveness         this node's incarnation; whether the others live
@@ -35,7 +35,7 @@ mod restoring;
 mod settings;
 mod succession;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod token;
 
 use std::collections::BTreeMap;

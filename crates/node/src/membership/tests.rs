@@ -12,7 +12,7 @@ use super::governing::reached;
 use super::{MetaError, asking, identity, join, number_of};
 use trial::{SHARDS, Trial};
 
-pub(in crate::membership) use trial::{settings_of, take};
+pub(crate) use trial::{settings_of, take};
 
 /// The request by which a node of this number would register.
 fn registration(node: u32) -> MetaRequest {

@@ -61,6 +61,8 @@ async fn speak(local: &Local, stream: TlsStream<Socket>) -> Result<SendRequest<B
     builder.timer(TokioTimer::new());
     builder.initial_stream_window_size(limits.call_window_bytes);
     builder.initial_connection_window_size(limits.connection_window_bytes);
+    // With a larger buffer, a sender would not see how far a long message has got.
+    builder.max_send_buf_size(limits.unsent_bytes_max as usize);
     builder.keep_alive_interval(limits.ping_interval).keep_alive_timeout(limits.ping_max).keep_alive_while_idle(true);
     // A call that was given up may be answered all the same. Who has forgotten it by then takes the answer for an error of the peer, and closes the
     // connection after many.

@@ -18,6 +18,7 @@ mod local;
 mod memory;
 mod peer;
 mod peers;
+mod progress;
 mod refusal;
 mod socket;
 mod status;
@@ -42,6 +43,7 @@ pub(crate) use error::TransportError;
 pub use identity::Identity;
 pub(crate) use limits::TransportLimits;
 pub(crate) use memory::{Memory, Remembered};
+pub use progress::{Progress, TrackedChannel};
 pub use status::{PeerState, PeerStatus};
 
 use crate::NodeId;

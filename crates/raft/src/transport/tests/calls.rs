@@ -12,7 +12,7 @@ use super::authority::Authority;
 use crate::transport::limits::{CALLS_PER_GROUP, GROUPS_MAX};
 
 use super::{House, LIMIT, ONE, THREE, TWO, pair};
-use crate::transport::{PeerState, TransportLimits};
+use crate::transport::{PeerState, Progress, TransportLimits};
 use crate::wire;
 
 #[tokio::test]
@@ -171,4 +171,16 @@ async fn what_a_peer_has_on_disk_is_written_once_a_second() {
     acquaintances.observe(node, 5);
     tokio::time::advance(Duration::from_secs(2)).await;
     assert_eq!(memory.written.load(Ordering::Relaxed), written);
+}
+
+#[tokio::test]
+async fn a_call_that_makes_no_progress_times_out() {
+    let (first, _, _second, _) = pair(&Authority::new()).await;
+    let progress = Progress::default();
+    let mut client = wire::raft_client::RaftClient::new(progress.track(first.transport.channel(TWO).unwrap()));
+    let chunk = wire::SnapshotChunk { bytes: vec![0; 1_000_001].into(), ..Default::default() };
+    let reply = progress.timeout(LIMIT, client.send_snapshot(chunk)).await.unwrap().unwrap();
+    assert_eq!(reply.into_inner().received, 1_000_001);
+    let unanswered = progress.timeout(Duration::from_millis(50), client.vote(wire::VoteRequest::default()));
+    assert!(timeout(LIMIT, unanswered).await.unwrap().is_none());
 }

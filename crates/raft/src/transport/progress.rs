@@ -1,0 +1,116 @@
+//! Timeouts for messages of any length. A message passes in chunks, and each chunk restarts the timeout, so a slow line is told
+//! from a silent peer. The peer sees an ordinary gRPC message.
+
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex, Weak};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::body::{Body as HttpBody, Frame};
+use tokio::time::{Instant, timeout_at};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+
+use super::Channel;
+use crate::Later;
+use crate::node::held;
+
+/// The size of a chunk: that of an HTTP/2 frame, 130 ms at one megabit per second.
+const CHUNK_BYTES: usize = 16 * 1024;
+
+/// The longest time that buffered chunks get to arrive. HTTP/2 and the kernel hold about 300 kB, which take half of this at one
+/// megabit per second.
+const DRAIN_MAX: Duration = Duration::from_secs(5);
+
+/// When a chunk of some calls last passed, in either direction. Dropping it cancels the messages that they are still sending.
+#[derive(Debug)]
+pub struct Progress(Arc<Mutex<Instant>>);
+
+impl Default for Progress {
+    fn default() -> Self {
+        Self(Arc::new(Mutex::new(Instant::now())))
+    }
+}
+
+impl Progress {
+    /// The same channel, whose calls count as progress.
+    pub fn track(&self, channel: Channel) -> TrackedChannel {
+        TrackedChannel { channel, passed: Arc::downgrade(&self.0) }
+    }
+
+    /// Waits for a call on a tracked channel. `None` if no chunk has passed for `patience`. The last chunks wait in buffers, where
+    /// their progress cannot be seen, so the call also gets as much time again as its chunks have taken so far.
+    pub async fn timeout<T>(&self, patience: Duration, call: impl Future<Output = T>) -> Option<T> {
+        let (began, mut call) = (Instant::now(), pin!(call));
+        let deadline = || {
+            let passed = began.max(*held(&self.0));
+            passed + patience + (passed - began).min(DRAIN_MAX)
+        };
+        loop {
+            let due = deadline();
+            match timeout_at(due, &mut call).await {
+                Ok(answer) => return Some(answer),
+                Err(_) if deadline() > due => {}
+                Err(_) => return None,
+            }
+        }
+    }
+}
+
+/// A [`Channel`] that reports to a [`Progress`].
+#[derive(Clone, Debug)]
+pub struct TrackedChannel {
+    channel: Channel,
+    passed: Weak<Mutex<Instant>>,
+}
+
+impl tower::Service<Request<Body>> for TrackedChannel {
+    type Response = Response<Body>;
+    type Error = Status;
+    type Future = Later<'static, Result<Self::Response, Status>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        self.channel.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let passed = self.passed.clone();
+        let chunked = move |body| Body::new(Chunks { body, rest: Bytes::new(), passed: passed.clone() });
+        let response = tower::Service::call(&mut self.channel, request.map(&chunked));
+        Box::pin(async move { Ok(response.await?.map(|body| chunked(Body::new(body)))) })
+    }
+}
+
+/// A body in chunks. HTTP/2 takes the next one when it has room for it.
+struct Chunks {
+    body: Body,
+    /// What is left of the body's last frame.
+    rest: Bytes,
+    passed: Weak<Mutex<Instant>>,
+}
+
+impl HttpBody for Chunks {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if self.rest.is_empty() {
+            match ready!(Pin::new(&mut self.body).poll_frame(context)?).map(Frame::into_data) {
+                Some(Ok(data)) => self.rest = data,
+                Some(Err(trailers)) => return Poll::Ready(Some(Ok(trailers))),
+                None => return Poll::Ready(None),
+            }
+        }
+        let Some(passed) = self.passed.upgrade() else { return Poll::Ready(Some(Err(Status::cancelled("the call timed out")))) };
+        *held(&passed) = Instant::now();
+        // An empty remainder would keep the memory of the whole message.
+        let chunk = if self.rest.len() > CHUNK_BYTES { self.rest.split_to(CHUNK_BYTES) } else { std::mem::take(&mut self.rest) };
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.rest.is_empty() && self.body.is_end_stream()
+    }
+}
