@@ -94,6 +94,12 @@ impl Node {
         self.0.transport.set_peers(others, last);
     }
 
+    /// Sets further addresses (`host:port`) at which a peer is looked for while it does not answer at its own. It has to prove its
+    /// identity there as anywhere else.
+    pub fn set_hints(&self, peer: NodeId, addresses: Vec<String>) {
+        self.0.transport.set_hints(peer, addresses);
+    }
+
     /// How each peer is reached.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.0.transport.status()

@@ -18,6 +18,7 @@ use super::greeting::Failure;
 use super::local::Local;
 use super::peer::{Event, Link, Peer};
 use super::socket::{End, connect, is_broken};
+use crate::node::held;
 
 /// The delays between probes of the peer's listener, which repeat while each probe is reset: a dying process closes its sockets
 /// one by one, and not necessarily the listener first.
@@ -68,10 +69,25 @@ impl Dialler {
         }
     }
 
-    /// Tries all addresses of the name, and the one that the peer came from.
+    /// Tries the peer's address, and then the hints. A failure is that of its address.
     async fn dial(&mut self) -> Result<Connection, Failure> {
         let address = self.address.borrow_and_update().clone();
-        let lookup = timeout(self.local.limits.connect_max, tokio::net::lookup_host(&*address)).await;
+        let made = self.dial_name(&address).await;
+        if made.is_ok() {
+            held(&self.peer.hints).clear();
+        }
+        let hints = held(&self.peer.hints).clone();
+        for hint in hints.iter().filter(|hint| made.is_err() && **hint != address) {
+            if let Ok(connection) = self.dial_name(hint).await {
+                return Ok(connection);
+            }
+        }
+        made
+    }
+
+    /// Tries all addresses of the name, and the one that the peer came from.
+    async fn dial_name(&mut self, address: &str) -> Result<Connection, Failure> {
+        let lookup = timeout(self.local.limits.connect_max, tokio::net::lookup_host(address)).await;
         let (named, reason) = match lookup {
             Ok(Ok(found)) => {
                 (found.take(ADDRESSES_MAX).collect(), format!("the host name in {address} resolves to no addresses"))

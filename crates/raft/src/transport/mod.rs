@@ -47,6 +47,7 @@ pub use progress::{Progress, TrackedChannel};
 pub use status::{PeerState, PeerStatus};
 
 use crate::NodeId;
+use crate::node::held;
 use crate::wire::raft_client::RaftClient;
 use crate::wire::raft_server::{Raft, RaftServer};
 use listener::Listener;
@@ -111,6 +112,11 @@ impl Transport {
     /// assigned so far, if known: an unlisted node with an id up to `last` was removed, and is told so when it connects.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         self.peers.replace(peers, last);
+    }
+
+    /// Replaces the further addresses at which a peer is looked for while it does not answer at its own.
+    pub fn set_hints(&self, node: NodeId, addresses: Vec<String>) {
+        self.peers.get(node).inspect(|peer| *held(&peer.hints) = addresses);
     }
 
     /// The table, without this node.

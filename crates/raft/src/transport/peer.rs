@@ -56,6 +56,8 @@ pub(super) struct Peer {
     /// Cuts all connections with it.
     pub revoked: CancellationToken,
     pub address: watch::Sender<String>,
+    /// Addresses to which it may have moved.
+    pub hints: Mutex<Vec<String>>,
     pub standing: watch::Sender<Standing>,
     /// Calls to it that wait for an answer.
     pub calls: Arc<Semaphore>,
@@ -74,6 +76,7 @@ impl Peer {
             node,
             revoked: local.stop.child_token(),
             address: watch::Sender::new(address),
+            hints: Mutex::default(),
             standing: watch::Sender::new(Standing { link: Link::Connecting, dead: None, met: None, came_from: None }),
             calls: Arc::new(Semaphore::new(local.limits.calls_max)),
             long_bytes: Arc::new(Semaphore::new(local.limits.long_bytes_max)),

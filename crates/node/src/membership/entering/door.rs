@@ -15,6 +15,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
+use super::locating::{Announced, locate};
 use super::secret::Secrets;
 use super::{Absences, from_wire, greeting, to_wire, wire};
 use crate::listening::listen;
@@ -44,6 +45,7 @@ pub(in crate::membership) struct Door {
     acceptor: TlsAcceptor,
     state: Mutex<State>,
     absences: Mutex<Absences>,
+    announced: Arc<Announced>,
     callers: Mutex<BTreeMap<IpAddr, usize>>,
     complained: Mutex<Option<Instant>>,
 }
@@ -74,6 +76,7 @@ impl Door {
             acceptor: greeting::acceptor().map_err(failed)?,
             state: Mutex::new(cluster.map_or(State::New(new), |cluster| joining(cluster, settings))),
             absences: Mutex::default(),
+            announced: Arc::default(),
             callers: Mutex::default(),
             complained: Mutex::default(),
         });
@@ -88,11 +91,12 @@ impl Door {
         *held(&self.state) = joining(cluster, settings);
     }
 
-    /// Accepts joining nodes from now on.
+    /// Accepts joining nodes from now on, and looks for members that have moved.
     pub fn open_for(&self, inner: &Arc<Inner>) {
         if let State::Member(_, member) = &mut *held(&self.state) {
             *member = Arc::downgrade(inner);
         }
+        inner.spawn(locate(inner.clone(), self.announced.clone()));
     }
 
     async fn answer_all(self: Arc<Self>, listener: TcpListener) {
@@ -134,6 +138,9 @@ impl Door {
         let answer = match question {
             Some(wire::question::Question::Who(_)) => self.who(),
             Some(wire::question::Question::Enter(new)) => self.enter(&from_wire(new)).await,
+            Some(wire::question::Question::Locate(asked)) => {
+                self.member().map_or_else(wire::answer::Answer::Wait, |inner| self.announced.answer(&inner, asked))
+            }
             None => wire::answer::Answer::Wait("the seed runs an older version that does not support this request".to_owned()),
         };
         greeting::write(&mut stream, &wire::Answer { answer: Some(answer) }).await?;
@@ -159,14 +166,19 @@ impl Door {
         }
     }
 
-    async fn enter(&self, new: &Newcomer) -> wire::answer::Answer {
+    /// This node as a member, or the reason why a caller has to wait.
+    fn member(&self) -> Result<Arc<Inner>, String> {
         let inner = match &*held(&self.state) {
             State::New(_) => None,
             State::Member(_, inner) => inner.upgrade(),
         };
-        let entered = match inner {
-            Some(inner) => self.let_in(&inner, new).await,
-            None => Err("the seed is still joining the cluster itself".to_owned()),
+        inner.ok_or_else(|| "the seed is still joining the cluster itself".to_owned())
+    }
+
+    async fn enter(&self, new: &Newcomer) -> wire::answer::Answer {
+        let entered = match self.member() {
+            Ok(inner) => self.let_in(&inner, new).await,
+            Err(why) => Err(why),
         };
         entered.map_or_else(wire::answer::Answer::Wait, wire::answer::Answer::Token)
     }
@@ -256,6 +268,6 @@ impl Drop for Place {
 }
 
 /// A task that panicked with the lock has left nothing half done.
-fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

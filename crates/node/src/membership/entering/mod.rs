@@ -5,6 +5,7 @@
 
 mod door;
 mod greeting;
+mod locating;
 mod secret;
 mod seeking;
 #[cfg(test)]

@@ -18,7 +18,7 @@ use crate::settings::Entering;
 const AGAIN: Duration = Duration::from_secs(1);
 
 /// How long a seed may take for an answer.
-const ANSWER_MAX: Duration = Duration::from_secs(3);
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// Timeout for a seed to admit this node. The seed needs a majority for that.
 const ENTER_MAX: Duration = Duration::from_secs(10);
@@ -89,7 +89,11 @@ async fn enter(seed: &str, secrets: &Secrets, me: &Newcomer) -> Result<String, S
     }
 }
 
-async fn ask(seed: &str, secrets: &Secrets, question: wire::question::Question) -> Result<wire::answer::Answer, String> {
+pub(super) async fn ask(
+    seed: &str,
+    secrets: &Secrets,
+    question: wire::question::Question,
+) -> Result<wire::answer::Answer, String> {
     let mut stream = greeting::call(seed, secrets).await?;
     let asked = greeting::write(&mut stream, &wire::Question { question: Some(question) }).await;
     asked.map_err(|cause| cause.to_string())?;

@@ -1,5 +1,7 @@
 //! Nodes that form a cluster by themselves, on loopback.
 
+mod moving;
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};

@@ -1,0 +1,88 @@
+//! How members find each other when all their addresses have changed. Meta records a new address, but needs a majority for that,
+//! and so connections. A node that lacks one tells the seeds where it is, and learns where the others have said that they are.
+//!
+//! Both sides prove the cluster's secret. An address is still only a hint: the transport accepts a peer there by its certificate.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use conclave_raft::PeerState;
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tracing::debug;
+
+use super::door::held;
+use super::secret::Secrets;
+use super::seeking::{ANSWER_MAX, ask};
+use super::wire::{self, answer::Answer, question::Question};
+use crate::membership::{Inner, is_address, number_of, raft_id};
+use crate::ticks;
+
+/// How often a node asks the seeds while it lacks a connection to a peer.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// The longest address that is passed on: a DNS name and a port.
+const ADDRESS_BYTES_MAX: usize = 253 + 6;
+
+/// The address that each peer has last told this node.
+#[derive(Default)]
+pub(super) struct Announced(Mutex<BTreeMap<u32, String>>);
+
+impl Announced {
+    /// Notes where the caller is, and tells it where the others are.
+    pub fn answer(&self, inner: &Inner, wire::Locate { cluster, caller }: wire::Locate) -> Answer {
+        if cluster != inner.identity.record.cluster {
+            return Answer::Wait(format!("the seed belongs to the cluster {}", inner.identity.record.cluster));
+        }
+        let mut announced = held(&self.0);
+        announced.extend(caller.and_then(read));
+        announced.retain(|node, _| inner.raft.channel(raft_id(*node)).is_some());
+        let meta = inner.meta();
+        let registered = meta.nodes().iter().map(|(node, entry)| (node, &entry.peer));
+        let all: BTreeSet<_> = registered.chain(announced.iter()).chain([(&inner.node, &inner.advertised)]).collect();
+        let nodes = all.into_iter().map(|(node, peer)| wire::NodeAt { node: *node, peer: peer.clone() }).collect();
+        Answer::Located(wire::Located { nodes })
+    }
+}
+
+/// Gives the transport hints for the peers that it does not reach.
+pub(super) async fn locate(inner: Arc<Inner>, announced: Arc<Announced>) {
+    let mut ticks = ticks::every(ASK_EVERY);
+    loop {
+        ticks.tick().await;
+        let away: Vec<_> = inner.raft.peers().into_iter().filter(|peer| peer.state != PeerState::Connected).collect();
+        if away.is_empty() {
+            continue;
+        }
+        let mut found = ask_seeds(&inner).await;
+        found.extend(held(&announced.0).clone());
+        for peer in away {
+            let hints = found.iter().filter(|(node, _)| Some(*node) == number_of(peer.node));
+            inner.raft.set_hints(peer.node, hints.map(|(_, address)| address.clone()).collect());
+        }
+    }
+}
+
+async fn ask_seeds(inner: &Inner) -> BTreeSet<(u32, String)> {
+    let Some(entering) = &inner.settings.entering else { return BTreeSet::new() };
+    // The door logs a file that cannot be read.
+    let Ok(secrets) = &Secrets::read(&entering.secret_file) else { return BTreeSet::new() };
+    let asked = entering.seeds.iter().map(|seed| async move {
+        let caller = Some(wire::NodeAt { node: inner.node, peer: inner.advertised.clone() });
+        let question = Question::Locate(wire::Locate { cluster: inner.identity.record.cluster.clone(), caller });
+        let why = match timeout(ANSWER_MAX, ask(seed, secrets, question)).await {
+            Ok(Ok(Answer::Located(located))) => return located.nodes,
+            Ok(Ok(Answer::Wait(why)) | Err(why)) => why,
+            Ok(Ok(_)) => "unexpected response".to_owned(),
+            Err(_) => "request timed out".to_owned(),
+        };
+        debug!(seed, "could not ask a seed for the addresses of the other nodes: {why}");
+        Vec::new()
+    });
+    join_all(asked).await.into_iter().flatten().filter_map(read).collect()
+}
+
+fn read(wire::NodeAt { node, peer }: wire::NodeAt) -> Option<(u32, String)> {
+    (peer.len() <= ADDRESS_BYTES_MAX && is_address(&peer)).then_some((node, peer))
+}
