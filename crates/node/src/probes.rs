@@ -37,8 +37,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of a probe. It also bounds the error of a peer's time.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// The longest round trip between nodes at which everything works, in milliseconds.
-const ROUND_TRIP_MAX_MS: i64 = 600;
+/// The round trip that raises an alarm, in milliseconds. Above 400, a lease ends before the peer can renew it.
+const ROUND_TRIP_MAX_MS: i64 = 350;
 
 /// So many slow probes in a row mean a slow line, and not a busy moment.
 const SLOW_PROBES: u32 = 10;
@@ -113,7 +113,9 @@ impl Probes {
         let repair = "so messages get wrong dates and archives expire early; run `conclave cluster repair-time`";
         alarms.set(Alarm::TimeAhead, (ahead > 0).then(|| format!("the time of {ahead} shards is in the future, {repair}")));
         let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
-            format!("the round trip to node {node} is over {ROUND_TRIP_MAX_MS} ms, so requests may time out; check the network")
+            format!(
+                "the round trip to node {node} is over {ROUND_TRIP_MAX_MS} ms, so shards may lose their homes; check the network"
+            )
         });
         alarms.set(Alarm::PeerSlow, slow);
     }

@@ -190,7 +190,7 @@ fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAdd
 
 async fn listen(settings: &ClusterSettings, identity: &StoredIdentity) -> Result<TcpListener, ClusterError> {
     let address = asked_for(settings, identity);
-    TcpListener::bind(address).await.map_err(|cause| ClusterError::Listen(address, cause))
+    crate::listening::listen(address, false).await.map_err(|cause| ClusterError::Listen(address, cause))
 }
 
 fn advertised(settings: &ClusterSettings, identity: &StoredIdentity, listening: SocketAddr) -> Result<String, ClusterError> {

@@ -148,7 +148,5 @@ pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<Token
 
 /// Whether the text is a host and a port.
 pub fn is_address(text: &str) -> bool {
-    let Some((host, port)) = text.rsplit_once(':') else { return false };
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    !host.is_empty() && !host.contains(char::is_whitespace) && port.parse::<u16>().is_ok_and(|port| port != 0)
+    crate::settings::is_host_and_port(text)
 }

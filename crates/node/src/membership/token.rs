@@ -51,7 +51,7 @@ impl Token {
 
     /// Reads a token as `conclave cluster invite` printed it.
     pub fn parse(text: &str) -> Result<Token, JoinError> {
-        let text = text.trim();
+        let text = text.trim().trim_start_matches('\u{feff}').trim_start();
         if text.len() > BYTES_MAX {
             return Err(JoinError::Token(format!("it has {} bytes, but the maximum is {BYTES_MAX}", text.len())));
         }
@@ -109,7 +109,7 @@ mod tests {
     fn a_token_makes_one_directory_a_node_and_no_other_node_of_it() {
         let dir = tempfile::tempdir().unwrap();
         let text = token().to_string();
-        join(dir.path(), &format!(" {text}\n")).unwrap();
+        join(dir.path(), &format!("\u{feff} {text}\r\n")).unwrap();
         let stored = identity::load(dir.path()).unwrap().unwrap();
         assert_eq!(stored, token().identity());
         let again = join(dir.path(), &text).unwrap_err();

@@ -203,7 +203,8 @@ pub(super) const KEYS: &[Key] = &[
                 Ok(())
             },
         },
-        "The address to listen on for joining nodes [default: [::]:7401 if `cluster_secret_file` is set]",
+        "The address to listen on for joining nodes, and for members that look for moved ones [default: [::]:7401 if \
+         `cluster_secret_file` is set]",
     ),
     key(
         "cluster",

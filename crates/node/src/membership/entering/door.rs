@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -22,9 +22,6 @@ use crate::listening::listen;
 use crate::membership::error::ClusterError;
 use crate::membership::registering::{certify, is_address};
 use crate::membership::{Cluster, ClusterSettings, Inner, registering};
-
-/// The port beside that of the nodes, 7400.
-const ENTER_LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 7401);
 
 /// Connections at one time, in all and from one address. New nodes are few, and ask once a second.
 const CONNECTIONS_MAX: usize = 64;
@@ -67,7 +64,7 @@ impl Door {
     ) -> Result<Option<Arc<Door>>, ClusterError> {
         let Some(entering) = &settings.entering else { return Ok(None) };
         Secrets::read(&entering.secret_file)?;
-        let address = entering.listen.unwrap_or(ENTER_LISTEN_DEFAULT);
+        let address = entering.address();
         let failed = |cause| ClusterError::EnterListen(address, cause);
         let listener = listen(address, entering.listen.is_none()).await.map_err(failed)?;
         let listening = listener.local_addr().map_err(failed)?;
