@@ -5,6 +5,9 @@ use std::fmt;
 use crate::element::Element;
 use crate::ns;
 
+/// Fields of a submitted form, at most. The longest form here has about thirty, and clients add those of other servers.
+const FIELDS_MAX: usize = 200;
+
 /// `type` of a form (XEP-0004 §3.1).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
@@ -222,6 +225,9 @@ impl DataForm {
         let mut form = DataForm { kind, title: None, instructions: None, fields: Vec::new(), form_type: None };
         for element in x.children().filter(|child| child.is("field", ns::DATA)) {
             form.take_field(element)?;
+            if form.fields.len() > FIELDS_MAX {
+                return Err(FormError::forbidden("a form", format!("may have at most {FIELDS_MAX} fields")));
+            }
         }
         Ok(form)
     }

@@ -252,7 +252,16 @@ pub fn escape_text(out: &mut String, text: &str) {
 
 /// An attribute's value as XML, for either quote. White space other than a blank would be normalised by the reader (XML 1.0 §3.3.3).
 pub fn escape_attribute(out: &mut String, text: &str) {
-    escape(out, text, |c| match c {
+    escape(out, text, reference_in_attribute);
+}
+
+/// The bytes that [`escape_attribute`] writes. Character data takes no more.
+pub fn escaped_len(text: &str) -> usize {
+    text.chars().map(|c| reference_in_attribute(c).map_or(c.len_utf8(), str::len)).sum()
+}
+
+fn reference_in_attribute(c: char) -> Option<&'static str> {
+    match c {
         '&' => Some("&amp;"),
         '<' => Some("&lt;"),
         '>' => Some("&gt;"),
@@ -262,7 +271,7 @@ pub fn escape_attribute(out: &mut String, text: &str) {
         '\n' => Some("&#xA;"),
         '\r' => Some("&#xD;"),
         _ => None,
-    });
+    }
 }
 
 fn escape(out: &mut String, text: &str, reference: impl Fn(char) -> Option<&'static str>) {

@@ -3,7 +3,10 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use crate::{Condition, Element, ErrorKind, StanzaError, ns};
+use crate::{Condition, Element, ErrorKind, Limit, StanzaError, ns};
+
+/// The key in `after` or `before`. The longest keys are JIDs with a prefix, and a list of rooms sends the key to every shard.
+pub const KEY: Limit = Limit::bytes("an id in a result set", 4096);
 
 /// One page of a sorted list, and the `<set/>` that says where it lies in the whole.
 pub struct Page<'a, T> {
@@ -40,7 +43,9 @@ impl PageRequest {
     pub fn read(set: Option<&Element>, max: usize) -> Result<PageRequest, StanzaError> {
         let text = |name| set.and_then(|set| set.child(name, ns::RSM)).map(Element::text);
         let wanted = text("max").map(|text| text.parse::<usize>().map_err(|_| bad("max"))).transpose()?;
-        let place = match (text("after"), text("before"), text("index")) {
+        let (after, before) = (text("after"), text("before"));
+        after.iter().chain(&before).try_for_each(|key| KEY.check(key)).map_err(|long| long.to_error(Condition::BadRequest))?;
+        let place = match (after, before, text("index")) {
             (Some(after), None, None) => Place::After(after),
             (None, Some(before), None) if before.is_empty() => Place::Last,
             (None, Some(before), None) => Place::Before(before),

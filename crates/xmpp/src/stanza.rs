@@ -7,6 +7,7 @@ use compact_str::CompactString;
 use crate::element::Element;
 use crate::encoded::{Encoded, Fragment, StanzaName, StanzaWriter};
 use crate::jid::{FullJid, Jid};
+use crate::limit::Limit;
 use crate::ns;
 use crate::stanza_error::StanzaError;
 pub use reading::StanzaFault;
@@ -16,6 +17,9 @@ pub const ID_BYTES_MAX: usize = 1024;
 
 /// Bytes of `xml:lang`, at most (RFC 5646 §4.4.1 asks for 35 or more).
 pub const LANG_BYTES_MAX: usize = 64;
+
+/// The content of an unavailable presence. All rooms that the session leaves pass it on.
+pub const PARTING: Limit = Limit::xml_bytes("an unavailable presence", 4096);
 
 /// The attributes that all stanzas share (RFC 6120 §8.1).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -237,12 +241,14 @@ impl Stanza {
 
 impl Presence {
     /// The payloads for those who do not get the head. A status inherits its language from there (RFC 6120 §8.1.5), so it says it itself.
+    /// There are none above [`PARTING`], so that a long one is not copied for each room only to be dropped there.
     pub fn payloads_alone(&self) -> Vec<Element> {
         let alone = |payload: &Element| match &self.head.lang {
             Some(lang) if payload.is("status", ns::CLIENT) => payload.clone().in_language(lang),
             _ => payload.clone(),
         };
-        self.payloads.iter().map(alone).collect()
+        let fits = PARTING.check_len(Fragment::of(&self.payloads).as_str().len()).is_ok();
+        self.payloads.iter().filter(|_| fits).map(alone).collect()
     }
 }
 
@@ -315,6 +321,12 @@ mod tests {
         let Ok(Stanza::Presence(presence)) = Stanza::from_element(presence) else { panic!("it is a presence") };
         let alone: String = presence.payloads_alone().iter().map(Element::to_string).collect();
         assert_eq!(alone, "<show/><status xml:lang='de'>weg</status><status xml:lang='en'>away</status>");
+    }
+
+    #[test]
+    fn a_long_last_presence_does_not_travel_to_the_rooms() {
+        let payloads = vec![Element::new("status", ns::CLIENT).with_text(&">".repeat(PARTING.max() / 4))];
+        assert!(Presence { head: Head::default(), kind: PresenceKind::Unavailable, payloads }.payloads_alone().is_empty());
     }
 
     #[test]

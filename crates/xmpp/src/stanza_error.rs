@@ -1,7 +1,12 @@
 //! Stanza errors (RFC 6120 §8.3).
 
+use std::borrow::Cow;
+
 use crate::element::Element;
 use crate::ns;
+
+/// Characters of an error's text, at most. Many texts quote a value of the request. The longest reason of a user fits.
+const TEXT_CHARS_MAX: usize = 2000;
 
 macro_rules! conditions {
     ($($(#[$doc:meta])* $name:ident = $element:literal, $kind:ident;)*) => {
@@ -186,7 +191,7 @@ impl StanzaError {
             .with_some("code", code.as_deref())
             .with_some("by", self.by.as_deref())
             .with_child(condition);
-        let text = self.text.as_ref().map(|text| Element::new("text", ns::STANZA_ERRORS).with_text(text));
+        let text = self.text.as_ref().map(|text| Element::new("text", ns::STANZA_ERRORS).with_text(&shortened(text)));
         error.with_children(text).with_children(self.detail.as_deref().cloned())
     }
 
@@ -197,6 +202,15 @@ impl StanzaError {
             .filter(|child| child.namespace() == ns::STANZA_ERRORS)
             .find_map(|child| Condition::parse(child.name()))
             .unwrap_or(Condition::UndefinedCondition)
+    }
+}
+
+/// Cuts out the middle of a long text, because the words around a quoted value say what is wrong with it.
+fn shortened(text: &str) -> Cow<'_, str> {
+    let starts = || text.char_indices().map(|(at, _)| at);
+    match (starts().nth(TEXT_CHARS_MAX / 2), starts().nth_back(TEXT_CHARS_MAX / 2 - 1)) {
+        (Some(head), Some(tail)) if head < tail => format!("{}…{}", &text[..head], &text[tail..]).into(),
+        _ => text.into(),
     }
 }
 

@@ -8,8 +8,16 @@ use super::{Head, ID_BYTES_MAX, Iq, IqKind, LANG_BYTES_MAX, Message, MessageKind
 use crate::element::Element;
 use crate::encoded::{Encoded, StanzaName};
 use crate::jid::Jid;
+use crate::limit::Limit;
 use crate::ns;
 use crate::stanza_error::{Condition, StanzaError};
+
+/// The three parts of a JID have up to 1,023 bytes each (RFC 7622 §3.1). Rooms and errors repeat `to` as the client wrote it.
+const TO: Limit = Limit::bytes("to", 3071);
+
+/// A stanza may grow to this multiple of the size limit when the server writes it. Escapes and namespace prefixes could make it
+/// over twenty times as long, and logs and queues hold it in the written form.
+const GROWTH_MAX: usize = 2;
 
 /// A top-level element that is not a valid stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -30,6 +38,18 @@ impl Stanza {
             Ok(build) => Ok(build.with_payloads(element.into_children().collect())),
             Err(error) => Err(StanzaFault::Faulty(faulty_reply(name, &element, error))),
         }
+    }
+
+    /// Does the same within the limits for clients. They do not apply between nodes, where older versions pass on longer stanzas.
+    pub(crate) fn from_client(element: Element, stanza_bytes_max: usize) -> Result<Stanza, StanzaFault> {
+        let written = Limit::xml_bytes("a stanza with its escapes and namespaces", stanza_bytes_max.saturating_mul(GROWTH_MAX));
+        let error = match (TO.check(element.attribute("to").unwrap_or_default()), written.check_len(element.to_string().len())) {
+            (Ok(()), Ok(())) => return Stanza::from_element(element),
+            (Err(long), _) => long.to_error(Condition::JidMalformed),
+            (_, Err(long)) => long.to_error(Condition::PolicyViolation),
+        };
+        Err(stanza_name(&element)
+            .map_or(StanzaFault::Unsupported, |name| StanzaFault::Faulty(faulty_reply(name, &element, error))))
     }
 
     fn read(name: StanzaName, element: &Element) -> Result<Stanza, StanzaError> {
@@ -78,11 +98,9 @@ fn read_jid(element: &Element, attribute: &str) -> Result<Option<Jid>, StanzaErr
     element.attribute(attribute).map(Jid::parse).transpose().map_err(malformed)
 }
 
-fn bounded(name: &str, value: Option<&str>, max: usize) -> Result<Option<CompactString>, StanzaError> {
-    match value {
-        Some(value) if value.len() > max => Err(bad_request(format!("{name} may have at most {max} bytes"))),
-        value => Ok(value.map(Into::into)),
-    }
+fn bounded(name: &'static str, value: Option<&str>, max: usize) -> Result<Option<CompactString>, StanzaError> {
+    Limit::bytes(name, max).check(value.unwrap_or_default()).map_err(|long| long.to_error(Condition::BadRequest))?;
+    Ok(value.map(Into::into))
 }
 
 fn message_kind(kind: Option<&str>) -> MessageKind {
@@ -138,7 +156,12 @@ fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Opti
         return None;
     }
     let children: Vec<Element> = element.children().cloned().collect();
-    let to = element.attribute("to");
+    // Of an address that is too long, the bare JID tells the client which room has refused.
+    let to = element
+        .attribute("to")
+        .into_iter()
+        .flat_map(|to| [to, to.split('/').next().unwrap_or(to)])
+        .find(|to| TO.check(to).is_ok());
     let bare = to.and_then(|to| Jid::parse(to.split('/').next().unwrap_or(to)).ok());
     let error = match &bare {
         Some(bare) => error.by(bare.as_str()),

@@ -4,10 +4,15 @@ use super::authentication::unknown;
 use super::{Action, BIND_TRIES_MAX, Question, Stage, Stream, error, send};
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid, Jid};
+use crate::limit::Limit;
 use crate::ns;
 use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
 use crate::stream_error::{StreamCondition, StreamError};
+
+/// Every stanza to a session repeats its resource, and a presence in a room those of all sessions of the nick. Clients use a name
+/// and a random suffix.
+const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
 
 /// A request that is not answered yet.
 pub(super) struct PendingBind {
@@ -58,7 +63,7 @@ impl Stream {
         let pending = negotiation.bind.insert(PendingBind::of(iq));
         let resource = match wish(iq) {
             None => Ok(negotiation.nonces.make("resource")),
-            Some(wish) => account.with_resource(&wish).map(|full| full.resource().unwrap_or_default().to_owned()),
+            Some(wish) => prepared(account, &wish),
         };
         match resource {
             Ok(resource) => {
@@ -66,9 +71,9 @@ impl Stream {
                 out.push(Action::Bind { resource });
                 Ok(())
             }
-            Err(e) => {
+            Err(text) => {
                 // RFC 6120 §7.7.2.1 names the condition.
-                let refusal = StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(format!("resource: {e}"));
+                let refusal = StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(text);
                 out.push(pending.answer("error", refusal.to_element()));
                 self.bind_failed()
             }
@@ -111,6 +116,16 @@ impl Stream {
 pub(super) fn asks_to_bind(iq: &Iq, account: &BareJid) -> bool {
     let ours = iq.head.to.as_ref().is_none_or(|to| *account == *to || to.as_str() == account.domain());
     ours && iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| payload.is("bind", ns::BIND))
+}
+
+/// The resource as it is bound, or why it cannot be.
+pub(super) fn prepared(account: &BareJid, wish: &str) -> Result<String, String> {
+    let check = |resource: &str| RESOURCE.check(resource).map_err(|long| long.to_string());
+    check(wish)?;
+    let jid = account.with_resource(wish).map_err(|cause| format!("resource: {cause}"))?;
+    // Preparation can make a text longer.
+    let resource = jid.resource().unwrap_or_default();
+    check(resource).map(|()| resource.to_owned())
 }
 
 /// The resource that the client requests; an empty one counts as absent.

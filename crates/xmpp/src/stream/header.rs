@@ -5,13 +5,18 @@ use compact_str::CompactString;
 use super::error;
 use crate::element::escape_attribute;
 use crate::jid::{BareJid, Jid};
+use crate::limit::Limit;
 use crate::ns;
 use crate::parser::StreamHeader;
+use crate::stanza::LANG_BYTES_MAX;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::Framing;
 
 /// The language of our own texts.
 const OUR_LANG: &str = "en";
+
+/// Every stanza without a language of its own inherits that of the stream.
+const LANG: Limit = Limit::bytes("xml:lang", LANG_BYTES_MAX);
 
 /// What a good header tells.
 #[derive(Debug)]
@@ -35,6 +40,8 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
     {
         return Err(error(StreamCondition::InvalidFrom, format!("from: does not match the authenticated account {account}")));
     }
+    LANG.check(header.lang.as_deref().unwrap_or_default())
+        .map_err(|long| error(StreamCondition::PolicyViolation, long.to_string()))?;
     let lang = header.lang.as_deref().filter(|lang| !lang.is_empty()).map(CompactString::from);
     Ok(Greeting { from, lang })
 }

@@ -87,8 +87,8 @@ impl Stream {
         let Some(bind) = inline.bind() else { return self.succeed_with_features(None, out) };
         let tag = bind.child("tag", ns::BIND2).map(Element::text).unwrap_or_default();
         let own = installation.map_or_else(|| negotiation.nonces.make("resource"), Installation::into_resource);
-        let tagged = account.with_resource(&format!("{tag}/{own}")).ok().filter(|_| !tag.is_empty());
-        out.push(Action::Bind { resource: tagged.as_ref().and_then(|jid| jid.resource()).map_or(own, str::to_owned) });
+        let tagged = super::bind::prepared(account, &format!("{tag}/{own}")).ok().filter(|_| !tag.is_empty());
+        out.push(Action::Bind { resource: tagged.unwrap_or(own) });
         self.stage = Stage::Waiting(Question::Bind);
         Ok(())
     }

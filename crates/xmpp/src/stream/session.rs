@@ -24,7 +24,7 @@ impl Stream {
         }
         // RFC 6120 §8.1.2.1: a client speaks for itself, whatever it says. Some take their address in a room for their own.
         element.remove("from");
-        match Stanza::from_element(element) {
+        match Stanza::from_client(element, self.settings.authenticated.stanza_bytes_max) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, &session.to_bare()) => out.extend(self.refuse(second_bind(iq), session)),
             Ok(mut stanza) => {
                 self.complete(head_of(&mut stanza), session);

@@ -58,3 +58,53 @@ fn other_violations_are_not_called_too_big() {
     let answer = said(&mut strict(Way::Direct), &format!("{BOUND}\nC: {}", "<a>".repeat(LIMITS.depth_max + 1)));
     assert!(answer.contains("<policy-violation ") && !answer.contains(TOO_BIG), "{answer}");
 }
+
+/// What comes before, the words of the refusal, the greatest length that passes, and the client's bytes for a length.
+type Row = (&'static str, &'static str, usize, fn(usize) -> String);
+
+#[test]
+fn each_value_passes_at_its_limit_and_is_refused_above_it_by_name() {
+    fn greeting(bytes: usize) -> String {
+        header(&format!("to='localhost' version='1.0' xml:lang='{}'", "l".repeat(bytes)))
+    }
+    fn bind(resource: &str) -> String {
+        format!("<iq type='set' id='b'><bind xmlns='…bind'><resource>{resource}</resource></bind></iq>")
+    }
+    let rows: [Row; 10] = [
+        (LOGGED_IN, "xml:lang may have at most 64 bytes", 64, greeting),
+        (RESTARTED, "a resource may have at most 256 bytes", 256, |n| bind(&"r".repeat(n))),
+        (RESTARTED, "a resource may have at most 256 bytes", 256 / "&apos;".len(), |n| bind(&"'".repeat(n))),
+        // Preparation turns each of these into twelve bytes.
+        (RESTARTED, "a resource may have at most 256 bytes", 256 / 12, |n| bind(&"\u{3300}".repeat(n))),
+        (BOUND, "id may have at most 1024 bytes", 1024, |n| format!("<message id='{}'/>", "i".repeat(n))),
+        (BOUND, "xml:lang may have at most 64 bytes", 64, |n| format!("<message xml:lang='{}'/>", "l".repeat(n))),
+        // Preparation drops soft hyphens.
+        (BOUND, "to may have at most 3071 bytes", 1533, |n| format!("<presence to='r@c/n{}'/>", "\u{ad}".repeat(n))),
+        (BOUND, "may have at most 20000 bytes as XML", 4992, |n| format!("<message><body>{}</body></message>", ">".repeat(n))),
+        (BOUND, "may have at most 20000 bytes as XML", 3330, |n| format!("<message a='{}'/>", "\"".repeat(n))),
+        (BOUND, "may have at most 20000 bytes as XML", 19, |n| {
+            format!("<message xmlns:p='{}'>{}</message>", "n".repeat(1000), "<p:a/>".repeat(n))
+        }),
+    ];
+    let mut wrong = Vec::new();
+    for (row, (before, words, max, bytes)) in rows.into_iter().enumerate() {
+        let [within, above] = [max, max + 1].map(|n| said(&mut open(Way::Direct), &format!("{before}\nC: {}", bytes(n))));
+        if within.contains("error") || !above.contains(words) || above.len() > 3000 {
+            wrong.push(format!("row {row}: {within} and then {above}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_tag_that_makes_the_resource_too_long_is_left_out() {
+    for (bytes, is_tagged) in [(200, true), (300, false)] {
+        let script = format!(
+            "{OPEN}\nC: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0\
+             </initial-response><bind xmlns='urn:xmpp:bind:0'><tag>{}</tag></bind></authenticate>\nL: known",
+            "t".repeat(bytes)
+        );
+        let transcript = play(Way::Direct, &script, usize::MAX);
+        assert_eq!(transcript.split_once("Bind { resource: ").unwrap().1.contains("tttt/"), is_tagged);
+    }
+}
