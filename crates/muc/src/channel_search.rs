@@ -80,8 +80,8 @@ fn words(form: &DataForm) -> Result<Vec<String>, StanzaError> {
         }
         (false, _) => {}
     }
-    let words = split(query);
-    if words.is_empty() || words.len() > WORDS_MAX || query.chars().count() > QUERY_CHARS_MAX {
+    let words = if query.chars().count() > QUERY_CHARS_MAX { Vec::new() } else { split(query) };
+    if words.is_empty() || words.len() > WORDS_MAX {
         let text = format!("a search must have 1 to {WORDS_MAX} words and at most {QUERY_CHARS_MAX} characters");
         return Err(StanzaError::new(Condition::BadRequest).text(text).detail(condition("invalid-search-terms")));
     }

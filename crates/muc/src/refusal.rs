@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, FormError, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, FormError, StanzaError, TooLong};
 
 /// The entity that reports an error (attribute `by`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -181,6 +181,12 @@ impl From<FormError> for Refusal {
     fn from(error: FormError) -> Refusal {
         let condition = if error.is_malformed() { Condition::BadRequest } else { Condition::NotAcceptable };
         Refusal::of(condition, ErrorKind::Modify, error.to_string())
+    }
+}
+
+impl From<TooLong> for Refusal {
+    fn from(long: TooLong) -> Refusal {
+        Refusal::too_much(long.to_string())
     }
 }
 

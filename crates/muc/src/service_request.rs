@@ -8,6 +8,8 @@ use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormKind, Head
 
 use crate::change::Destruction;
 use crate::config::short_name;
+pub use crate::features::admin::REASON;
+pub use crate::features::announcement::ID as SAY_ID;
 
 /// The namespace of the requests that only the service makes. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";

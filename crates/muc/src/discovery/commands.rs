@@ -8,6 +8,8 @@ use conclave_xmpp::{
 };
 
 use crate::change::Destruction;
+use crate::features::admin::REASON;
+use crate::features::commands::given_session_id;
 use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::service_request::ServiceRequest;
@@ -127,7 +129,7 @@ fn description(kind: &str, name: &str) -> Vec<Element> {
 impl Command {
     fn run(&self, iq: &Iq, asked: &Element, caller: &Caller, fresh_id: &str) -> Result<Plan, Refusal> {
         let part = |name| Element::new(name, ns::COMMANDS);
-        let id = asked.attribute("sessionid").filter(|id| !id.is_empty()).unwrap_or(fresh_id);
+        let id = given_session_id(asked)?.unwrap_or(fresh_id);
         let status = |status| part("command").with("node", self.node).with("sessionid", id).with("status", status);
         let (requests, said) = match (asked.attribute("action").unwrap_or("execute"), asked.child("x", ns::DATA)) {
             ("cancel", _) => (Vec::new(), status("canceled")),
@@ -168,6 +170,7 @@ fn destroy(form: &DataForm, caller: &Caller) -> Result<RoomRequests, Refusal> {
     }
     let alternate = optional(form, "alternate")?.as_deref().map(address).transpose()?;
     let end = Destruction { alternate, password: None, reason: optional(form, "reason")?, grave_until: None };
+    REASON.check(end.reason.as_deref().unwrap_or_default())?;
     let request = ServiceRequest::Destroy { end, idle_days: None };
     rooms.iter().map(|room| Ok((caller.room(room)?, request.clone()))).collect()
 }

@@ -1,7 +1,9 @@
 //! The namespace muc#admin (§8, §9): clients read lists here, and a set of items becomes one change, which applies as a whole or
 //! not at all.
 
-use conclave_xmpp::{BareJid, Element, ErrorKind, Iq, IqKind, Nick, ns, result_set};
+use std::collections::BTreeMap;
+
+use conclave_xmpp::{BareJid, Element, ErrorKind, Iq, IqKind, Limit, Nick, ns, result_set};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
@@ -15,10 +17,13 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
 use crate::status::Status;
 
-/// Items of one set, at most: a set is one entry of the log.
-const ITEMS_MAX: usize = 200;
-/// Characters of a reason, at most: it is kept with the affiliation.
-const REASON_CHARS_MAX: usize = 1000;
+/// A set is one entry of the log.
+const ITEMS: Limit = Limit::items("the request", 200, "items");
+/// Each such item sends the occupant's presence to all, and may send it those of all others. A role, an affiliation and that of
+/// the domain make three.
+const ITEMS_PER_OCCUPANT: Limit = Limit::items("the request", 4, "items that concern the same occupant");
+/// A reason is kept with an affiliation or in the archive, or goes to many people.
+pub const REASON: Limit = Limit::chars("a reason", 1000);
 
 /// Affiliates of a room, at most, of all ranks together: they are in memory for as long as the room lives, and a list of them is
 /// one stanza.
@@ -29,8 +34,6 @@ const AFFILIATES_RESERVE: usize = 200;
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The same reserve in bytes.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
-/// A room accepts this many affiliations regardless of their total size.
-const AFFILIATES_ANY_LENGTH: usize = 2000;
 
 /// The feature level from which nodes can read [`Change::Reaffirm`].
 const REAFFIRM_SINCE: u32 = 6;
@@ -132,9 +135,8 @@ pub(crate) fn decide_items(room: &Room, asker: &Asker, actor: Actor, items: &[&E
 /// Judges each item, which may have an end, in the room as the items before it leave it. The sender keeps the authority and the role that it had before
 /// the set. A refused item does not end the judgement, so that the sender learns of all items at fault.
 fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Option<End>)]) -> Result<Judged, RefusedSet<'a>> {
-    if items.len() > ITEMS_MAX {
-        return Err(Refusal::too_much(format!("the request may have at most {ITEMS_MAX} items")).into());
-    }
+    ITEMS.check_len(items.len()).map_err(Refusal::from)?;
+    let mut concerned = BTreeMap::new();
     let mut folded = room.clone();
     let mut moderation = Moderation { actor: Some(actor), items: Vec::new(), is_noted: true };
     let mut repeated = Vec::new();
@@ -144,6 +146,7 @@ fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Op
         match decide_item(existing, asker, element, *end) {
             Ok(item) if affiliation_change::is_no_news(existing, &item) => repeated.push(item),
             Ok(item) => {
+                count_occupants(&item, &mut concerned)?;
                 let alone = Moderation { items: vec![item.clone()], actor: moderation.actor.clone(), is_noted: false };
                 apply(&mut folded, &alone);
                 moderation.items.push(item);
@@ -158,6 +161,20 @@ fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Op
     Ok(Judged { news: moderation, repeated })
 }
 
+/// Adds an item to the counts of the occupants that it concerns.
+fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<(), Refusal> {
+    let nicks: Vec<&Nick> = match item {
+        Item::Role { nick, mute, .. } => std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others)).collect(),
+        Item::Affiliation { roles, .. } => roles.iter().map(|(nick, _)| nick).collect(),
+    };
+    for nick in nicks {
+        let count = counts.entry(nick.clone()).or_default();
+        *count += 1;
+        ITEMS_PER_OCCUPANT.check_len(*count)?;
+    }
+    Ok(())
+}
+
 /// Checks what no single item can break.
 fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let (before, after) = (before.existing.as_deref(), after.existing.as_deref());
@@ -167,10 +184,10 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
         return Err(Refusal::not_acceptable(format!("a room may have at most {AFFILIATES_MAX} affiliations; remove some first")));
     }
     let bytes = |room: Option<&Existing>| room.map_or(0, |existing| existing.index.bytes);
-    if size(after) > AFFILIATES_ANY_LENGTH && bytes(after) > AFFILIATES_BYTES_MAX.max(bytes(before)) {
-        return Err(Refusal::not_acceptable(
-            "this room's affiliation lists have reached their maximum total size; remove some entries first",
-        ));
+    if bytes(after) > AFFILIATES_BYTES_MAX.max(bytes(before)) {
+        return Err(Refusal::not_acceptable(format!(
+            "a room's affiliation lists may have at most {AFFILIATES_BYTES_MAX} bytes of JIDs, nicknames and reasons; remove some entries first"
+        )));
     }
     // A room may have lost its owners in another way, such as the deletion of an account. Its admins can still moderate it.
     if before.is_some_and(has_owner) && !after.is_some_and(has_owner) {
@@ -186,8 +203,7 @@ fn has_owner(existing: &Existing) -> bool {
 /// Refuses `members` new members if they would use reserved slots. This applies to members that no admin has added.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
-    if existing.affiliates.size() + members > (if is_long { AFFILIATES_ANY_LENGTH } else { AFFILIATES_MAX }) - AFFILIATES_RESERVE
-    {
+    if is_long || existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {
         return Err(Refusal::not_acceptable("this room's affiliation lists are so large that only its admins can add entries"));
     }
     Ok(())
@@ -221,16 +237,8 @@ fn parse_affiliation(text: &str) -> Result<Affiliation, Refusal> {
 /// The reason that is given in an item.
 pub(crate) fn reason(item: &Element) -> Result<Option<String>, Refusal> {
     let reason = item.child("reason", ns::MUC_ADMIN).map(Element::text).filter(|reason| !reason.is_empty());
-    check_reason(reason.as_deref().unwrap_or_default())?;
+    REASON.check(reason.as_deref().unwrap_or_default())?;
     Ok(reason)
-}
-
-/// Refuses a reason that is too long.
-pub(crate) fn check_reason(reason: &str) -> Result<(), Refusal> {
-    if reason.chars().count() > REASON_CHARS_MAX {
-        return Err(Refusal::too_much(format!("a reason may have at most {REASON_CHARS_MAX} characters")));
-    }
-    Ok(())
 }
 
 /// The nick that an item names.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Element, Fragment, Iq, ns};
+use conclave_xmpp::{Element, Fragment, Iq, Limit, ns};
 
 use crate::change::{Announcement, Change, Entry};
 use crate::effect::{Audience, Effect, Message, What};
@@ -14,8 +14,8 @@ use crate::room::{Existing, Outcome, Room, answer};
 /// The ids of announcements that a room remembers, at most. Programs repeat a request within seconds or minutes.
 const REMEMBERED_MAX: usize = 64;
 
-/// Bytes of such an id, at most. UUIDs and hashes fit.
-const ID_BYTES_MAX: usize = 128;
+/// Such an id. In UTF-8 it fits the limit for ids of stanzas.
+pub const ID: Limit = Limit::chars("a message id", 255);
 
 /// If the room remembers the id, everything is done already.
 pub(crate) fn decide(
@@ -27,9 +27,7 @@ pub(crate) fn decide(
 ) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     let id = asked.attribute("id").filter(|id| !id.is_empty());
-    if id.is_some_and(|id| id.len() > ID_BYTES_MAX) {
-        return Err(Refusal::too_much(format!("a message id may have at most {ID_BYTES_MAX} bytes")));
-    }
+    ID.check(id.unwrap_or_default())?;
     if id.is_some_and(|id| existing.announced.iter().any(|said| said == id)) {
         return Ok(answer(request, iq.result(None)));
     }

@@ -1,13 +1,16 @@
 //! XEP-0313, the archive: which messages go into it, and who may read it.
 
-use conclave_xmpp::{Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, Iq, IqKind, Jid, Timestamp, ns};
+use conclave_xmpp::stanza::ID_BYTES_MAX;
+use conclave_xmpp::{
+    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, Head, Iq, IqKind, Jid, Limit, Timestamp, ns, result_set,
+};
 
 use crate::affiliation::Affiliation;
 use crate::archive::{self, Archived, Asked, InMemory, Kept, Place, Query, Selection, Sender, place_of};
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
-use crate::features::{retention, retraction};
+use crate::features::{message, retention, retraction};
 use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::role::Role;
@@ -20,6 +23,9 @@ pub const SINCE_LEVEL: u32 = 4;
 /// long pages.
 const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 250;
+
+/// Each message of the answer repeats it. Some clients use the id of their IQ.
+const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
 
 /// The disco features of a room with an archive.
 pub(crate) const FEATURES: [&str; 3] = [ns::MAM, "urn:xmpp:mam:2#extended", "urn:xmpp:message-retract:1#tombstone"];
@@ -57,7 +63,11 @@ pub(crate) fn decide(
     let query = Query {
         room: room.jid().clone(),
         archive: existing.archive.unwrap_or_default(),
-        iq: Iq { payloads: Vec::new(), ..iq.clone() },
+        iq: Iq {
+            head: Head { from: Some(request.session.jid.clone().into()), ..iq.head.clone() },
+            kind: iq.kind,
+            payloads: Vec::new(),
+        },
         asker: existing.occupant_id(&jid),
         sees_jids: is_admin || is_moderator,
         is_non_anonymous: existing.config.non_anonymous,
@@ -93,6 +103,7 @@ fn offered() -> Element {
 }
 
 fn selection(existing: &Existing, query: &Element) -> Result<Selection, Refusal> {
+    QUERY_ID.check(query.attribute("queryid").unwrap_or_default())?;
     let form = query.child("x", ns::DATA).map(|x| DataForm::submitted(x, ns::MAM)).transpose()?;
     // §4.1.5: an answer that ignored a filter would look like one that obeys it.
     let is_unknown =
@@ -121,6 +132,7 @@ fn selection(existing: &Existing, query: &Element) -> Result<Selection, Refusal>
     }
     let (max, page) = page(query.child("set", ns::RSM))?;
     let (after_id, before_id) = (text("after-id")?, text("before-id")?);
+    ids.iter().chain(&after_id).chain(&before_id).try_for_each(|id| message::ID.check(id))?;
     let paged_from = if let Place::After(id) | Place::Before(id) = &page { Some(id) } else { None };
     let bounds = [after_id.as_ref(), before_id.as_ref(), paged_from].into_iter().flatten();
     Ok(Selection {
@@ -149,7 +161,9 @@ fn page(set: Option<&Element>) -> Result<(usize, Place), Refusal> {
             "paging by index is not supported: use before or after with a message id",
         ));
     }
-    let place = match (text("after"), text("before")) {
+    let (after, before) = (text("after"), text("before"));
+    after.iter().chain(&before).try_for_each(|id| result_set::KEY.check(id))?;
+    let place = match (after, before) {
         (Some(_), Some(_)) => {
             return Err(Refusal::bad_request("before and after cannot be combined in a result set; use before-id and after-id"));
         }

@@ -4,7 +4,7 @@
 //! The room keeps nothing between the two steps, so a client may also send the form with its first request, and a change of the
 //! home ends no execution.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Iq, IqKind, StanzaName, StanzaWriter, keyed_hash, ns};
+use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Iq, IqKind, Limit, StanzaName, StanzaWriter, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Execution};
@@ -15,8 +15,8 @@ use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// Characters of a session id, at most. A client may choose it, and the log keeps it.
-const SESSION_ID_CHARS_MAX: usize = 200;
+/// A client may choose it, and the log keeps it.
+const SESSION_ID: Limit = Limit::chars("a sessionid", 200);
 
 /// A command that a room has.
 pub(crate) struct Command {
@@ -136,17 +136,20 @@ fn bad_payload(refusal: Refusal) -> Refusal {
 
 /// §4.1: the id that the client sent, or a new one that no other request has.
 fn session_id(existing: &Existing, asked: &Element, request: &Request) -> Result<String, Refusal> {
-    match asked.attribute("sessionid").filter(|id| !id.is_empty()) {
-        Some(id) if id.chars().count() > SESSION_ID_CHARS_MAX => {
-            let text = format!("a sessionid may have at most {SESSION_ID_CHARS_MAX} characters");
-            Err(Refusal::bad_request(text).specifically("bad-sessionid", ns::COMMANDS))
-        }
+    match given_session_id(asked)? {
         Some(id) => Ok(id.to_owned()),
         None => {
             let asked = format!("command {} {}", request.session.id, request.number);
             Ok(keyed_hash(&existing.occupant_key, &asked)[..8].iter().map(|byte| format!("{byte:02x}")).collect())
         }
     }
+}
+
+/// The id that the client sent, if any.
+pub(crate) fn given_session_id(asked: &Element) -> Result<Option<&str>, Refusal> {
+    let id = asked.attribute("sessionid").unwrap_or_default();
+    SESSION_ID.check(id).map_err(|long| Refusal::bad_request(long.to_string()).specifically("bad-sessionid", ns::COMMANDS))?;
+    Ok(Some(id).filter(|id| !id.is_empty()))
 }
 
 impl Execution {

@@ -31,7 +31,7 @@ pub(crate) fn decide(
     let to = decline.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: a decline must name the inviter in `to`"))?;
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     let reason = decline.child("reason", ns::MUC_USER).map(Element::text);
-    admin::check_reason(reason.as_deref().unwrap_or_default())?;
+    admin::REASON.check(reason.as_deref().unwrap_or_default())?;
     let inviters = inviters(room, existing, &decliner, &to, context);
     // The audience names sessions, because a nick may change its bearer before the decline leaves.
     let present = existing.occupants.values().filter(|occupant| inviters.contains(&occupant.jid));

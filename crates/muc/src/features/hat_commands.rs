@@ -1,6 +1,7 @@
 //! XEP-0317 §3.2-3.7: the commands by which admins make hats and give them to people, and by which everybody lists them.
 
-use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, Jid, ns};
+use conclave_xmpp::element::escaped_len;
+use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, Jid, Limit, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, HatChange, HatStep};
@@ -24,6 +25,10 @@ const TITLE_CHARS_MAX: usize = 50;
 const URI_CHARS_MAX: usize = 200;
 /// Characters of an angle, at most. Clients that compute one send all 17 digits of a double, after some zeros if it is small.
 const HUE_CHARS_MAX: usize = 32;
+/// The list of who wears which hat is one stanza, and repeats the hat for each wearer. About 6,000 usual rows fit.
+const ASSIGNED: Limit = Limit::xml_bytes("the list of who wears which hat", 2 * 1024 * 1024);
+/// Bytes of the tags of one row of that list.
+const ROW_TAGS_BYTES: usize = 200;
 
 const TITLE: &str = "hats#title";
 const URI: &str = "hats#uri";
@@ -134,7 +139,15 @@ fn assign(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
     if call.existing.hats.values().filter(|hat| hat.wearers.contains(&jid)).count() >= WORN_MAX {
         return Err(Refusal::too_much(format!("{jid} already wears the maximum of {WORN_MAX} hats; remove one first")));
     }
+    let rows = call.existing.hats.iter().map(|(uri, hat)| rows_bytes(uri, hat, hat.wearers.iter()));
+    ASSIGNED.check_len(rows.sum::<usize>() + rows_bytes(uri, hat, std::iter::once(&jid)))?;
     Ok(logged(call, HatStep::Assign { jid, uri: uri.clone() }))
+}
+
+/// The size of the rows of these wearers in [`list_assigned`].
+fn rows_bytes<'a>(uri: &str, hat: &Hat, wearers: impl Iterator<Item = &'a BareJid>) -> usize {
+    let repeated = ROW_TAGS_BYTES + escaped_len(uri) + escaped_len(&hat.title) + hue_of(hat).len();
+    wearers.map(|jid| repeated + jid.as_str().len()).sum()
 }
 
 fn unassign(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {

@@ -22,6 +22,7 @@ pub(crate) fn decide(
 ) -> Result<Outcome, Refusal> {
     let jid = BareJid::parse(asked.attribute("jid").unwrap_or_default());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
+    admin::REASON.check(asked.attribute("reason").unwrap_or_default())?;
     match membership(existing, &jid, &context.service)? {
         Some(item) => {
             let asker = admin::asker(room, existing, request, &context.service);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Condition, ErrorKind, FullJid, Nick, Presence, Session, ns};
+use conclave_xmpp::{BareJid, Condition, ErrorKind, FullJid, Limit, Nick, Presence, Session, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Creation, Entry, Join};
@@ -22,14 +22,19 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, addressed_nick};
 use crate::status::Status;
 
+/// The content of an occupant's presence. The room keeps it, and a newcomer gets those of all occupants at once. A status with
+/// capabilities and a signature takes about one kilobyte.
+const PRESENCE: Limit = Limit::xml_bytes("a presence in a room", 8 * 1024);
+
 /// Makes the admission checks. An address whose nick is not a valid resource never gets here. An invisible nick is refused first.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
     let asked = addressed_nick(stanza.head.to.as_ref()).map_err(|refusal| refusal.by(By::Room))?.ok_or_else(no_nick)?;
+    let jid = request.session.jid.to_bare();
+    nickname::check_length(room.existing.as_deref(), &jid, &asked).map_err(|refusal| refusal.by(By::Room))?;
     let seat = seat(stanza, request, context)?;
     let Some(existing) = room.existing.as_deref() else {
         return create::decide(room, stanza, seat, asked, context).map(joined);
     };
-    let jid = request.session.jid.to_bare();
     let nick = nickname::admitted(existing, &jid, &asked);
     nickname::check_not_reserved(existing, &jid, &nick)?;
     let authority = existing.authority(&jid, &context.service);
@@ -91,11 +96,11 @@ fn joined(join: Join) -> Outcome {
     Outcome::Log(Change::Join(join))
 }
 
-/// The seat of the session, with the content of its presence. Every occupant and every newcomer gets this content, so it has the
-/// same size limit as a message.
+/// The seat of the session, with the content of its presence.
 pub(crate) fn seat(stanza: &Presence, request: &Request, context: &Context) -> Result<Seat, Refusal> {
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
+    PRESENCE.check_len(presence.as_str().len())?;
     let presence = avatar::with_update(presence, stanza, context);
     let (session, lang) = (request.session.clone(), stanza.head.lang.clone());
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })

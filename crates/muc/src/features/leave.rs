@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
+use conclave_xmpp::stanza::PARTING;
 use conclave_xmpp::{BareJid, Condition, Element, Fragment, FullJid, Message, Nick, Presence, Session, Stanza, StanzaError, ns};
 
 use crate::change::{Change, Destruction, Entry, Leave};
@@ -15,9 +16,6 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::Status;
 
-/// Bytes of the content of an unavailable presence, at most. All rooms that the session leaves pass it on.
-const PARTING_BYTES_MAX: usize = 4096;
-
 /// A session sends an unavailable presence to its own occupant JID, or to the bare JID of the room, as some clients do. From a
 /// session that is not in the room it does nothing.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Outcome {
@@ -27,7 +25,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Outco
 /// The session has ended, or leaves all rooms at once.
 pub(crate) fn gone(room: &Room, request: &Request, presence: &[Element], lang: Option<&CompactString>) -> Outcome {
     // A session can always leave. If the content of its last presence is too long, the room does not pass it on.
-    let presence = Some(cleaned(presence)).filter(|presence| presence.as_str().len() <= PARTING_BYTES_MAX).unwrap_or_default();
+    let presence = Some(cleaned(presence)).filter(|presence| presence.as_str().len() <= PARTING.max()).unwrap_or_default();
     let lang = lang.filter(|_| !presence.is_empty()).cloned();
     leave(room, Leave { session: request.session.clone(), presence, lang, failed: false })
 }
@@ -55,7 +53,7 @@ fn may_be_told(room: &Room, text: &str, session: &Session) -> bool {
     let lower = text.to_lowercase();
     let names_address =
         [session.jid.local(), Some(session.jid.domain())].into_iter().flatten().any(|part| has_word(&lower, part));
-    !text.trim().is_empty() && text.len() <= PARTING_BYTES_MAX && (shows_jids || !names_address)
+    !text.trim().is_empty() && PARTING.check(text).is_ok() && (shows_jids || !names_address)
 }
 
 /// Whether a text has this word, and not only as a part of a longer one.

@@ -1,7 +1,8 @@
 //! §7.8.2, invitations that an occupant sends through the room, and §7.9, those that continue a one-to-one chat.
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message as MessageStanza, MessageKind, StanzaError, ns};
+use conclave_xmpp::stanza::ID_BYTES_MAX;
+use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Limit, Message as MessageStanza, MessageKind, StanzaError, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
@@ -13,6 +14,10 @@ use crate::refusal::Refusal;
 use crate::request::{Context, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
+
+const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
+/// The thread of the chat that an invitation continues. The letter has it twice.
+const THREAD: Limit = Limit::bytes("a thread id", ID_BYTES_MAX);
 
 /// One invitation, as the occupant wrote it.
 struct Invitation<'a> {
@@ -32,9 +37,7 @@ pub(crate) fn decide(
 ) -> Result<Outcome, Refusal> {
     let (existing, inviter) = room.must_be_occupant(&request.session)?;
     check_inviter(existing, inviter, context)?;
-    if invites.len() > LETTERS_MAX {
-        return Err(Refusal::too_much(format!("a message may have at most {LETTERS_MAX} invitations")));
-    }
+    INVITATIONS.check_len(invites.len())?;
     let invitations = invites.iter().map(|invite| read(invite, request)).collect::<Result<Vec<_>, _>>()?;
     // §9.2: only admins and owners may know who is banned. For other inviters, a banned person seems not to be online.
     let authority = |jid: &BareJid| existing.authority(jid, &context.service);
@@ -76,8 +79,10 @@ fn read<'a>(invite: &'a Element, request: &Request) -> Result<Invitation<'a>, Re
         return Err(Refusal::new(Condition::ItemNotFound, format!("\"{to}\" is not an account on this server")));
     }
     let reason = invite.child("reason", ns::MUC_USER).map(Element::text).unwrap_or_default();
-    admin::check_reason(&reason)?;
-    Ok(Invitation { to, reason, continued: invite.child("continue", ns::MUC_USER) })
+    admin::REASON.check(&reason)?;
+    let continued = invite.child("continue", ns::MUC_USER);
+    THREAD.check(continued.and_then(|chat| chat.attribute("thread")).unwrap_or_default())?;
+    Ok(Invitation { to, reason, continued })
 }
 
 /// The change that makes members of those who could not enter otherwise. It comes before the invitations.

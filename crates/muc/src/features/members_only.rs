@@ -61,11 +61,13 @@ pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
     },
     set: |config, field, _| {
         let role = |value: &String| Role::parse(value).filter(|role| *role != Role::None);
-        config.member_list = field
-            .values
-            .iter()
-            .map(|value| role(value).ok_or_else(|| unknown_choice(field, "moderator, participant, visitor")))
-            .collect::<Result<_, _>>()?;
+        config.member_list.clear();
+        for value in &field.values {
+            let role = role(value).ok_or_else(|| unknown_choice(field, "moderator, participant, visitor"))?;
+            if !config.member_list.contains(&role) {
+                config.member_list.push(role);
+            }
+        }
         Ok(())
     },
 };

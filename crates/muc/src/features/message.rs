@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Element, ErrorKind, Fragment, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::stanza::ID_BYTES_MAX;
+use conclave_xmpp::{Condition, Element, Fragment, Limit, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
@@ -16,10 +17,14 @@ use crate::request::{Context, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
+/// An id by which a client names a message. A retraction holds those of thousands of messages while it looks for corrections.
+pub(crate) const ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
+
 pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let mut said = said(existing, occupant, stanza, context);
     check_size(&said.content, context)?;
+    stanza.payloads.iter().filter_map(message_id).try_for_each(|id| ID.check(id))?;
     retraction::check_not_forged(stanza)?;
     if subject::is_subject(stanza) {
         return subject::decide(existing, occupant, stanza, said);
@@ -36,6 +41,11 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
     Ok(Outcome::Log(Change::Message(said)))
 }
 
+/// The id in a payload, if the room reads it.
+fn message_id(payload: &Element) -> Option<&str> {
+    payload.attribute("id").filter(|_| matches!(payload.namespace(), ns::STANZA_ID | ns::CORRECT | ns::RETRACT | ns::FASTEN))
+}
+
 fn check_voice(existing: &Existing, occupant: &Occupant) -> Result<(), Refusal> {
     if occupant.role < Role::Participant {
         let until = existing.muted.get(&occupant.jid).map_or_else(String::new, |muted| format!(" until {}", muted.until.shown));
@@ -47,12 +57,8 @@ fn check_voice(existing: &Existing, occupant: &Occupant) -> Result<(), Refusal> 
 
 /// Refuses content that is too large to be copied to every occupant.
 pub(crate) fn check_size(content: &Fragment, context: &Context) -> Result<(), Refusal> {
-    let max = context.service.groupchat_bytes_max;
-    if content.as_str().len() > max {
-        let text = format!("a stanza that is broadcast to the room may have at most {max} bytes");
-        return Err(Refusal::new(Condition::PolicyViolation, text).kind(ErrorKind::Modify));
-    }
-    Ok(())
+    let limit = Limit::bytes("a stanza that is broadcast to the room", context.service.groupchat_bytes_max);
+    limit.check(content.as_str()).map_err(|long| Refusal::new(Condition::PolicyViolation, long.to_string()))
 }
 
 /// The message for the log, without elements that only a room may send.

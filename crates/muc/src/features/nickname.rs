@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, ErrorKind, Nick, NickError, Presence, Session};
+use conclave_xmpp::{BareJid, Condition, ErrorKind, Limit, Nick, NickError, Presence, Session};
 
 use crate::change::{Change, Entry, Rename};
 use crate::effect::{Effect, Shown, What};
@@ -13,6 +13,9 @@ use crate::request::{Context, Request};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::Status;
+
+/// Every stanza of an occupant repeats its nick, and each join compares its nick with all others.
+const NICK: Limit = Limit::chars("a nickname", 128);
 
 /// The refusal of a text that is not a valid nick.
 pub(crate) fn refusal(error: NickError) -> Refusal {
@@ -32,9 +35,19 @@ pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick
 /// The nick in normalized form, which prevents impersonation by lookalikes. A nick that the account already uses or has reserved
 /// stays as it is, because older rooms have nicks in other forms.
 pub(crate) fn as_read(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
-    let is_own =
-        existing.reserved.get(asked) == Some(jid) || existing.occupants.get(asked).is_some_and(|occupant| occupant.jid == *jid);
-    if is_own { asked.clone() } else { asked.as_read() }
+    if is_own(existing, jid, asked) { asked.clone() } else { asked.as_read() }
+}
+
+fn is_own(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
+    existing.reserved.get(nick) == Some(jid) || existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid)
+}
+
+/// Refuses a long nick, unless the account already uses it or has reserved it: older rooms have longer ones.
+pub(crate) fn check_length(existing: Option<&Existing>, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
+    if existing.is_some_and(|existing| is_own(existing, jid, nick)) {
+        return Ok(());
+    }
+    Ok(NICK.check(nick.as_str())?)
 }
 
 pub(crate) fn own_reserved<'a>(existing: &'a Existing, jid: &BareJid) -> Option<&'a Nick> {
@@ -82,6 +95,7 @@ pub(crate) fn decide(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let jid = request.session.jid.to_bare();
+    check_length(Some(existing), &jid, &to).map_err(|refusal| refusal.by(By::Room))?;
     check_not_reserved(existing, &jid, &to)?;
     check_free(existing, &jid, &to)?;
     if existing.config.enforce_nick && own_reserved(existing, &jid).is_some_and(|own| *own != to) {

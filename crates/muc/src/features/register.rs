@@ -47,6 +47,7 @@ pub(crate) fn decide(
     if nickname::own_reserved(existing, &jid) == Some(&nick) {
         return Ok(answer(request, iq.result(None)));
     }
+    nickname::check_length(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;
     // A member by its domain gets a record of its own.
     if !existing.affiliates.contains_key(&jid) {

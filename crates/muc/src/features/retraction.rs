@@ -11,7 +11,7 @@ use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
 use crate::clock::ClockTime;
 use crate::effect::{Audience, Effect, Message, What};
-use crate::features::{archive, history, message};
+use crate::features::{admin, archive, history, message};
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
@@ -155,6 +155,7 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
         return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
     }
     let reason = asked.children().find(|child| child.name() == "reason").map(Element::text).filter(|reason| !reason.is_empty());
+    admin::REASON.check(reason.as_deref().unwrap_or_default())?;
     let retraction = Retraction { id: id.into(), by: occupant.nick.clone(), reason, revisions: Vec::new() };
     message::check_size(&announcement(room, existing, &retraction), context)?;
     let lookup = lookup(room, existing, id);

@@ -1,6 +1,6 @@
 //! §7.2.15, §7.3 and §8.1, the subject: every newcomer gets it, even if there is none yet.
 
-use conclave_xmpp::{BareJid, Message as MessageStanza, ns};
+use conclave_xmpp::{BareJid, Element, Limit, Message as MessageStanza, ns};
 
 use crate::change::{Change, Entry, Said};
 use crate::config::{ConfigField, show_boolean};
@@ -11,6 +11,9 @@ use crate::refusal::Refusal;
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::state::Subject;
+
+/// Every newcomer gets the subject, and so does everybody who discovers a public room. A page of house rules fits.
+const SUBJECT: Limit = Limit::chars("a subject", 4000);
 
 const VAR: &str = "muc#roomconfig_changesubject";
 
@@ -38,7 +41,11 @@ pub(crate) fn decide(existing: &Existing, occupant: &Occupant, stanza: &MessageS
         _ => return Err(Refusal::forbidden("§8.1: you may not change the subject of this room")),
     }
     let said = Said { historic: false, ..said };
-    let text = stanza.payloads.iter().find(|payload| payload.is("subject", ns::CLIENT)).map(|subject| subject.text());
+    let texts = || stanza.payloads.iter().filter(|payload| payload.is("subject", ns::CLIENT)).map(Element::text);
+    // Bots set the subject again as it is, and an older version took longer ones.
+    let is_new = |text: &String| existing.subject.as_ref().is_none_or(|subject| *subject.text != **text);
+    texts().filter(is_new).try_for_each(|text| SUBJECT.check(&text))?;
+    let text = texts().next();
     Ok(Outcome::Log(Change::Subject { said, text: text.unwrap_or_default() }))
 }
 

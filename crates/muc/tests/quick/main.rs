@@ -16,6 +16,7 @@ mod hats;
 mod invite_tokens;
 mod inviting;
 mod limits;
+mod long_values;
 mod mentioning;
 mod moderating;
 mod nicknames;

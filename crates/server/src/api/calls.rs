@@ -7,6 +7,7 @@ mod people;
 mod rooms;
 
 use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request;
 
 use super::fields::{Field, Kind, may, must};
 use super::given::Given;
@@ -82,7 +83,8 @@ const AFTER: Field = may("after", Kind::Jid, "The `next` value of the previous p
 const LIMIT: Field = may("limit", Kind::Number(1, LIMIT_MAX as u64), "The maximum number of items in the page; default 100", "");
 const NEXT: Field = may("next", Kind::Said, "Pass this as `after` to get the next page. Null on the last page", "null");
 const PAGED: &[Field] = &[AFTER, LIMIT];
-const REASON: Field = may("reason", Kind::Text(1_000), "The reason shown to the affected users", r#""spring cleaning""#);
+const REASON: Field =
+    may("reason", Kind::Text(service_request::REASON.max()), "The reason shown to the affected users", r#""spring cleaning""#);
 
 /// All calls, in the order of the description.
 pub fn all() -> impl Iterator<Item = &'static Call> {

@@ -172,6 +172,22 @@ fn the_last_owner_stays_and_the_description_says_so() {
 }
 
 #[test]
+fn a_message_id_may_be_as_long_as_the_description_says() {
+    let api = Api::start();
+    let token = api.token("herald", "rooms, messages");
+    let headers = [token.as_str(), JSON];
+    assert_eq!(api.ask("POST /v1/rooms", &headers, br#"{"name": "garden"}"#).status, 201);
+    let described = api.ask("GET /v1/openapi.json", &[], b"").json();
+    let schema = &described["paths"]["/rooms/{room}/messages"]["post"]["requestBody"]["content"]["application/json"]["schema"];
+    let max = usize::try_from(schema["properties"]["id"]["maxLength"].as_u64().unwrap()).unwrap();
+    for (chars, is_sent) in [(max, true), (max + 1, false)] {
+        let body = json!({"body": "hello", "id": "\u{1f339}".repeat(chars)}).to_string();
+        let said = api.ask("POST /v1/rooms/garden/messages", &headers, body.as_bytes());
+        assert_eq!(said.status == 204, is_sent, "{said:?}");
+    }
+}
+
+#[test]
 fn an_invitation_that_reaches_nobody_gets_404() {
     let api = Api::start();
     let token = api.token("host", "rooms, accounts");

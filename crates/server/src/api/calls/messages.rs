@@ -1,6 +1,7 @@
 //! Calls that send messages and invitations.
 
 use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request::SAY_ID;
 
 use super::{Call, Gives, REASON, Verb, Work};
 use crate::admin::Ask;
@@ -8,9 +9,6 @@ use crate::api::fields::{Kind, may, must};
 
 /// The most characters of a message: more than people read, and within the bounds of a request.
 const BODY_CHARS_MAX: usize = 20_000;
-
-/// The most characters of a message's id. In UTF-8 it fits the limit for ids of stanzas.
-const ID_CHARS_MAX: usize = 255;
 
 pub(super) const CALLS: &[Call] = &[
     Call {
@@ -22,10 +20,15 @@ pub(super) const CALLS: &[Call] = &[
         right: ApiRight::Messages,
         query: &[],
         body: &[
-            must("body", Kind::Text(BODY_CHARS_MAX), "The text", r#""The garden closes at ten.""#),
+            must(
+                "body",
+                Kind::Text(BODY_CHARS_MAX),
+                "The text. As XML it also has to fit the setting `groupchat_bytes_max`",
+                r#""The garden closes at ten.""#,
+            ),
             may(
                 "id",
-                Kind::Text(ID_CHARS_MAX),
+                Kind::Text(SAY_ID.max()),
                 "The message id. The room drops a duplicate of a recent id, so the request is safe to retry",
                 r#""closing-2026-12-24""#,
             ),
