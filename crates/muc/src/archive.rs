@@ -2,6 +2,7 @@
 //! lie is no business of this crate: it reads them from a [`Source`].
 
 mod kept;
+mod page;
 mod revisions;
 mod source;
 
@@ -15,12 +16,10 @@ pub use crate::features::archive::SINCE_LEVEL;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
 pub use kept::{Archived, Kept, Sender, Tombstone};
+use page::Found;
 pub use revisions::{Lookup, Revision, look_up};
+use source::Retained;
 pub use source::{Extent, InMemory, Page, Retention, Source, Wanted};
-use source::{Retained, SCANNED_AT_ONCE, scan};
-
-/// Bytes of the messages of one page together. A page with more ends early, so that one answer never fills a client's queue.
-const PAGE_BYTES_MAX: usize = 256 * 1024;
 
 /// Messages that the room looks at for one page of those of a single sender, at most. Ten thousand take some hundredths of a second.
 const LOOKED_AT_MAX: usize = 10_000;
@@ -32,7 +31,7 @@ pub struct Query {
     pub room: BareJid,
     /// The archive.
     pub archive: u64,
-    /// The IQ that asks, without its content.
+    /// The IQ that asks, without its content. Each message of the answer goes to its `from`.
     pub iq: Iq,
     /// The occupant id of the asker. Unlike its JID, no former account of the same name had it.
     pub asker: Arc<str>,
@@ -119,16 +118,10 @@ pub fn answer<S: Source>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Dama
         Asked::Metadata => return metadata(query, source).map(|answer| vec![answer]),
         Asked::Messages(selection) => selection,
     };
-    let Found { page: found, count } = match find(query, selection, source)? {
-        Ok(found) => found,
-        Err(error) => return Ok(Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect()),
-    };
-    let mut answer: Vec<Encoded> = found.messages.iter().map(|kept| result(query, selection, kept)).collect();
-    if selection.flipped {
-        answer.reverse();
-    }
-    answer.push(query.iq.result(Some(&fin(&found, count))));
-    Ok(answer)
+    Ok(match find(query, selection, source)? {
+        Ok(found) => found.into_stanzas(),
+        Err(error) => Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect(),
+    })
 }
 
 fn metadata<S: Source>(query: &Query, source: &Retained<S>) -> Result<Encoded, S::Damage> {
@@ -143,16 +136,10 @@ fn metadata<S: Source>(query: &Query, source: &Retained<S>) -> Result<Encoded, S
     Ok(query.iq.result(Some(&Element::new("metadata", ns::MAM).with_children(ends))))
 }
 
-/// A page, and the number of messages on all pages if that is known.
-struct Found {
-    page: Page,
-    count: Option<u64>,
-}
-
 /// The result of a search, or the error for the client, or that of the source.
 type Searched<T, S> = Result<Result<T, StanzaError>, <S as Source>::Damage>;
 
-fn find<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Found, S> {
+fn find<'a, S: Source>(query: &'a Query, selection: &'a Selection, source: &Retained<S>) -> Searched<Found<'a>, S> {
     let wanted = match wanted(query, selection, source)? {
         Ok(wanted) => wanted,
         Err(error) => return Ok(Err(error)),
@@ -160,19 +147,10 @@ fn find<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -
     if !selection.ids.is_empty() {
         return by_ids(query, selection, &wanted, source);
     }
+    let found = Found::nothing(query, selection);
     // XEP-0059 §2.7: a client that wants no message asks for their number.
-    if selection.max == 0 && !selection.takes_all() {
-        let mut count = 0;
-        let is_all =
-            scan(wanted, LOOKED_AT_MAX, |wanted| source.page(wanted), |kept| count += u64::from(is_of(query, selection, kept)))?;
-        let page = Page { messages: Vec::new(), complete: is_all && count == 0 };
-        return Ok(Ok(Found { page, count: is_all.then_some(count) }));
-    }
-    let page = match selection.is_by_sender(&query.room) {
-        true => of_one_sender(query, selection, wanted, source)?,
-        false => Ok(cut(source.page(&wanted)?, wanted.newest, selection.max)),
-    };
-    Ok(page.map(|page| Found { page, count: source.extent.count.filter(|_| selection.takes_all()) }))
+    let counts = selection.max == 0 && !selection.takes_all();
+    Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
 }
 
 /// The bounds of the page. Every id that a client names must be known, or its next page would not follow the one before.
@@ -219,65 +197,29 @@ fn unknown(id: &str) -> StanzaError {
     StanzaError::new(Condition::ItemNotFound).text(format!("there is no message {id:?} in this archive"))
 }
 
-fn by_ids<S: Source>(query: &Query, selection: &Selection, wanted: &Wanted, source: &Retained<S>) -> Searched<Found, S> {
-    let mut messages = Vec::new();
-    for id in &selection.ids {
+/// Reads one message at a time, and keeps only those that fit into the page.
+fn by_ids<'a, S: Source>(
+    query: &'a Query,
+    selection: &'a Selection,
+    wanted: &Wanted,
+    source: &Retained<S>,
+) -> Searched<Found<'a>, S> {
+    let mut ids: Vec<_> = selection.ids.iter().map(|id| (place_of(id), id)).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    if wanted.newest {
+        ids.reverse();
+    }
+    let (mut found, mut count, mut has_all) = (Found::nothing(query, selection), 0, true);
+    for (_, id) in ids {
         let Some(kept) = named(id, source)? else { return Ok(Err(unknown(id))) };
-        messages.push(kept);
-    }
-    messages.sort_by_key(|kept| kept.index);
-    messages.dedup_by_key(|kept| kept.index);
-    messages.retain(|kept| wanted.takes(kept) && is_of(query, selection, kept));
-    let count = (selection.max == 0).then_some(messages.len() as u64);
-    Ok(Ok(Found { page: cut(Page { messages, complete: true }, wanted.newest, selection.max), count }))
-}
-
-/// Looks through the archive page by page, because it is not sorted by senders.
-fn of_one_sender<S: Source>(query: &Query, selection: &Selection, mut wanted: Wanted, source: &Retained<S>) -> Searched<Page, S> {
-    let (mut found, mut looked_at) = (Vec::new(), 0);
-    wanted.max = selection.max.max(SCANNED_AT_ONCE);
-    loop {
-        let Page { messages, complete } = source.page(&wanted)?;
-        looked_at += messages.len();
-        wanted.pass(&messages);
-        let here = messages.into_iter().filter(|kept| is_of(query, selection, kept));
-        if wanted.newest {
-            found.splice(0..0, here);
-        } else {
-            found.extend(here);
-        }
-        if complete || found.len() > selection.max {
-            return Ok(Ok(cut(Page { messages: found, complete }, wanted.newest, selection.max)));
-        }
-        if looked_at >= LOOKED_AT_MAX {
-            if !found.is_empty() {
-                return Ok(Ok(cut(Page { messages: found, complete: false }, wanted.newest, selection.max)));
-            }
-            let text = format!(
-                "none of the {looked_at} messages searched is from this sender; narrow the time range with start and end"
-            );
-            return Ok(Err(StanzaError::wait(&text)));
+        if wanted.takes(&kept) && is_of(query, selection, &kept) {
+            count += 1;
+            has_all = has_all && found.add(&kept);
         }
     }
-}
-
-/// Leaves what fits into one page. The rest is on the next one.
-fn cut(mut page: Page, newest: bool, max: usize) -> Page {
-    let mut bytes = 0;
-    let mut fits = |kept: &Kept| {
-        bytes += kept.message.content.as_str().len();
-        bytes <= PAGE_BYTES_MAX
-    };
-    // The first one fits in any case: a room takes no message that is as long.
-    let mut count = |all: &mut dyn Iterator<Item = &Kept>| all.take(max).take_while(|kept| fits(kept)).count();
-    let len = page.messages.len();
-    let kept = if newest { count(&mut page.messages.iter().rev()) } else { count(&mut page.messages.iter()) };
-    let kept = kept.max(len.min(max).min(1));
-    if kept < len {
-        page.complete = false;
-        if newest { drop(page.messages.drain(..len - kept)) } else { page.messages.truncate(kept) }
-    }
-    page
+    (found.complete, found.count) = (has_all, (selection.max == 0).then_some(count));
+    Ok(Ok(found))
 }
 
 /// An occupant's address means the nick. Any other one means the account or its session, and counts only where the asker sees it.
@@ -344,14 +286,4 @@ impl Sender {
             .with("role", self.role.as_str());
         Element::new("x", ns::MUC_USER).with_child(item)
     }
-}
-
-fn fin(page: &Page, count: Option<u64>) -> Element {
-    let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);
-    let end = |name, kept: Option<&Kept>| kept.map(|kept| text(name, &kept.message.stanza_id));
-    let set = Element::new("set", ns::RSM)
-        .with_children(end("first", page.messages.first()))
-        .with_children(end("last", page.messages.last()))
-        .with_children(count.map(|count| text("count", &count.to_string())));
-    Element::new("fin", ns::MAM).with_some("complete", page.complete.then_some("true")).with_child(set)
 }

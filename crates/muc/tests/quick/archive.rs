@@ -241,7 +241,7 @@ fn the_archive_begins_with_what_newcomers_are_shown() {
 
 #[test]
 fn a_page_has_a_limit_of_messages_and_one_of_bytes() {
-    for (bytes, messages) in [(1, 250), (1900, 137)] {
+    for (bytes, messages) in [(1, 250), (1900, 106)] {
         let mut stage = Stage::opened();
         stage.play(&say("owner", &format!("<body>{}</body>", "a".repeat(bytes))).repeat(300));
         let answer = stage.play(&ask("owner", &page("<max>10000</max>")));

@@ -15,6 +15,7 @@ mod gone;
 mod hats;
 mod invite_tokens;
 mod inviting;
+mod large_archive;
 mod limits;
 mod long_values;
 mod mentioning;
