@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::Outbound;
 use crate::planted::{self, Bug};
 
-/// The room that is reserved for a page of an archive: 250 messages with 256 KiB of content, their envelopes, and the result.
+/// The room that is reserved for a page of an archive: 250 messages of 256 KiB together, and the result, with room to spare.
 const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
 
 /// How long a reservation lasts. A query that takes longer waits for a home, and must not hold up the client's other stanzas until
