@@ -35,14 +35,16 @@ groups:
             commit latency: if commits are slow too, the cause is the disks or the network between the nodes.
 
       - alert: ConclaveDiskFull
-        expr: conclave_disk_free_bytes / conclave_disk_size_bytes < 0.15
+        expr: >-
+          conclave_disk_free_bytes / conclave_disk_size_bytes < 0.15
+          or conclave_disk_free_bytes < 1.5 * conclave_disk_reserve_bytes
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left; a failed write stops the node"
+          summary: "{{ $labels.instance }} is running out of disk space"
           description: >-
-            Make the volume larger, or remove what does not belong to the node. Delete nothing in its data directory: if
-            `conclave_log_disk_bytes` is the larger part, a smaller `log_entries_kept` shrinks it.
+            Below the reserve, rooms refuse messages. `conclave disk` shows what uses the disk. Enlarge the volume, destroy rooms,
+            or lower `archive_bytes_max` or `archive_days`. Delete nothing in the data directory.
 
       - alert: ConclaveSeveralClusters
         expr: >-

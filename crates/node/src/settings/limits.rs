@@ -97,7 +97,7 @@ limits! {
     /// day. Owners can limit their rooms to fewer days or messages.
     archive_days: u32 = 90, 0..=36_500, "days; 0 for no expiry", for_all;
     /// Number of Raft log entries that a shard keeps before its last checkpoint. A replica that lags further behind gets a
-    /// snapshot instead.
+    /// snapshot instead. A node that is short of disk space keeps fewer.
     log_entries_kept: u64 = 1_000, 0..=10_000_000, "entries";
     /// How long a session can be resumed after its connection breaks (XEP-0198); 0 turns XEP-0198 off. Meanwhile the session
     /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies, `detach_grace_ms` applies
@@ -105,16 +105,19 @@ limits! {
     resume_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no resumption";
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, 0..=86_400, "seconds; 0 for no lock", for_all;
-    /// Maximum number of rooms that one account may have created. Admins are exempt, and existing rooms stay.
+    /// Maximum number of existing rooms that one account has created, whoever owns them now. Rooms from before feature level 7 do
+    /// not count. Admins are exempt, and existing rooms stay.
     rooms_per_account_max: usize = 100, 0..=10_000_000, "rooms; 0 for no limit", for_all;
-    /// Maximum rate at which the sessions of one account may send data, at each node. Admins are exempt.
+    /// Maximum rate at which the sessions of one account may send stanzas to one node, and their burst. Above it, long stanzas get a
+    /// `wait` error. Admins are exempt.
     account_bytes_per_minute: u64 = 8_388_608, 0..=1_099_511_627_776, "bytes per minute; 0 for no limit", for_all;
-    /// Maximum memory that the seats and queues of one account may hold, at each node. Admins are exempt.
+    /// Maximum memory that one account may hold at each node: a quarter for its seats, a quarter for the affiliations in the rooms
+    /// that it has created, and the rest for the queues of its sessions. Admins are exempt.
     account_memory_bytes_max: u64 = 67_108_864, 0..=1_099_511_627_776, "bytes; 0 for no limit", for_all;
-    /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages.
+    /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages of all rooms.
     archive_bytes_max: u64 = 0, 0..=1_125_899_906_842_624, "bytes; 0 for no limit", for_all;
     /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.
-    disk_reserve_bytes: u64 = 0, 0..=1_099_511_627_776, "bytes; 0 to derive it from the size of the disk";
+    disk_reserve_bytes: u64 = 0, 0..=1_099_511_627_776, "bytes; 0 for a tenth of the disk, from 64 MiB to 1 GiB, at most a third";
     /// Rate of failed logins, from one address or for one account, above which the node delays or refuses further attempts.
     login_failures_per_minute: u32 = 10, 0..=1_000_000, "failures per minute; 0 for no limit";
 }
