@@ -12,6 +12,7 @@
 //     lie                      call[@part]              such syncs answer 0 and keep nothing
 //     slow_sync_ms             each sync waits so long first
 //     slow_fail_ms             each call that fails says so only after this time, as the disks do that try again first
+//     volume_size              the directory is on a volume of so many bytes, of which others have volume_taken; 0: on the real one
 //
 // Calls by name: write, grow (a write that makes the file longer), read, truncate, fallocate, fsync, fdatasync, sync (both), syncdir, range
 // (sync_file_range), create, mkdir, rename, link, unlink, space (all that takes room: grow, fallocate, create, mkdir, link).
@@ -19,8 +20,10 @@
 // What is strict: a name is kept only once the directory that holds it was synced, data and length only once the file was, and
 // sync_file_range keeps nothing at all. What is not covered: memory maps, and programs that make system calls without the C library.
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -30,6 +33,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -37,6 +41,7 @@
 
 #include "journal.h"
 #include "faults.h"
+#include "volume.h"
 
 __attribute__((constructor)) static void begin(void) {
   const char *d = getenv("FORGETFUL_DIR"), *j = getenv("FORGETFUL_JOURNAL"), *c = getenv("FORGETFUL_CONTROL");
@@ -121,6 +126,7 @@ static ssize_t written(int fd, const struct iovec *parts, int count, off64_t off
     int flags = fcntl(fd, F_GETFL);
     off64_t start = offset >= 0 ? offset : flags & O_APPEND ? st.st_size : lseek64(fd, 0, SEEK_CUR);
     if (faulty("write", file->path) || (start + (off64_t)length > st.st_size && faulty("grow", file->path))) goto out;
+    if (overflows(&st, start + length)) goto out;
     before_change(fd, &st, start, length);
     n = offset < 0 ? syscall(SYS_writev, fd, parts, count) : syscall(SYS_pwritev, fd, parts, count, offset, 0L);
     if (n >= 0 && (flags & (O_SYNC | O_DSYNC))) now_synced(st.st_ino, journal_len);
@@ -216,6 +222,7 @@ static int allocated(int fd, int mode, off64_t offset, off64_t length) {
     if (faulty("fallocate", file->path)) goto out;
     // Allocating destroys nothing; punching and zeroing do.
     int allocates = (mode & ~FALLOC_FL_KEEP_SIZE) == 0;
+    if (allocates && overflows(&st, offset + length)) goto out;
     before_change(fd, &st, offset, allocates ? 0 : length);
   }
   rc = syscall(SYS_fallocate, fd, mode, offset, length);
@@ -227,6 +234,23 @@ int fallocate(int fd, int mode, off_t offset, off_t length) { return allocated(f
 int fallocate64(int fd, int mode, off64_t offset, off64_t length) { return allocated(fd, mode, offset, length); }
 int posix_fallocate(int fd, off_t offset, off_t length) { return allocated(fd, 0, offset, length) ? errno : 0; }
 int posix_fallocate64(int fd, off64_t offset, off64_t length) { return allocated(fd, 0, offset, length) ? errno : 0; }
+
+// ---- Space ----
+
+int statvfs64(const char *path, struct statvfs64 *found) {
+  int (*real)(const char *, struct statvfs64 *) = dlsym(RTLD_NEXT, "statvfs64");
+  char full[PATH_MAX];
+  int rc = real(path, found);
+  if (rc || !is_limited() || !resolve(AT_FDCWD, path, full)) return rc;
+  pthread_mutex_lock(&lock);
+  found->f_bsize = found->f_frsize = BLOCK;
+  found->f_blocks = control->volume_size / BLOCK;
+  found->f_bfree = found->f_bavail = free_bytes() / BLOCK;
+  leave();
+  return 0;
+}
+_Static_assert(sizeof(struct statvfs) == sizeof(struct statvfs64), "one function serves both");
+int statvfs(const char *path, struct statvfs *found) { return statvfs64(path, (struct statvfs64 *)found); }
 
 // ---- Syncing ----
 

@@ -15,6 +15,7 @@ struct control {
   volatile int64_t slow_sync_ms, slow_fail_ms;
   uint64_t slowed, failed;
   char fail[512], lie[512];
+  volatile uint64_t volume_size, volume_taken;
 };
 static struct control *control;
 static uint64_t heard;

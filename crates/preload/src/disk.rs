@@ -25,7 +25,8 @@ const SLOWED_AT: u64 = 24;
 const FAILED_AT: u64 = 32;
 const FAIL_AT: u64 = 40;
 const LIE_AT: u64 = FAIL_AT + TEXT_BYTES as u64;
-const CONTROL_BYTES: u64 = LIE_AT + TEXT_BYTES as u64;
+const VOLUME_AT: u64 = LIE_AT + TEXT_BYTES as u64;
+const CONTROL_BYTES: u64 = VOLUME_AT + 16;
 
 /// Orders to the library. The head of `c/disk.c` has their grammar.
 #[derive(Debug, Clone, Default)]
@@ -38,6 +39,17 @@ pub struct Orders {
     pub slow_sync_ms: Option<u64>,
     /// Milliseconds that a failing call takes before it returns its error.
     pub slow_fail_ms: Option<u64>,
+    /// The volume that the directory is on, in place of the real one.
+    pub volume: Option<Volume>,
+}
+
+/// A volume of limited size. `statvfs` reports it, and a file that outgrows it gets `ENOSPC`.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Volume {
+    /// In bytes.
+    pub size: u64,
+    /// The bytes that other programs have taken.
+    pub taken: u64,
 }
 
 impl Orders {
@@ -108,6 +120,8 @@ impl Disk {
         for (text, at) in [(&orders.fail, FAIL_AT), (&orders.lie, LIE_AT)] {
             control.write_all_at(&padded(text.as_deref().unwrap_or_default())?, at)?;
         }
+        let Volume { size, taken } = orders.volume.unwrap_or_default();
+        control.write_all_at(&[size.to_ne_bytes(), taken.to_ne_bytes()].concat(), VOLUME_AT)?;
         // This must be last: when the library sees a new number, it reads the other fields.
         control.write_all_at(&(word(&control, TOLD_AT)? + 1).to_ne_bytes(), TOLD_AT)
     }
