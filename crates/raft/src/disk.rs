@@ -1,5 +1,7 @@
 //! Everything of a node that is on disk, opened and checked.
 
+mod compacting;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;

@@ -8,6 +8,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use rustix::io::Errno;
+
 use crate::node::held;
 
 /// Exit code of a process that stopped because of its disk: `EX_IOERR` of sysexits.h.
@@ -21,18 +23,65 @@ pub(crate) fn set_unfinished(dir: Option<PathBuf>) {
     *held(&UNFINISHED) = dir;
 }
 
+/// Why a call on a file has failed, as far as that matters to the operator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    /// The disk or the quota is full.
+    Full,
+    /// The process or the system has no file descriptor left.
+    OpenFiles,
+    /// Anything else.
+    Disk,
+}
+
+impl Cause {
+    /// Finds the system's error number in the text, because sled passes on some errors only as text, in the form of `Debug`.
+    pub fn of(error: &dyn Display) -> Cause {
+        let text = error.to_string();
+        let names = |errno: Errno| {
+            let number = errno.raw_os_error();
+            text.contains(&format!("(os error {number})")) || text.contains(&format!("code: {number},"))
+        };
+        if names(Errno::NOSPC) || names(Errno::DQUOT) {
+            Cause::Full
+        } else if names(Errno::MFILE) || names(Errno::NFILE) {
+            Cause::OpenFiles
+        } else {
+            Cause::Disk
+        }
+    }
+
+    fn advice(self) -> &'static str {
+        match self {
+            Cause::Full => {
+                "Exiting, because the disk is full. Restart the node, which keeps some space back for that, and then free more: \
+                 `conclave disk` shows what uses it."
+            }
+            Cause::OpenFiles => {
+                "Exiting, because too many files are open. Raise the limit (`LimitNOFILE`, `ulimit -n`) or lower \
+                 `connections_max`, then restart the node."
+            }
+            Cause::Disk => {
+                "Exiting, because the data on disk is uncertain after a failed write. Fix the disk, then restart the node."
+            }
+        }
+    }
+}
+
 /// Ends the process. `what` is the call that failed, in the infinitive.
 ///
 /// Nothing is unwound and no destructor runs, so no caller is told anything that could be taken for success.
-pub(crate) fn stop(file: &Path, what: &str, error: &dyn Display) -> ! {
-    tracing::error!(name: "disk_failed", file = %file.display(), %error, "could not {what}");
+pub fn stop(file: &Path, what: &str, error: &dyn Display) -> ! {
+    let cause = Cause::of(error);
+    match cause {
+        Cause::OpenFiles => tracing::error!(name: "open_files_exhausted", file = %file.display(), %error, "could not {what}"),
+        Cause::Full | Cause::Disk => tracing::error!(name: "disk_failed", file = %file.display(), %error, "could not {what}"),
+    }
     // Straight to the descriptor: a subscriber may buffer, or there may be none. In one write, so that no other process's line comes between.
     let unfinished = held(&UNFINISHED).take();
     let end = match &unfinished {
         Some(dir) => format!("Removing the incomplete directory {}.", dir.display()),
-        None => {
-            "Exiting, because the data on disk is uncertain after a failed write. Fix the disk, then restart the node.".to_owned()
-        }
+        None => cause.advice().to_owned(),
     };
     let last = format!("conclave: could not {what} {}: {error}. {end}\n", file.display());
     let _ = std::io::stderr().write_all(last.as_bytes());
@@ -40,4 +89,21 @@ pub(crate) fn stop(file: &Path, what: &str, error: &dyn Display) -> ! {
         let _ = std::fs::remove_dir_all(dir);
     }
     std::process::exit(EXIT_IO)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use super::*;
+
+    #[test]
+    fn a_lack_of_space_or_of_descriptors_is_no_bad_disk() {
+        let causes = [(Errno::NOSPC, Cause::Full), (Errno::MFILE, Cause::OpenFiles), (Errno::NFILE, Cause::OpenFiles)];
+        for (errno, cause) in causes.into_iter().chain([(Errno::IO, Cause::Disk)]) {
+            let error = io::Error::from(errno);
+            assert_eq!((Cause::of(&error), Cause::of(&format!("sled: {error:?}"))), (cause, cause));
+            assert_eq!(cause.advice().contains("Fix the disk"), cause == Cause::Disk);
+        }
+    }
 }

@@ -83,14 +83,22 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
         Err(error) => return Err(failed(error)),
     };
     for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
+        let extent = log.extent(group);
+        // The first entry names the voters. Without it the group would never elect a leader, and its vote forbids to create it anew.
+        if extent.purged.is_none() && extent.last.is_none() && !stored.contains_key(&group) {
+            log.purge(group, 0, consensus::beginning_at(0), None).map_err(|error| disk::log_error(error, ""))?;
+        }
         let Some((purged, note)) = log.extent(group).purged else { continue };
         if stored.get(&group).is_none_or(|stored| stored.index < purged) {
             let note =
                 consensus::alone_at(note, data_dir.record.node).map_err(|error| disk::unreadable(dir, error.to_string()))?;
             state.replace(group, purged, note, std::iter::empty()).map_err(failed)?;
-            loss.lost.push(format!(
-                "Group {group}: all state up to entry {purged}. The group restarts empty and applies the later entries."
-            ));
+            loss.lost.push(match extent.purged {
+                Some(_) => format!(
+                    "Group {group}: all state up to entry {purged}. The group restarts empty and applies the later entries."
+                ),
+                None => format!("Group {group}: all entries. The group restarts empty."),
+            });
         }
     }
     state.close();

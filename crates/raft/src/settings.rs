@@ -68,7 +68,7 @@ pub struct Sizes {
     pub checkpoint_interval: Duration,
     /// Entries that are kept behind a checkpoint, for followers that are a little late: a later one gets a snapshot.
     pub keep_entries: u64,
-    /// Bytes of one segment of the log. The log grows and shrinks by whole segments.
+    /// Bytes of one segment of the log. The log grows and shrinks by whole segments, which are smaller on a disk with little space.
     pub segment_bytes: u64,
     /// Bytes of entries that are kept in memory, over all groups: those that followers and this node still read.
     pub tail_bytes: usize,

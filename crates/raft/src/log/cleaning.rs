@@ -15,7 +15,7 @@ impl Writer {
         if !self.crowded {
             return;
         }
-        let bytes_max = self.shared.settings.frame_bytes_max();
+        let bytes_max = self.shared.frame_bytes_max();
         let runs = self.shared.lock().index.worth_moving(bytes_max);
         self.crowded = !runs.is_empty();
         if runs.is_empty() {
@@ -43,7 +43,7 @@ impl Index {
     /// As long as half of the log is in use, nothing is moved: that much more is written than callers ask for, at most, and no more than twice
     /// what is in use, or five segments, is ever held.
     fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
-        let used: u64 = self.segments.values().map(|held| held.bytes).sum();
+        let used = self.live_bytes();
         match self.segments.values().next() {
             Some(oldest) if self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes() => {
                 let oldest = oldest.segment.number;

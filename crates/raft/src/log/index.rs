@@ -128,6 +128,11 @@ impl Index {
         })
     }
 
+    /// Of the entries that are in use.
+    pub fn live_bytes(&self) -> u64 {
+        self.segments.values().map(|held| held.bytes).sum()
+    }
+
     pub fn disk_bytes(&self) -> u64 {
         self.segments.values().map(|held| held.segment.size).sum()
     }

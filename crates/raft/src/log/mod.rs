@@ -17,6 +17,7 @@ mod reading;
 mod recovery;
 mod replay;
 mod shared;
+mod space;
 mod span;
 #[cfg(test)]
 mod tests;
@@ -58,7 +59,7 @@ pub(crate) struct LogSettings {
     pub dir: PathBuf,
     /// Random, made with the data directory. It is in every file and in every checksum.
     pub storage: [u8; 16],
-    /// Of a new segment. One is larger when it has to be. From 4 KiB to 1 GiB.
+    /// Of a new segment. One is larger when it has to be, and smaller on a disk with little space. From 4 KiB to 1 GiB.
     pub segment_bytes: u64,
     /// Memory for entries of all groups, beside those that wait to be written.
     pub tail_bytes_max: usize,
@@ -248,10 +249,6 @@ impl LogSettings {
         self.segment_bytes =
             self.segment_bytes.clamp(4 * 1024, 1024 * 1024 * 1024).next_multiple_of(conclave_segments::frame::ALIGN_BYTES as u64);
         self
-    }
-
-    fn frame_bytes_max(&self) -> usize {
-        FRAME_BYTES_MAX.min(self.segment_bytes as usize / 4)
     }
 }
 

@@ -102,7 +102,7 @@ impl Plan {
         let mut content = self.start(&Binding::new(&settings.storage, self.number));
         // At least half of what it has room for is for other things than its own first frame.
         let least = HEADER_BYTES as u64 + 2 * content.len() as u64 + frames.len() as u64 + self.room + LAST_BYTES;
-        let size = settings.segment_bytes.max(least);
+        let size = settings.next_segment_bytes().max(least);
         if size > u64::from(u32::MAX) {
             return Err(LogError::TooLong { what: "a segment", bytes: size as usize, max: u32::MAX as usize });
         }

@@ -11,7 +11,7 @@ use super::group::Group;
 use super::index::Index;
 use super::op::{ENTRY_HEAD_BYTES, Op};
 use super::span::Gap;
-use super::{Done, LogError, LogSettings, LogStats};
+use super::{Done, FRAME_BYTES_MAX, LogError, LogSettings, LogStats};
 
 /// The log between its callers and its writer.
 pub(super) struct Shared {
@@ -23,6 +23,10 @@ pub(super) struct Shared {
     synced: AtomicU64,
     /// The same without frames that hold nothing but notes.
     synced_but_notes: AtomicU64,
+    /// The size that a new segment had at the last roll.
+    pub segment_bytes: AtomicU64,
+    /// See [`Log::set_reserve`](super::Log::set_reserve).
+    pub reserve: AtomicU64,
 }
 
 /// Never locked during input or output.
@@ -68,7 +72,13 @@ impl Shared {
             counts: LogStats::default(),
         };
         let (synced, synced_but_notes) = (AtomicU64::new(synced), AtomicU64::new(synced));
-        Self { settings, state: Mutex::new(state), work: Condvar::new(), room: Notify::new(), synced, synced_but_notes }
+        let (segment_bytes, reserve) = (AtomicU64::new(settings.next_segment_bytes()), AtomicU64::new(0));
+        let (state, work, room) = (Mutex::new(state), Condvar::new(), Notify::new());
+        Self { settings, state, work, room, synced, synced_but_notes, segment_bytes, reserve }
+    }
+
+    pub fn frame_bytes_max(&self) -> usize {
+        FRAME_BYTES_MAX.min(self.segment_bytes.load(Ordering::Relaxed) as usize / 4)
     }
 
     pub fn lock(&self) -> MutexGuard<'_, State> {
@@ -103,7 +113,7 @@ impl Shared {
         let mut span = state.groups.get(&group).map(|group| group.span.clone()).unwrap_or_default();
         span.append(first, entries.len() as u64).map_err(hole(group))?;
         let (mut first, mut done) = (first, done);
-        let mut parts = parts(entries, self.settings.frame_bytes_max()).into_iter().peekable();
+        let mut parts = parts(entries, self.frame_bytes_max()).into_iter().peekable();
         while let Some(entries) = parts.next() {
             let next = first + entries.len() as u64;
             let done = if parts.peek().is_none() { done.take() } else { None };
@@ -145,7 +155,7 @@ impl Shared {
             }
             state = self.work.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
-        Some(state.take(self.settings.frame_bytes_max()))
+        Some(state.take(self.frame_bytes_max()))
     }
 
     /// Accounts for what is on disk now.

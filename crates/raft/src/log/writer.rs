@@ -1,6 +1,7 @@
 //! The one thread that writes.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
 
 use conclave_segments::frame::{self, Kind};
@@ -20,6 +21,8 @@ pub(super) struct Writer {
     buffer: Vec<u8>,
     /// There may be old segments that are worth emptying.
     pub crowded: bool,
+    /// The bytes of callers that were written since the last look at the free space.
+    pub unthrottled: usize,
 }
 
 /// Where the ops of a frame are.
@@ -31,7 +34,7 @@ struct Written {
 /// Starts the thread.
 pub(super) fn start(shared: Arc<Shared>, output: Output) -> Result<JoinHandle<()>, LogError> {
     let dir = shared.settings.dir.clone();
-    let mut writer = Writer { shared, output, buffer: Vec::new(), crowded: false };
+    let mut writer = Writer { shared, output, buffer: Vec::new(), crowded: false, unthrottled: 0 };
     thread::Builder::new()
         .name("log".to_owned())
         .spawn(move || writer.run())
@@ -42,14 +45,17 @@ impl Writer {
     fn run(&mut self) {
         let _watch = Watch(self.shared.clone());
         while let Some(jobs) = self.shared.take() {
+            let bytes = jobs.iter().map(|job| job.bytes).sum();
             self.write_jobs(jobs);
             self.clean();
+            self.throttle(bytes);
         }
         or_stop(self.output.seal().and_then(|()| Ok(self.output.segment().sync()?)));
     }
 
     fn write_jobs(&mut self, jobs: Vec<Job>) {
         let ops: Vec<&Op> = jobs.iter().filter_map(|job| job.op.as_ref()).collect();
+        self.crowded |= ops.iter().any(|op| matches!(op, Op::Purge { .. }));
         let written = (!ops.is_empty()).then(|| self.write(&ops));
         self.shared.settle(&jobs, |state| {
             if let Some(written) = written {
@@ -85,6 +91,7 @@ impl Writer {
         let start = self.shared.lock().index.start();
         or_stop(self.output.roll(start, self.buffer.len()));
         self.shared.lock().index.add_segment(self.output.segment().clone());
+        self.shared.segment_bytes.store(self.shared.settings.next_segment_bytes(), Ordering::Relaxed);
         self.crowded = true;
     }
 

@@ -47,12 +47,13 @@ pub(super) struct Whole {
 }
 
 /// Writes a whole snapshot.
-pub(super) fn write(file: &File, subject: &Subject, pairs: impl Iterator<Item = Pair>) -> io::Result<Whole> {
+pub(super) fn write(file: &File, subject: &Subject, pairs: impl Iterator<Item = io::Result<Pair>>) -> io::Result<Whole> {
     check_length("note", subject.note.len(), NOTE_BYTES_MAX).map_err(refused)?;
     let whole = Whole { count: 0, hash: StateHash::default(), size: 0 };
     let mut writer = Writer { file, digest: Sha256::new(), block: new_block(), whole };
     writer.put(&encode_head(FORMAT, subject))?;
-    for (key, value) in pairs {
+    for pair in pairs {
+        let (key, value) = pair?;
         check_lengths(&key, Some(&value)).map_err(refused)?;
         writer.add(&key, &value)?;
     }

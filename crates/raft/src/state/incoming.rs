@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::block::{Subject, Whole};
 use super::snapshot::{self, INSTALL, Name, PART, create_directory};
 use super::{SnapshotFile, StateError};
+use crate::directory::check_room;
 
 /// Bytes of a snapshot, at most. The state is held in memory on both sides; no group's comes near this.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
@@ -40,6 +41,8 @@ impl Incoming {
         let path = directory.join(name.to_string()).with_extension(PART);
         delete_others(&directory, group, &path).map_err(StateError::io(&directory, "clear"))?;
         let (file, received) = open(&path, size).map_err(StateError::io(&path, "open"))?;
+        // The database needs the state once more, and half of that for its own.
+        check_room(dir, size - received + size * 3 / 2).map_err(StateError::io(&path, "receive"))?;
         let file = Arc::new(file);
         Ok(Incoming { directory, path, file, name, size, received })
     }

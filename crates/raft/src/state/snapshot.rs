@@ -11,6 +11,10 @@ use bytes::{Bytes, BytesMut};
 use super::block::{self, Subject, Whole};
 use super::pairs::Pairs;
 use super::{Pair, StateError, StateHash};
+use crate::directory::check_room;
+
+/// The writer of a snapshot looks at the free space each time it has taken so many bytes.
+const CHECK_ROOM_BYTES: u64 = 256 * 1024;
 
 /// Where the files are, in the node's directory.
 const DIRECTORY: &str = "snapshots";
@@ -53,6 +57,14 @@ impl SnapshotFile {
         let path = create_directory(dir)?.join(&name).with_extension(OUT);
         let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&path)?;
         let subject = Subject { group, index, note };
+        let mut unchecked = 0;
+        let pairs = pairs.map(|pair| {
+            unchecked += (pair.0.len() + pair.1.len()) as u64;
+            if unchecked >= CHECK_ROOM_BYTES {
+                check_room(dir, std::mem::take(&mut unchecked))?;
+            }
+            Ok(pair)
+        });
         let written = block::write(&file, &subject, pairs);
         let whole = written.inspect_err(|_| drop(std::fs::remove_file(&path)))?;
         Ok(SnapshotFile::of(path, Arc::new(file), subject, whole))

@@ -1,0 +1,78 @@
+//! Checkpoints and purges go by the number of entries. On a disk that is short of space, their bytes count too.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use crate::directory::Volume;
+use crate::{Group, Later, Node};
+
+/// The entries may take one of so many parts of the space that the log could have. Its files take up to twice as much.
+const ROOM_PARTS: u64 = 4;
+
+/// The leader keeps the entries for a follower that has answered within this time. A snapshot would need more space.
+const SILENT_MAX: Duration = Duration::from_secs(2);
+
+/// How long the checkpoint of a group may take before the other groups go on without it.
+const CHECKPOINT_MAX: Duration = Duration::from_secs(5);
+
+/// The pause before a look whether a purge has happened, and the number of looks in vain before it is left for later.
+const PURGE_PAUSE: Duration = Duration::from_millis(5);
+const PURGE_MISSES_MAX: u32 = 20;
+
+impl Node {
+    /// Sets the free bytes of the disk below which the log throttles its writes.
+    pub fn set_disk_reserve(&self, bytes: u64) {
+        self.0.disk.log.set_reserve(bytes);
+    }
+
+    /// If the log takes too much of what the disk has left, all groups write checkpoints and purge their entries, whatever
+    /// [`Sizes::keep_entries`](crate::Sizes::keep_entries) says. Returns whether the log is small enough afterwards.
+    pub fn compact_log(&self, reserve: u64) -> Later<'_, bool> {
+        Box::pin(async move {
+            let log = &self.0.disk.log;
+            let room = || Volume::free_at(&self.0.settings.dir).saturating_add(log.stats().disk_bytes);
+            let fits = || log.live_bytes() <= live_bytes_max(room(), reserve);
+            if fits() {
+                return true;
+            }
+            join_all(self.0.replicas.all().into_iter().map(|replica| compact(Group(replica)))).await;
+            fits()
+        })
+    }
+}
+
+/// The log takes a part of the room above the reserve, or else a part of the reserve.
+fn live_bytes_max(room: u64, reserve: u64) -> u64 {
+    room.saturating_sub(reserve).max(room.min(reserve)) / ROOM_PARTS
+}
+
+async fn compact(group: Group) {
+    let Ok(Some(saved)) = tokio::time::timeout(CHECKPOINT_MAX, group.checkpoint()).await else { return };
+    let status = group.status();
+    let followers = status.matched.iter().filter(|(node, _)| status.silent_for.get(node).is_some_and(|time| *time < SILENT_MAX));
+    // A follower that lacks purged entries needs a snapshot in any case.
+    let matched = followers.map(|(_, matched)| *matched).filter(|matched| *matched >= status.purged);
+    let upto = matched.map(|matched| matched.unwrap_or(0)).fold(saved, u64::min);
+    let first = || group.status().purged.map_or(0, |purged| purged + 1);
+    let (raft, mut misses) = (&group.0.raft, 0);
+    while misses < PURGE_MISSES_MAX {
+        let from = first();
+        // One batch at a time: if openraft postpones a purge, its own next one must not end in front of it.
+        if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
+            return;
+        }
+        tokio::time::sleep(PURGE_PAUSE).await;
+        misses += u32::from(first() == from);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_leaves_most_of_the_reserve_to_others() {
+        assert_eq!([10_000, 300, 150, 100, 40].map(|room| live_bytes_max(room, 100)), [2475, 50, 25, 25, 10]);
+    }
+}

@@ -1,0 +1,79 @@
+//! The log on a disk that fills up: it takes smaller segments, and slows down.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use conclave_segments::frame::ALIGN_BYTES;
+
+use super::writer::Writer;
+use super::{Log, LogSettings};
+use crate::directory::Volume;
+
+/// A new segment takes at most one of so many parts of the free space. The log holds five segments or more.
+const FREE_PARTS: u64 = 32;
+
+/// In bytes. Each segment costs three syncs and a file descriptor.
+const SEGMENT_BYTES_MIN: u64 = 256 * 1024;
+
+/// The writer looks at the free space each time it has written so many bytes.
+const LOOK_BYTES: usize = 64 * 1024;
+
+/// The log takes at least so many seconds to use up the reserve. Those who feed it hear of the full disk within two, and what it
+/// writes is written again to archives and checkpoints.
+const RESERVE_SECONDS: u64 = 16;
+
+/// In bytes per second. Some thousand ordinary entries.
+const RATE_MIN: u64 = 1024 * 1024;
+
+impl LogSettings {
+    /// The size of a segment that is made now.
+    pub(super) fn next_segment_bytes(&self) -> u64 {
+        segment_bytes(self.segment_bytes, Volume::free_at(&self.dir))
+    }
+}
+
+fn segment_bytes(wanted: u64, free: u64) -> u64 {
+    wanted.min((free / FREE_PARTS).max(SEGMENT_BYTES_MIN).next_multiple_of(ALIGN_BYTES as u64))
+}
+
+impl Log {
+    /// Sets the free bytes below which writes are throttled.
+    pub fn set_reserve(&self, bytes: u64) {
+        self.shared().reserve.store(bytes, Ordering::Relaxed);
+    }
+
+    /// The bytes of the entries that are not purged.
+    pub fn live_bytes(&self) -> u64 {
+        self.shared().lock().index.live_bytes()
+    }
+}
+
+impl Writer {
+    /// Waits after `bytes` were written, if the disk is nearly full. Otherwise a fast writer would use up the reserve before
+    /// anybody has noticed.
+    pub fn throttle(&mut self, bytes: usize) {
+        self.unthrottled += bytes;
+        if self.unthrottled < LOOK_BYTES {
+            return;
+        }
+        let (bytes, reserve) = (std::mem::take(&mut self.unthrottled), self.shared.reserve.load(Ordering::Relaxed));
+        let free = Volume::free_at(&self.shared.settings.dir);
+        // The entries may not be applied yet, and then they need as much space again.
+        if free < reserve.saturating_add(self.shared.lock().index.live_bytes()) {
+            std::thread::sleep(Duration::from_millis(bytes as u64 * 1000 / RATE_MIN.max(reserve / RESERVE_SECONDS)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn segments_shrink_with_the_free_space() {
+        const MIB: u64 = 1 << 20;
+        let sizes = [u64::MAX, 512 * MIB, 64 * MIB, MIB, 0].map(|free| segment_bytes(16 * MIB, free));
+        assert_eq!(sizes, [16 * MIB, 16 * MIB, 2 * MIB, MIB / 4, MIB / 4]);
+        assert_eq!(segment_bytes(4096, 0), 4096);
+    }
+}
