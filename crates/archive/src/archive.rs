@@ -18,9 +18,11 @@ use crate::{Damage, Position, Record, names};
 /// In bytes. Large enough that a busy day has few files, small enough to fetch one again in a second or two.
 pub const SEGMENT_BYTES_MAX: u64 = 32 << 20;
 
+pub(crate) const DAY_MS: u64 = 86_400_000;
+
 /// A segment has the records of one day. Only whole segments are forgotten, so those of a quiet shard must end, too.
 pub(crate) fn day_of(time_ms: u64) -> u64 {
-    time_ms / 86_400_000
+    time_ms / DAY_MS
 }
 
 /// All segments of one shard. There is one writer for a directory.
@@ -35,6 +37,8 @@ pub struct Archive {
     pub(crate) synced: Synced,
     /// Whether a change of the files failed half way. The next start finishes it, and until then nothing may be appended.
     pub(crate) is_unfinished: bool,
+    /// Grows whenever the offset of a record may have become invalid.
+    pub(crate) layout: u64,
 }
 
 /// The segment to which records are appended.

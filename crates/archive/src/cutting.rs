@@ -43,20 +43,25 @@ impl Archive {
 
     /// Removes the oldest segments, up to the last one whose records are all older than this. Gives the number of segments.
     pub fn forget_before(&mut self, time_ms: u64) -> io::Result<u64> {
-        let shared = Arc::clone(&self.shared);
-        let view = shared.view();
         let mut count = 0;
-        for (at, segment) in view.segments.iter().enumerate() {
+        for (at, segment) in self.shared.view().segments.iter().enumerate() {
             // A damaged segment, or one that a wrong clock has dated in the future, goes with the next one.
             if segment.summary().is_some_and(|summary| summary.newest_ms < time_ms) {
                 count = at + 1;
             }
         }
-        if count == 0 {
-            return Ok(0);
+        if count > 0 {
+            self.forget_oldest(count)?;
         }
+        Ok(count as u64)
+    }
+
+    /// Removes so many of the oldest segments.
+    pub(crate) fn forget_oldest(&mut self, count: usize) -> io::Result<()> {
         self.sync()?;
+        let shared = Arc::clone(&self.shared);
         let _files = writing(&shared.files);
+        let view = shared.view();
         let (old, kept) = view.segments.split_at(count);
         if kept.is_empty() {
             self.tail = None;
@@ -65,10 +70,11 @@ impl Archive {
         self.mark(Synced { open, segments: kept.iter().map(|segment| segment.first).collect(), ..self.synced })?;
         for segment in old {
             self.remove(segment.first)?;
+            shared.note_forgotten(segment.last().0);
         }
         disk::sync_dir(&self.dir)?;
         shared.set_view(View::new(kept.to_vec()));
-        Ok(count as u64)
+        Ok(())
     }
 }
 

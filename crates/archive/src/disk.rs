@@ -2,13 +2,16 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::damage::Damage;
 
 #[cfg(test)]
 use crate::tests::power::{Step, note};
+
+/// In bytes. File systems allocate and free whole blocks.
+pub const BLOCK_BYTES: u64 = 4096;
 
 /// An open file that knows its path, so that errors can name it.
 #[derive(Debug)]
@@ -41,6 +44,16 @@ impl File {
         self.file.write_all_at(bytes, offset).map_err(Damage::failed("write to", &self.path, offset))?;
         #[cfg(test)]
         note(Step::Write(self.path.clone(), offset, bytes.to_vec()));
+        Ok(())
+    }
+
+    /// Makes these bytes zeros, and frees their blocks if the file system can.
+    pub fn zero(&self, offset: u64, length: usize) -> io::Result<()> {
+        if (length as u64) < BLOCK_BYTES || !punch_hole(&self.file, offset, length as u64) {
+            return self.write(&vec![0; length], offset);
+        }
+        #[cfg(test)]
+        note(Step::Write(self.path.clone(), offset, vec![0; length]));
         Ok(())
     }
 
@@ -115,4 +128,32 @@ pub fn sync_dir(dir: &Path) -> io::Result<()> {
     #[cfg(test)]
     note(Step::SyncDir);
     Ok(())
+}
+
+#[cfg(target_os = "linux")]
+fn punch_hole(file: &fs::File, offset: u64, length: u64) -> bool {
+    use rustix::fs::{FallocateFlags, fallocate};
+    fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, offset, length).is_ok()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn punch_hole(_: &fs::File, _: u64, _: u64) -> bool {
+    false
+}
+
+/// Appends a piece of a segment from another replica to its copy, which is `offset` bytes long. Holes stay holes.
+pub fn write_sparse(file: &fs::File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    file.set_len(offset + bytes.len() as u64)?;
+    let blocks = bytes.chunks(BLOCK_BYTES as usize).zip((offset..).step_by(BLOCK_BYTES as usize));
+    blocks.filter(|(block, _)| !is_zero(block)).try_for_each(|(block, at)| file.write_all_at(block, at))
+}
+
+pub fn is_zero(bytes: &[u8]) -> bool {
+    static ZEROS: [u8; BLOCK_BYTES as usize] = [0; BLOCK_BYTES as usize];
+    bytes.chunks(ZEROS.len()).all(|block| *block == ZEROS[..block.len()])
+}
+
+/// The bytes that a file takes on disk; 0 if there is none. XFS allocates beyond the end for a while, which does not count.
+pub fn allocated(path: &Path) -> u64 {
+    fs::metadata(path).map_or(0, |file| (file.blocks() * 512).min(file.len().next_multiple_of(BLOCK_BYTES)))
 }

@@ -24,7 +24,9 @@ mod copying;
 mod cutting;
 mod damage;
 mod disk;
+mod evicting;
 mod extent;
+mod filler;
 mod index;
 mod missing;
 mod names;
@@ -39,14 +41,20 @@ mod shared;
 mod synced;
 #[cfg(test)]
 mod tests;
+mod usage;
 mod verifying;
 mod wiping;
 
 pub use archive::Archive;
 pub use copying::{Remains, records_in};
 pub use damage::Damage;
+pub use disk::write_sparse;
+pub use evicting::evict;
 pub use extent::Extent;
+pub use filler::NOBODY;
 pub use reader::Reader;
+pub use usage::{Usage, usage_by_owner};
+pub use wiping::OwnerWipe;
 
 /// The index of the log's entry, and the number of the record among those of the entry.
 type Position = (u64, u32);
@@ -58,7 +66,7 @@ pub struct Record {
     pub index: u64,
     pub part: u32,
     pub time_ms: u64,
-    /// Whose archive it is in.
+    /// Whose archive it is in. [`NOBODY`] stands in the place of records that were evicted.
     pub owner: u64,
     pub kind: u8,
     /// What the user needs to recognise the public id of the record.
@@ -104,6 +112,6 @@ pub struct SegmentInfo {
     pub bytes: u64,
     /// Whether nothing more will be appended.
     pub closed: bool,
-    /// SHA-256 of the heads of all records. Wiping a body does not change it.
+    /// SHA-256 of the heads of all records. Wiping a body does not change it, but a filler does.
     pub hash: [u8; 32],
 }

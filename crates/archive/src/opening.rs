@@ -31,7 +31,8 @@ impl Archive {
         names::remove_unfinished(dir)?;
         let (shared, synced) = (Arc::new(Shared::default()), Synced::default());
         let dir = dir.to_owned();
-        let mut archive = Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false };
+        let mut archive =
+            Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
         archive.load()?;
         archive.load_missing()?;
         archive.finish_adopting()?;
@@ -40,6 +41,7 @@ impl Archive {
 
     /// Reads the directory. The caller holds `files`, or nobody reads yet.
     pub(crate) fn load(&mut self) -> io::Result<()> {
+        self.layout += 1;
         let mut damaged = Vec::new();
         self.synced = Synced::read(&self.dir).or_else(|error| {
             damaged.push(Damage::lasting(error)?);

@@ -41,6 +41,11 @@ impl Reader {
         self.shared.missing().map(|missing| missing.upto)
     }
 
+    /// Up to which index records were deleted for their age since the archive was opened; 0: none were.
+    pub fn forgotten(&self) -> u64 {
+        self.shared.forgotten()
+    }
+
     /// All segments without known damage, the oldest first.
     pub fn segments(&self) -> Vec<SegmentInfo> {
         let _files = reading(&self.shared.files);

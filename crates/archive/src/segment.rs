@@ -158,6 +158,12 @@ impl Segment {
         }
     }
 
+    /// Reads the head of the record at this offset.
+    pub fn head(&self, file: &File, offset: u64) -> io::Result<Head> {
+        let head = Head::read(&file.read(offset, HEAD_BYTES)?, self.first, offset);
+        Ok(head.map_err(|what| Damage::new(&self.path, offset, what))?)
+    }
+
     /// Reads a record that the index of this segment named.
     pub fn read(&self, file: &File, owner: u64, entry: &Entry) -> io::Result<Record> {
         let offset = u64::from(entry.offset);

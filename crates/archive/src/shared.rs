@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use crate::damage::Damage;
@@ -16,6 +17,7 @@ pub struct Shared {
     view: RwLock<Arc<View>>,
     damaged: Mutex<BTreeMap<PathBuf, Damage>>,
     pub missing: RwLock<Option<Arc<Missing>>>,
+    forgotten: AtomicU64,
 }
 
 /// All segments at one moment, the oldest first.
@@ -101,6 +103,14 @@ impl Shared {
 
     pub fn note(&self, damage: Damage) {
         self.lock_damaged().entry(damage.file.clone()).or_insert(damage);
+    }
+
+    pub fn note_forgotten(&self, upto: u64) {
+        self.forgotten.fetch_max(upto, Ordering::Relaxed);
+    }
+
+    pub fn forgotten(&self) -> u64 {
+        self.forgotten.load(Ordering::Relaxed)
     }
 
     pub fn missing(&self) -> Option<Arc<Missing>> {

@@ -3,6 +3,7 @@ mod damage;
 mod model;
 pub mod power;
 mod replicas;
+mod space;
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};

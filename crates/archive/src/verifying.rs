@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use crate::archive::Archive;
 use crate::damage::Damage;
+use crate::disk::is_zero;
+use crate::filler::NOBODY;
 use crate::index::live::Live;
 use crate::segment::{Index, Segment};
 use crate::segment_file::Scan;
@@ -79,7 +81,8 @@ impl Archive {
 fn read_strictly(segment: &Segment) -> io::Result<Live> {
     let (mut live, mut scan) = (Live::new(), Scan::new(&segment.path, segment.first)?);
     while let Some(record) = scan.next()? {
-        if record.head.wiped && record.body.iter().any(|byte| *byte != 0) {
+        // A crash may leave evicted records in their filler, until the next eviction.
+        if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
             return Err(Damage::new(&segment.path, record.offset, "a wiped body is not empty").into());
         }
         live.add(record.offset, &record.head, &record.head_bytes);

@@ -1,18 +1,38 @@
 //! Bodies that nobody may read any more.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::archive::Archive;
 use crate::damage::Damage;
-use crate::disk::File;
+use crate::disk::{File, is_zero};
+use crate::filler::Runs;
 use crate::index::Entry;
-use crate::record::{HEAD_BYTES, Head, WIPED, WIPED_AT};
+use crate::record::{HEAD_BYTES, WIPED, WIPED_AT};
 use crate::segment::Segment;
 use crate::shared::writing;
-use crate::{Query, Reader, Record, page};
+use crate::{Position, Query, Reader, Record, page};
+
+/// The records of one slice of a wipe, which then takes some milliseconds.
+const SLICE_RECORDS: usize = 2048;
+
+/// Fillers must free this many bytes, and a 64th of their segment, because all of it is read again for its index.
+const GAIN_BYTES_MIN: u64 = 64 * 1024;
+
+/// The wipe of all records of an owner, while it is under way.
+#[derive(Debug)]
+pub struct OwnerWipe {
+    owner: u64,
+    /// The first indexes of the segments that are left. Each is passed twice: for fillers, and then for the bodies that remain.
+    segments: VecDeque<u64>,
+    /// The last record of the current pass.
+    after: Option<Position>,
+    /// What the first pass has found, and in which layout of the archive. None in the second pass.
+    runs: Option<(Runs, u64)>,
+    wiped: u64,
+}
 
 impl Archive {
     /// Overwrites the body of a record with zeros. When this returns, they are on disk. False if there is no such record. Wiping
@@ -34,16 +54,51 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of an owner that has none outside of these indexes, and gives their number. Damage is passed over, so
-    /// repeat it as [`wipe`](Self::wipe).
+    /// Wipes all records of an owner that has none outside of these indexes, and frees their space. Gives the number of those
+    /// that keep their heads. Damage is passed over, so repeat it as [`wipe`](Self::wipe).
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
-        let mut count = 0;
-        for segment in self.segments_within(within) {
-            let entries = entries(&self.reader(), &segment, owner)?;
-            self.passing_damage(self.wipe_in(&segment, &entries))?;
-            count += entries.len() as u64;
+        let mut wipe = self.begin_wipe(owner, within);
+        while !self.wipe_slice(&mut wipe)? {}
+        Ok(wipe.wiped)
+    }
+
+    /// The same in [slices](Self::wipe_slice), between which the archive can do other work.
+    pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
+        let segments = self.segments_within(within).iter().map(|segment| segment.first).collect();
+        OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
+    }
+
+    /// Does a part of a wipe. Returns whether all of it is done, and on disk.
+    pub fn wipe_slice(&mut self, wipe: &mut OwnerWipe) -> io::Result<bool> {
+        let Some(&first) = wipe.segments.front() else { return Ok(true) };
+        if wipe.runs.as_ref().is_some_and(|(_, layout)| *layout != self.layout) {
+            (wipe.after, wipe.runs) = (None, Some((Runs::default(), self.layout)));
         }
-        Ok(count)
+        let slice = Query { owner: wipe.owner, after: wipe.after, max: SLICE_RECORDS, ..Query::default() };
+        let entries = entries(&self.reader(), first, &slice)?;
+        let is_last = entries.len() < SLICE_RECORDS;
+        wipe.after = entries.last().filter(|_| !is_last).map(Entry::position);
+        match (self.shared.view().by_first(first), wipe.runs.take()) {
+            (Some(segment), Some((mut runs, layout))) if !entries.is_empty() || slice.after.is_some() => {
+                self.passing_damage(add_heads(segment, &entries, &mut runs))?;
+                let gain_min = segment.summary().map(|summary| GAIN_BYTES_MIN.max(summary.bytes / 64));
+                let gain_min = gain_min.filter(|_| self.shared.damage_of(&segment.path).is_none());
+                if !is_last {
+                    wipe.runs = Some((runs, layout));
+                } else if let Some(fillers) = gain_min.and_then(|bytes| runs.worth(bytes)) {
+                    self.write_fillers(segment, &fillers)?;
+                }
+                return Ok(false);
+            }
+            (Some(segment), _) => self.passing_damage(self.wipe_in(segment, &entries))?,
+            (None, _) => {}
+        }
+        wipe.wiped += entries.len() as u64;
+        if is_last {
+            wipe.segments.pop_front();
+            wipe.runs = Some((Runs::default(), self.layout));
+        }
+        Ok(wipe.segments.is_empty())
     }
 
     /// The records of these owners, one segment at a time, in the segments that have any of these indexes. Gaps and damage are
@@ -58,7 +113,7 @@ impl Archive {
             let all = reader.read_if_whole(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()))?;
             let mut records = Vec::new();
             for (owner, _) in all.into_iter().flatten().filter(|(owner, _)| owners.contains(owner)) {
-                for entry in entries(&reader, &segment, owner)? {
+                for entry in entries(&reader, segment.first, &Query { owner, max: usize::MAX, ..Query::default() })? {
                     records.extend(reader.find(owner, entry.index, entry.part)?);
                 }
             }
@@ -72,7 +127,7 @@ impl Archive {
     }
 
     /// Damage is noted, so that the segment is fetched again. Other failures stay errors.
-    fn passing_damage<T: Default>(&self, result: io::Result<T>) -> io::Result<T> {
+    pub(crate) fn passing_damage<T: Default>(&self, result: io::Result<T>) -> io::Result<T> {
         result.or_else(|error| {
             self.shared.note(Damage::lasting(error)?);
             Ok(T::default())
@@ -92,25 +147,31 @@ impl Archive {
             return Ok(());
         }
         // The marks come first, or a power loss in between would look like damage.
-        self.overwrite(&file, bodies.iter().map(|body| (body.offset - HEAD_BYTES as u64 + WIPED_AT, WIPED.to_vec())))?;
-        self.overwrite(&file, bodies.iter().map(|body| (body.offset, vec![0; body.length])))
+        self.overwrite(&file, &bodies, |body| file.write(&WIPED, body.offset - HEAD_BYTES as u64 + WIPED_AT))?;
+        self.overwrite(&file, &bodies, |body| file.zero(body.offset, body.length))
     }
 
-    fn overwrite(&self, file: &File, mut writes: impl Iterator<Item = (u64, Vec<u8>)>) -> io::Result<()> {
+    fn overwrite(&self, file: &File, bodies: &[Body], write: impl Fn(&Body) -> io::Result<()>) -> io::Result<()> {
         {
             let _files = writing(&self.shared.files);
-            writes.try_for_each(|(offset, bytes)| file.write(&bytes, offset))?;
+            bodies.iter().try_for_each(write)?;
         }
         file.sync()
     }
 }
 
-/// The entries of an owner in one segment; none if its index is lost.
-fn entries(reader: &Reader, segment: &Segment, owner: u64) -> io::Result<Vec<Entry>> {
-    let all = Query { owner, max: usize::MAX, ..Query::default() };
-    let selected =
-        reader.read_if_whole(|view| view.by_first(segment.first).map(|segment| segment.select(&all, all.max)).transpose());
+/// The entries of a query in the segment that begins with `first`; none if it is gone, or if its index is lost.
+fn entries(reader: &Reader, first: u64, query: &Query) -> io::Result<Vec<Entry>> {
+    let selected = reader.read_if_whole(|view| view.by_first(first).map(|segment| segment.select(query, query.max)).transpose());
     Ok(selected?.unwrap_or_default().entries)
+}
+
+fn add_heads(segment: &Segment, entries: &[Entry], runs: &mut Runs) -> io::Result<()> {
+    let file = File::open(&segment.path)?;
+    for offset in entries.iter().map(|entry| u64::from(entry.offset)) {
+        runs.add(offset, segment.head(&file, offset)?);
+    }
+    Ok(())
 }
 
 /// A body that is still to be wiped.
@@ -121,9 +182,8 @@ struct Body {
 
 fn find_body(segment: &Segment, file: &File, entry: &Entry) -> io::Result<Option<Body>> {
     let at = u64::from(entry.offset);
-    let head = Head::read(&file.read(at, HEAD_BYTES)?, segment.first, at);
-    let head = head.map_err(|what| Damage::new(&segment.path, at, what))?;
+    let head = segment.head(file, at)?;
     let body = Body { offset: at + HEAD_BYTES as u64, length: head.length as usize };
-    let is_done = head.wiped && file.read(body.offset, body.length)?.iter().all(|byte| *byte == 0);
+    let is_done = head.wiped && is_zero(&file.read(body.offset, body.length)?);
     Ok((!is_done).then_some(body))
 }

@@ -7,6 +7,8 @@ mod accepting;
 mod copying;
 mod fetching;
 mod files;
+mod freeing;
+mod names;
 mod records;
 mod source;
 #[cfg(test)]
@@ -15,20 +17,26 @@ mod wiping;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::{self, Thread};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use conclave_archive::{Reader, Record};
+use conclave_cluster::Shard;
 use conclave_muc::archive::{Archived, Lookup, Query, Revision, answer, look_up};
+use conclave_raft::Pair;
+use conclave_raft::fatal::Cause;
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
-use tracing::error;
+use tracing::{error, warn};
 
 pub use accepting::accept_loss;
 pub use copying::{Copied, Copying};
 pub use fetching::ArchivesServer;
 use files::Files;
+use names::Named;
+pub(crate) use names::RoomNames;
 pub(crate) use records::{Wipe, is_message, records_of};
 use source::{Room, Unreadable};
 pub(crate) use wiping::repeat_wipes;
@@ -47,6 +55,9 @@ const READING_MAX: usize = 8;
 /// After a message, the thread batches further ones for this long: waking it costs as much as writing one. No other job waits.
 const GATHERING: Duration = Duration::from_millis(20);
 
+/// While jobs keep coming, they get this much time between two slices of the work that frees space.
+const BETWEEN_SLICES: Duration = Duration::from_millis(20);
+
 /// The archives of this node.
 #[derive(Clone)]
 pub struct Archives {
@@ -58,6 +69,8 @@ pub struct Archives {
     looking_up: Arc<Semaphore>,
     /// One segment at a time is copied for backups.
     copying: Arc<Mutex<()>>,
+    disk_bytes: Arc<AtomicU64>,
+    disk_reserve: Arc<AtomicU64>,
 }
 
 /// Work for the thread that writes.
@@ -65,7 +78,11 @@ enum Job {
     /// A replica begins with the state at an entry. The last message in an archive was in this one; 0: there was none.
     Begin { shard: u16, archived: u64 },
     /// Messages of committed entries.
-    Keep { shard: u16, records: Vec<Record> },
+    Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
+    /// All archives together may take so many bytes; 0: there is no limit.
+    Limit(u64),
+    /// `archive_days` has changed.
+    Expire { days: u32, now: Timestamp },
     /// Messages from before this time may go, and the next file is to be checked.
     Tend { shard: u16, before: Option<Timestamp> },
     /// Everything so far is to be on disk before `then` is called.
@@ -110,6 +127,7 @@ impl Archives {
         // The channel needs no bound: the log of each shard is on the same disk, and goes no faster.
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
+        let disk_bytes = files.freeing.total.clone();
         let writer =
             thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
         Ok(Archives {
@@ -119,6 +137,8 @@ impl Archives {
             reading: Arc::new(Semaphore::new(READING_MAX)),
             looking_up: Arc::new(Semaphore::new(READING_MAX)),
             copying: Arc::default(),
+            disk_bytes,
+            disk_reserve: Arc::default(),
         })
     }
 
@@ -130,7 +150,32 @@ impl Archives {
 
     /// Writes the changes of an entry. After a start the log brings some again, which the archive knows.
     pub fn keep(&self, shard: u16, archived: &[Archived]) {
-        self.give(Job::Keep { shard, records: records_of(archived) });
+        self.give(Job::Keep { shard, records: records_of(archived), names: names::of_changes(archived) });
+    }
+
+    /// Notes the rooms of the state with which a replica begins, for `conclave disk`. The state was read from `pairs`.
+    pub fn name_rooms(&self, shard: u16, state: &Shard, pairs: &[Pair]) {
+        self.give(Job::Keep { shard, records: Vec::new(), names: names::of_state(state, pairs) });
+    }
+
+    /// From now on deletes the oldest messages whenever all archives together take more bytes than this; 0: never.
+    pub fn limit(&self, bytes_max: u64) {
+        self.give(Job::Limit(bytes_max));
+    }
+
+    /// Deletes the files of all archives that are older than so many days.
+    pub fn expire(&self, days: u32, now: Timestamp) {
+        self.give(Job::Expire { days, now });
+    }
+
+    /// The bytes that all archives take on disk.
+    pub fn disk_bytes(&self) -> u64 {
+        self.disk_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Segments from other nodes leave half of this reserve free.
+    pub fn set_disk_reserve(&self, bytes: u64) {
+        self.disk_reserve.store(bytes, Ordering::Relaxed);
     }
 
     /// Deletes messages from before a time, and verifies one file. The files are verified in turn.
@@ -171,6 +216,10 @@ impl Archives {
         let reader = self.ask(|reader| Job::Read { shard, reader }).await.ok_or_else(ends)?;
         let read = tokio::task::spawn_blocking(move || read(reader)).await.map_err(|_| ends())?;
         read.map_err(|damage| {
+            if Cause::of(&damage) == Cause::OpenFiles {
+                warn!(name: "open_files_exhausted", shard, "an archive cannot be read now: {damage}");
+                return StanzaError::wait("the server has too many open files; retry later");
+            }
             error!(name: "archive_damaged", shard, "an archive cannot be read: {damage}");
             StanzaError::new(Condition::InternalServerError).kind(ErrorKind::Wait).text(
                 "this part of the archive is missing here or damaged; retry later, after it has been fetched from another node",
@@ -208,12 +257,20 @@ impl Drop for Vital {
 
 fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let _vital = Vital;
-    let mut has_kept = false;
+    let (mut has_kept, mut freed_at) = (false, Instant::now());
     loop {
         let next = jobs.try_recv();
-        // Wipes are done before anybody sees the archive, or when there is nothing else to do.
+        // Messages are wiped before anybody sees the archive, or when there is nothing else to do.
         if !matches!(next, Ok(Job::Keep { .. })) {
             files.finish_wiping();
+        }
+        if next.is_err() || freed_at.elapsed() >= BETWEEN_SLICES {
+            files.save_names();
+            let has_more = files.free_some();
+            freed_at = Instant::now();
+            if has_more && matches!(next, Err(TryRecvError::Empty)) {
+                continue;
+            }
         }
         if next.is_err() && has_kept {
             thread::park_timeout(GATHERING);
@@ -222,12 +279,11 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
         has_kept = matches!(job, Job::Keep { .. });
         match job {
             Job::Begin { shard, archived } => files.begin(shard, archived),
-            Job::Keep { shard, records } => files.keep(shard, &records),
+            Job::Keep { shard, records, names } => files.keep(shard, &records, names),
+            Job::Limit(bytes_max) => files.freeing.limit(bytes_max),
+            Job::Expire { days, now } => files.expire(days, now),
             Job::Tend { shard, before } => files.tend(shard, before),
-            Job::Sync { shard, then } => {
-                files.sync(shard);
-                then();
-            }
+            Job::Sync { shard, then } => files.sync_then(shard, then),
             // The asker may have left.
             Job::Read { shard, reader } => drop(reader.send(files.reader(shard))),
             Job::Find { shard, found } => drop(found.send(files.find(shard))),

@@ -1,1 +1,123 @@
-//! The free space on the disk of the data directory.
+//! The free space on the disk of the data directory. Below a reserve the node raises an alarm, and homes refuse whatever adds data.
+//! The reserve then serves the requests that go on, and the commands that free space.
+
+mod ballast;
+mod reserve;
+mod usage;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_raft::directory::Volume;
+use tokio::sync::watch;
+
+pub use ballast::make_room_to_start;
+use reserve::Reserve;
+pub use usage::{RoomUsage, Usage, bytes_below};
+
+use crate::alarms::{Alarm, Alarms};
+use crate::archives::Archives;
+use crate::membership::Cluster;
+use crate::metrics::Metrics;
+use crate::settings::{ServiceTerms, Settings};
+use crate::{ticks, vital};
+
+/// How often the node looks at the disk. It wakes for its pulses as often. In between, the log throttles itself.
+const LOOK: Duration = Duration::from_millis(200);
+
+/// The pause after a compaction that has not made the log small enough. A follower may still need the entries.
+const COMPACT_AGAIN: Duration = Duration::from_secs(1);
+
+/// Watches the disk for as long as the node runs. If it is full now, the alarm is raised when this returns.
+pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics) {
+    let (dir, setting) = (settings.dir.clone(), settings.limits.disk_reserve_bytes);
+    reserve::note_setting(&dir, setting);
+    let watcher =
+        Watcher { dir, setting, alarms: metrics.alarms.clone(), raft: cluster.raft().clone(), archives: archives.clone() };
+    let watcher = Arc::new(watcher);
+    watcher.look();
+    let [of_archives, of_state, of_reserve] = [(); 3].map(|()| watcher.clone());
+    metrics.register_bytes("archive_disk", "Size of all archives on disk", move || Some(of_archives.archives.disk_bytes()));
+    metrics.register_bytes("state_disk", "Size of the state database and of snapshots on disk", move || {
+        Some(usage::state_bytes(&of_state.dir))
+    });
+    metrics.register_bytes("disk_reserve", "Free bytes below which the alarm disk_full is raised", move || of_reserve.reserve());
+    vital::spawn("the log compaction", watcher.clone().compact());
+    vital::spawn("the disk watcher", watcher.run());
+    let limits = follow_limits(archives.clone(), cluster.meta(), settings.of_the_service(), metrics.alarms.clone());
+    vital::spawn("the task that limits the archives", limits);
+}
+
+struct Watcher {
+    dir: PathBuf,
+    /// `disk_reserve_bytes`.
+    setting: u64,
+    alarms: Alarms,
+    raft: conclave_raft::Node,
+    archives: Archives,
+}
+
+impl Watcher {
+    async fn run(self: Arc<Self>) {
+        let mut looks = ticks::every(LOOK);
+        loop {
+            looks.tick().await;
+            self.look();
+        }
+    }
+
+    /// The reserve is derived at each look, because a volume can grow while the node runs.
+    fn look(&self) {
+        let Ok(volume) = Volume::of(&self.dir) else { return };
+        let reserve = Reserve::of(self.setting, volume.size);
+        self.raft.set_disk_reserve(reserve.bytes);
+        self.archives.set_disk_reserve(reserve.bytes);
+        let is_full = reserve.is_short(volume.free, self.alarms.is_raised(Alarm::DiskFull));
+        let text = || {
+            format!(
+                "the free disk space fell below the reserve of {} MB, so rooms refuse whatever adds data until {} MB are free; \
+                 `conclave disk` shows what uses the disk, and `archive_bytes_max` limits the archives",
+                reserve.bytes.div_ceil(1_000_000),
+                reserve.enough().div_ceil(1_000_000)
+            )
+        };
+        self.alarms.set(Alarm::DiskFull, is_full.then(text));
+        ballast::adjust(&self.dir, volume, reserve.enough());
+    }
+
+    fn reserve(&self) -> Option<u64> {
+        Some(Reserve::of(self.setting, Volume::of(&self.dir).ok()?.size).bytes)
+    }
+
+    async fn compact(self: Arc<Self>) {
+        let mut looks = ticks::every(LOOK);
+        loop {
+            looks.tick().await;
+            if !self.raft.compact_log(self.reserve().unwrap_or(0)).await {
+                tokio::time::sleep(COMPACT_AGAIN).await;
+            }
+        }
+    }
+}
+
+/// Applies `archive_bytes_max` and a new `archive_days` as soon as meta has them.
+async fn follow_limits(archives: Archives, mut meta: watch::Receiver<Arc<Meta>>, own: ServiceSettings, alarms: Alarms) {
+    let read = |service: &ServiceSettings| ServiceTerms::read(service, &own).0.limits;
+    let mut service = meta.borrow_and_update().service().clone();
+    archives.limit(read(&service).archive_bytes_max);
+    while meta.changed().await.is_ok() {
+        let now = meta.borrow_and_update().service().clone();
+        if now == service {
+            continue;
+        }
+        let (before, limits) = (read(&service), read(&now));
+        archives.limit(limits.archive_bytes_max);
+        let is_time_sure = !alarms.is_raised(Alarm::ClockWrong) && !alarms.is_raised(Alarm::TimeAhead);
+        if limits.archive_days != before.archive_days && is_time_sure {
+            archives.expire(limits.archive_days, ticks::wall_clock());
+        }
+        service = now;
+    }
+}

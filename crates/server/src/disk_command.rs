@@ -1,19 +1,67 @@
 //! `conclave disk`: what uses the disk of a node.
 
-use std::io::{self, Write};
+use std::io::Write;
 
 use clap::Args;
+use conclave_node::space::Usage;
 
-use crate::args::WhichNode;
+use crate::admin::asking::AskError;
+use crate::args::{AsJson, WhichNode};
+use crate::listing;
 
 /// The arguments of `conclave disk`.
 #[derive(Args, Debug)]
 pub struct Disk {
+    /// How many of the rooms with the largest archives to list
+    #[arg(long, value_name = "COUNT", default_value_t = 10)]
+    pub rooms: usize,
+    #[command(flatten)]
+    pub form: AsJson,
     #[command(flatten)]
     pub node: WhichNode,
 }
 
 /// Prints what uses the disk.
-pub fn run(_: &Disk, _: &mut impl Write) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
+pub fn run(asked: &Disk, out: &mut impl Write) -> Result<(), AskError> {
+    let dir = asked.node.directory().map_err(AskError::Settings)?;
+    let usage = Usage::of(&dir, asked.rooms).map_err(|cause| {
+        AskError::Refused(format!(
+            "cannot read the data of a node in {}: {cause}. Pass its data directory with --dir, and run this command as the \
+             user that the node runs as",
+            dir.display()
+        ))
+    })?;
+    let text = if asked.form.json { listing::json(&usage)? } else { for_people(&usage) };
+    out.write_all(text.as_bytes()).map_err(AskError::Output)
+}
+
+fn for_people(usage: &Usage) -> String {
+    let figures = [
+        ("archives", usage.archive_bytes),
+        ("log", usage.log_bytes),
+        ("state", usage.state_bytes),
+        ("other", usage.other_bytes),
+        ("free", usage.free_bytes),
+        ("reserve", usage.reserve_bytes),
+        ("disk", usage.size_bytes),
+    ];
+    let mut lines: Vec<String> = figures.iter().map(|(name, bytes)| format!("{name:<8} {}", megabytes(*bytes))).collect();
+    if usage.free_bytes < usage.reserve_bytes {
+        lines.push(
+            "\nLess than the reserve is free, so rooms refuse whatever adds data. Enlarge the disk, destroy rooms with \
+             `conclave room destroy`, or limit the archives with `conclave settings set archive_bytes_max BYTES`."
+                .to_owned(),
+        );
+    }
+    if !usage.rooms.is_empty() {
+        lines.push(format!("\n{:>14} {:>10}  ROOM", "ARCHIVE", "MESSAGES"));
+        // A valid JID has no control characters.
+        lines.extend(usage.rooms.iter().map(|room| format!("{} {:>10}  {}", megabytes(room.bytes), room.messages, room.room)));
+    }
+    lines.join("\n") + "\n"
+}
+
+/// One unit for all figures, so that they can be compared at a glance.
+fn megabytes(bytes: u64) -> String {
+    format!("{:>11.1} MB", bytes as f64 / 1e6)
 }

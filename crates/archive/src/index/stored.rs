@@ -125,6 +125,13 @@ impl Stored {
         (0..self.owners).map(|at| rows.owner(at).map(|owner| (owner.owner, owner.count))).collect()
     }
 
+    /// The offset and the owner of each record.
+    pub fn offsets(&self) -> io::Result<Vec<(u32, u64)>> {
+        let mut all = StoredRun { rows: Rows::open(self)?, first: 0, count: self.summary.records };
+        let owners = self.owners()?.into_iter().flat_map(|(owner, count)| std::iter::repeat_n(owner, count as usize));
+        (0..).zip(owners).map(|(at, owner)| Ok((all.entry(at)?.offset, owner))).collect()
+    }
+
     /// The entries of this owner, if it has any.
     pub fn run(&self, owner: u64) -> io::Result<Option<StoredRun<'_>>> {
         let mut rows = Rows::open(self)?;

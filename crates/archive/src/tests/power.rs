@@ -297,3 +297,23 @@ fn going_on_with_less() {
         assert_eq!(content(&archive).unwrap(), left, "{what}");
     });
 }
+
+#[test]
+fn writing_fillers() {
+    let dir = temp_dir();
+    let open = |dir: &Path| Archive::open_with(dir, 200_000).unwrap();
+    let mut archive = open(dir.path());
+    let owner = |index| if index % 100 == 0 { 2 } else { 1 };
+    let log: Vec<_> = (1..=300).map(|index| Record { index, owner: owner(index), body: vec![7; 900], ..record(0) }).collect();
+    feed(&mut archive, &log);
+    archive.sync().unwrap();
+    let (before, kept) = (Disk::new(dir.path()), page(&archive, &all(2)));
+    let steps = steps_of(|| assert!(archive.wipe_owner(1, 0..=300).unwrap() < 20));
+    each_loss(before, &steps, |dir, _, what| {
+        let mut left = open(dir);
+        assert_eq!((left.damaged(), page(&left, &all(2))), (vec![], kept.clone()), "{what}");
+        left.wipe_owner(1, 0..=300).unwrap();
+        left.segments().iter().for_each(|segment| left.verify(&segment.name).unwrap());
+        assert!(page(&left, &all(1)).unwrap().records.iter().all(|record| record.body.is_empty()), "{what}");
+    });
+}

@@ -173,6 +173,11 @@ impl<'a> Copying<'a> {
             Way::Here(reader) => Some(reader.clone()),
             Way::There(_) => None,
         });
+        let last = self.replicas.iter().find_map(|replica| Some(replica.segments.get(&name)?.last));
+        if here.as_ref().zip(last).is_some_and(|(reader, last)| last <= reader.forgotten()) {
+            // It has expired or was evicted since the backup began.
+            return Ok(Some(Copied { records: Vec::new(), lacks: None }));
+        }
         let segment = name.clone();
         let left = spawn_blocking(move || here.and_then(|reader| reader.records_left(&segment).ok())).await;
         let records = self.unseen(left.ok().flatten().unwrap_or_default());
@@ -197,7 +202,7 @@ impl<'a> Copying<'a> {
             Way::There(client) => {
                 let _alone = self.archives.copying.lock().await;
                 let file = self.archives.dir.join("copied");
-                receive(client, self.shard, segment, &file).await?;
+                receive(client, self.shard, segment, &file, 0).await?;
                 let name = name.to_owned();
                 spawn_blocking(move || {
                     let records = records_in(&file, &name);

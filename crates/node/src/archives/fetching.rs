@@ -2,17 +2,20 @@
 //! fetched in the same way. Meanwhile the node serves.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{File, OpenOptions};
-use std::io::Write as _;
+use std::fs::File;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use conclave_archive::write_sparse;
+use conclave_raft::directory::check_room;
 use conclave_raft::{Channel, NodeId};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 use tracing::{debug, info, warn};
 
 use super::{Archives, Found, Job, Lack};
+use crate::alarms::{Alarm, Alarms};
 use crate::membership::Cluster;
 
 /// The generated messages and calls.
@@ -29,6 +32,10 @@ const LOOK: Duration = Duration::from_secs(1);
 
 /// How long a node waits, at most, before it looks for help again. A peer may have got what it lacked.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The backoff from which damage raises the alarm: by then three attempts have failed. A gap has until [`PAUSE_MAX`], because new
+/// replicas have one, and their peers may still be fetching too.
+const PAUSE_OF_ALARM: Duration = Duration::from_secs(8);
 
 /// Bytes of a piece.
 pub(super) const PIECE_BYTES: usize = 1024 * 1024;
@@ -71,12 +78,15 @@ impl Archives {
     }
 
     /// Fetches what this node lacks, for as long as the node runs.
-    pub async fn fetch_missing(self, cluster: Cluster) {
+    pub async fn fetch_missing(self, cluster: Cluster, alarms: Alarms) {
         // When to retry a shard, and the backoff if that attempt fails too.
         let mut pauses: BTreeMap<u16, (Instant, Duration)> = BTreeMap::new();
         loop {
             sleep(LOOK).await;
-            for (shard, lack) in self.ask(Job::Lacks).await.unwrap_or_default() {
+            let lacks = self.ask(Job::Lacks).await.unwrap_or_default();
+            pauses.retain(|shard, _| lacks.iter().any(|(lacking, _)| lacking == shard));
+            alarms.set(Alarm::ArchiveDamaged, alarm(&lacks, &pauses));
+            for (shard, lack) in lacks {
                 let (turn, pause) = pauses.get(&shard).copied().unwrap_or((Instant::now(), LOOK));
                 if Instant::now() < turn {
                     continue;
@@ -122,14 +132,18 @@ impl Archives {
         let asked = timeout(ANSWER_MAX, peer.list(wire::ListRequest { shard: shard.into() })).await;
         let has = asked.map_err(|_| "request timed out".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
         check_reach(&has, lack)?;
-        let here = self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
-        let here: BTreeMap<String, u64> = here.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
+        let found =
+            self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
+        let here: BTreeMap<String, u64> = found.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
-        for segment in has.segments.iter().rev().filter(wanted) {
+        // Each segment that comes may evict older ones.
+        let is_deleted = |segment: &wire::Segment| segment.last <= found.reader.forgotten();
+        for segment in has.segments.iter().rev().filter(wanted).filter(|segment| !is_deleted(segment)) {
             // On the same file system, and outside of the directories of archives.
             let file = self.dir.join(format!("{shard}.fetched"));
-            receive(&mut peer, shard, segment, &file).await.map_err(|unreceived| unreceived.why)?;
+            let keep_free = self.disk_reserve.load(Ordering::Relaxed) / 2;
+            receive(&mut peer, shard, segment, &file, keep_free).await.map_err(|unreceived| unreceived.why)?;
             let name = segment.name.clone();
             self.ask(|adopted| Job::Adopt { shard, name, file, adopted }).await.ok_or("the node is shutting down")??;
         }
@@ -139,6 +153,23 @@ impl Archives {
             .await
             .ok_or_else(|| "the node is shutting down".to_owned())
     }
+}
+
+/// The text of the alarm, if some archive lacks a part that no attempt has brought.
+fn alarm(lacks: &[(u16, Lack)], pauses: &BTreeMap<u16, (Instant, Duration)>) -> Option<String> {
+    let is_unhealed = |(shard, lack): &&(u16, Lack)| {
+        let pause_min = if lack.damaged.is_empty() { PAUSE_MAX } else { PAUSE_OF_ALARM };
+        pauses.get(shard).is_some_and(|(_, pause)| *pause >= pause_min)
+    };
+    let shards: Vec<String> = lacks.iter().filter(is_unhealed).map(|(shard, _)| shard.to_string()).collect();
+    (!shards.is_empty()).then(|| {
+        format!(
+            "a part of the archive of shard {} is damaged or missing, and cannot be fetched from another node. If all nodes run \
+             and have free disk space, stop the one with the most complete archive and run `conclave cluster accept-loss \
+             --archives` there",
+            shards.join(", ")
+        )
+    })
 }
 
 fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
@@ -180,14 +211,27 @@ impl Unreceived {
     }
 }
 
+/// Copies a segment into a file, as long as that leaves `keep_free` bytes of the disk. After a failure the file is gone.
 pub(super) async fn receive(
     peer: &mut ArchivesClient<Channel>,
     shard: u16,
     segment: &wire::Segment,
     path: &Path,
+    keep_free: u64,
+) -> Result<(), Unreceived> {
+    // If it stays, the next copy replaces it.
+    receive_pieces(peer, shard, segment, path, keep_free).await.inspect_err(|_| drop(std::fs::remove_file(path)))
+}
+
+async fn receive_pieces(
+    peer: &mut ArchivesClient<Channel>,
+    shard: u16,
+    segment: &wire::Segment,
+    path: &Path,
+    keep_free: u64,
 ) -> Result<(), Unreceived> {
     let failed = |cause: std::io::Error| Unreceived::passing(format!("{}: {cause}", path.display()));
-    let mut file: File = OpenOptions::new().write(true).create(true).truncate(true).open(path).map_err(failed)?;
+    let file = File::create(path).map_err(failed)?;
     let mut offset = 0;
     while offset < segment.bytes {
         let request = wire::ReadRequest { shard: shard.into(), name: segment.name.clone(), offset };
@@ -202,7 +246,7 @@ pub(super) async fn receive(
             let why = format!("{} is truncated at byte {offset}; expected {} bytes", segment.name, segment.bytes);
             return Err(Unreceived::passing(why));
         }
-        file.write_all(&bytes).map_err(failed)?;
+        check_room(path, keep_free + bytes.len() as u64).and_then(|()| write_sparse(&file, &bytes, offset)).map_err(failed)?;
         offset += bytes.len() as u64;
         sleep(PIECE_PAUSE).await;
     }

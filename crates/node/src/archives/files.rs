@@ -1,34 +1,35 @@
 //! The thread that writes: the files of all shards.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use conclave_archive::{Archive, Damage, Reader, Record};
+use conclave_raft::fatal::stop;
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
+use super::freeing::{Freeing, Pending};
+use super::names::{Named, RoomNames};
 use super::records::Wipe;
 use super::wiping::{repeat_wipes, wipe};
 use super::{Found, Lack};
-
-/// Exit code of a process that ends because of its disk: `EX_IOERR` of sysexits.h, as for the log.
-const EXIT_IO: i32 = 74;
 
 /// How the names of segments end.
 const SEGMENT: &str = ".seg";
 
 /// The archives, by shard.
 pub(super) struct Files {
-    dir: PathBuf,
-    shards: BTreeMap<u16, Archive>,
+    pub dir: PathBuf,
+    pub shards: BTreeMap<u16, Archive>,
+    pub freeing: Freeing,
+    names: BTreeMap<u16, RoomNames>,
     /// Each wipe waits for the disk, so they are collected and done together.
     wipes: BTreeMap<u16, Vec<Wipe>>,
 }
 
 impl Files {
     pub fn new(dir: PathBuf) -> Files {
-        Files { dir, shards: BTreeMap::new(), wipes: BTreeMap::new() }
+        Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
     }
 
     /// If the log has brought messages to the archive that are not there, the replica began with the state of another one.
@@ -39,36 +40,54 @@ impl Files {
             archive.set_missing(Some(archived)).unwrap_or_else(|cause| stop(dir, "record a gap in the archive in", &cause));
             info!(name: "archive_lacks", shard, "the archive ends at entry {has}; messages up to {archived} will be fetched");
         }
+        self.measure(shard);
     }
 
-    pub fn keep(&mut self, shard: u16, records: &[Record]) {
+    pub fn keep(&mut self, shard: u16, records: &[Record], names: Vec<Named>) {
         let (dir, archive) = self.of(shard);
         for record in records {
             archive.append(record).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
         }
         records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
+        self.freeing.count_appended(shard, records);
+        self.names.entry(shard).or_insert_with(|| RoomNames::read(&self.dir.join(shard.to_string()))).note(names);
     }
 
-    /// Wipes what the records have asked for since the last call. After a start, the log asks for some again.
+    pub fn save_names(&mut self) {
+        self.names.values_mut().for_each(RoomNames::save);
+    }
+
+    /// Wipes what the records have asked for since the last call. After a start, the log asks for some again. Nobody can ask
+    /// for the messages of a room that has ended, so those are left to [`Files::free_some`].
     pub fn finish_wiping(&mut self) {
         for (shard, wipes) in std::mem::take(&mut self.wipes) {
             let (dir, archive) = self.of(shard);
-            wipe(archive, wipes).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+            let rooms = wipe(archive, wipes).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+            self.freeing.pending.extend(rooms.into_iter().map(|room| (shard, Pending::Wipe(room))));
         }
     }
 
     pub fn tend(&mut self, shard: u16, before: Option<Timestamp>) {
-        let (dir, archive) = self.of(shard);
         if let Some(before) = before {
-            let gone =
-                archive.forget_before(before.0).unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
-            if gone > 0 {
-                info!(shard, "deleted {gone} archive files older than `archive_days`");
-            }
+            self.forget_before(shard, before);
         }
+        let archive = self.of(shard).1;
         // Damage is fetched again from another node.
-        if let Some(Err(damage)) = archive.next_to_verify().map(|name| archive.verify(&name)) {
-            error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
+        match archive.next_to_verify().map(|name| archive.verify(&name)) {
+            Some(Err(damage)) if archive.damaged().iter().any(|known| known.file == damage.file) => {
+                error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
+            }
+            Some(Err(failure)) => warn!(shard, "could not verify an archive: {failure}"),
+            Some(Ok(())) | None => {}
+        }
+    }
+
+    pub fn forget_before(&mut self, shard: u16, before: Timestamp) {
+        let (dir, archive) = self.of(shard);
+        let gone = archive.forget_before(before.0).unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
+        if gone > 0 {
+            info!(shard, "deleted {gone} archive files older than `archive_days`");
+            self.measure(shard);
         }
     }
 
@@ -76,6 +95,7 @@ impl Files {
         if let Some(archive) = self.shards.get_mut(&shard) {
             archive.sync().unwrap_or_else(|cause| stop(&self.dir, "sync an archive in", &cause));
         }
+        self.measure(shard);
     }
 
     pub fn reader(&mut self, shard: u16) -> Reader {
@@ -90,6 +110,9 @@ impl Files {
     /// Files that cannot be deleted are left to the operator: nobody reads them any more.
     pub fn forget(&mut self, shard: u16) {
         self.shards.remove(&shard);
+        self.names.remove(&shard);
+        self.freeing.pending.retain(|(of, _)| *of != shard);
+        self.measure(shard);
         let dir = self.dir.join(shard.to_string());
         if let Err(cause) = std::fs::remove_dir_all(&dir) {
             warn!(shard, "could not delete {}: {cause}", dir.display());
@@ -113,6 +136,7 @@ impl Files {
         if archive.missing().is_none() {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         }
+        self.measure(shard);
         Ok(())
     }
 
@@ -123,10 +147,11 @@ impl Files {
         if upto.is_some() && archive.missing() == upto {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
             archive.close_gap().unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
+            self.measure(shard);
         }
     }
 
-    fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {
+    pub fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {
         let archive = self.shards.entry(shard).or_insert_with(|| {
             let dir = self.dir.join(shard.to_string());
             let archive = Archive::open(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
@@ -135,10 +160,4 @@ impl Files {
         });
         (&self.dir, archive)
     }
-}
-
-/// Exits, as the Raft log does: after a failed write, the contents of the disk are unknown.
-fn stop(dir: &Path, what: &str, cause: &dyn Display) -> ! {
-    error!(name: "disk_failed", "could not {what} {}: {cause}; exiting. Repair the disk, then restart the node", dir.display());
-    std::process::exit(EXIT_IO)
 }

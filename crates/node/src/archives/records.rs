@@ -1,6 +1,6 @@
 //! The changes of archives as records; `proto/archive.proto` has the heads of each kind.
 
-use conclave_archive::Record;
+use conclave_archive::{NOBODY, Record};
 use conclave_cluster::wire::archive::{decode, encode};
 use conclave_muc::archive::{Archived, Kept, Tombstone};
 use conclave_xmpp::BareJid;
@@ -47,7 +47,7 @@ fn record_of(change: &Archived) -> Record {
 }
 
 pub(crate) fn is_message(record: &Record) -> bool {
-    record.owner < WIPES
+    record.owner != NOBODY && record.owner < WIPES
 }
 
 /// The stanza id of a message, from the head of its record, which is never wiped.

@@ -162,3 +162,36 @@ async fn a_gap_of_messages_that_are_too_old_stays_closed() {
     archives.begin(7, 5);
     assert_eq!(archives.ask(Job::Lacks).await.unwrap(), []);
 }
+
+#[test]
+fn the_wipe_of_an_ended_room_lets_other_jobs_pass_but_no_checkpoint() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut files = Files::new(dir.path().to_owned());
+    let messages = (3..5000).map(|index| Record { index, owner: 3, body: vec![b'x'; 100], ..Record::default() });
+    files.keep(7, &messages.collect::<Vec<_>>(), Vec::new());
+    files.keep(7, &records_of(&[Archived::Ended { archive: 3, index: 5000, time: Timestamp(0) }]), Vec::new());
+    files.finish_wiping();
+    let (synced, done) = channel();
+    for shard in [7, 8] {
+        let synced = synced.clone();
+        files.sync_then(shard, Box::new(move || synced.send(shard).unwrap()));
+    }
+    let body = |files: &mut Files| files.reader(7).get(3, 4999, 0).unwrap().unwrap().body.len();
+    assert!(files.free_some());
+    assert_eq!((done.try_iter().collect::<Vec<_>>(), body(&mut files)), (vec![8], 100));
+    while files.free_some() {}
+    assert_eq!((done.try_iter().collect::<Vec<_>>(), body(&mut files)), (vec![7], 0));
+    assert!(files.freeing.total.load(Ordering::Relaxed) < 32 * 1024);
+}
+
+#[tokio::test]
+async fn fewer_days_delete_files_at_once_but_a_clock_that_is_ahead_deletes_none() {
+    let dir = tempfile::tempdir().unwrap();
+    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    archives.keep(7, &[kept(4, "a"), kept(5, "b"), kept(6, "c")]);
+    archives.expire(2, Timestamp(400 * DAY_MS));
+    assert_eq!(said(&archives).await.unwrap(), "abc");
+    archives.expire(1, Timestamp(6 * DAY_MS));
+    assert_eq!(said(&archives).await.unwrap(), "bc");
+    assert_eq!(archives.ask(|reader| Job::Read { shard: 7, reader }).await.unwrap().forgotten(), 4, "it is not fetched again");
+}

@@ -3,18 +3,23 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use conclave_archive::Archive;
+use conclave_archive::{Archive, OwnerWipe};
 
 use super::records::{WIPES, Wipe, tombstones_of};
 
 /// Carries out all such records of an archive.
 pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
-    let mut segments = archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX);
-    segments.try_for_each(|records| wipe(archive, records?.iter().filter_map(Wipe::of)))
+    for records in archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX) {
+        for mut room in wipe(archive, records?.iter().filter_map(Wipe::of))? {
+            while !archive.wipe_slice(&mut room)? {}
+        }
+    }
+    Ok(())
 }
 
-pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<()> {
-    let (mut records, mut ended, mut last) = (Vec::new(), BTreeSet::new(), 0);
+/// Wipes single messages and tombstones. Returns the wipes of whole rooms, which are still to be done.
+pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<Vec<OwnerWipe>> {
+    let (mut records, mut rooms, mut ended, mut last) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
     for wipe in wipes {
         match wipe {
             Wipe::Message(ref kept) => {
@@ -22,7 +27,7 @@ pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>)
             }
             // The number of an archive is the index of its first message.
             Wipe::Room { archive: room, index } => {
-                archive.wipe_owner(room, room..=index)?;
+                rooms.push(archive.begin_wipe(room, room..=index));
                 ended.insert(room);
                 last = last.max(index);
             }
@@ -35,5 +40,5 @@ pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>)
         }
     }
     let places: Vec<_> = records.iter().map(|record| (record.owner, record.index, record.part)).collect();
-    archive.wipe_all(&places).map(drop)
+    archive.wipe_all(&places).map(|_| rooms)
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::{MetadataExt, chown};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
@@ -189,7 +189,9 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let has = |name: &str| names.iter().any(|found| found == name);
     // Without an identity, the others were moved to their places by an attempt that got no further.
     let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR] } else { &[] };
-    let is_data = |name: &&std::ffi::OsString| *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left);
+    let is_data = |name: &&std::ffi::OsString| {
+        *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
+    };
     if let Some(name) = names.iter().find(is_data) {
         return Err(RestoreError::NotEmpty(dir.to_owned(), name.to_string_lossy().into_owned()));
     }
@@ -197,6 +199,12 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
         fs::remove_dir_all(&path).map_err(failed("remove", &path))?;
     }
     Ok(())
+}
+
+/// Whether this is what a node leaves that has only waited for its cluster: its socket, or a directory for archives without any.
+fn is_of_a_waiting_node(path: &Path) -> bool {
+    let is_empty = || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
+    fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket()) || path.ends_with(archives::DIR) && is_empty()
 }
 
 /// The directory under construction. It is removed when this is dropped.

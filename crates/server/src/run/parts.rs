@@ -23,7 +23,7 @@ use conclave_node::session::binding;
 use conclave_node::session::table::SessionTable;
 use conclave_node::settings::Settings;
 use conclave_node::shard_task::{Cleared, Replicas};
-use conclave_node::{edge_task, home_terms, letters, shard_task, vital};
+use conclave_node::{edge_task, home_terms, letters, shard_task, space, vital};
 use conclave_streams::clients;
 use conclave_xmpp::BareJid;
 use tokio::sync::{mpsc, watch};
@@ -59,6 +59,7 @@ pub(super) async fn start(
     let (started, mut replicas_started) = mpsc::unbounded_channel();
     let on_replica = move |shard, group, applied| drop(started.send((shard, group, applied)));
     let standing = health.standing.clone();
+    space::make_room_to_start(&settings.dir);
     let archives = Archives::start(settings.dir.join(archives::DIR))
         .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
     let keeper = Keeper::default();
@@ -77,6 +78,7 @@ pub(super) async fn start(
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
     cluster.keep_archives(archives.clone());
+    space::watch(settings, &cluster, &archives, &metrics);
     standing.open(cluster.raft());
     vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
     probes.compared().await;
@@ -101,7 +103,7 @@ pub(super) async fn start(
         archives: archives.clone(),
         probes: probes.clone(),
     };
-    vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone()));
+    vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
     vital::spawn("the replica starter", async move {
         while let Some((shard, group, applied)) = replicas_started.recv().await {
             shard_task::start(shard_shared.clone(), shard, group, applied);

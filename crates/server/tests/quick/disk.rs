@@ -1,1 +1,65 @@
 //! What uses the disk.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::dev_process::{LIMIT, conclave, within};
+use crate::running::Running;
+
+fn done(words: &[&str], dir: &Path) -> String {
+    let output = conclave(&[words, &["--dir"]].concat(), dir);
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn await_usage(dir: &Path, what: &str, is: impl Fn(&Value) -> bool) -> Value {
+    within(LIMIT, what, || Some(serde_json::from_str(&done(&["disk", "--json"], dir)).unwrap()).filter(&is))
+}
+
+fn archive_bytes(usage: &Value) -> u64 {
+    usage["archive_bytes"].as_u64().unwrap()
+}
+
+#[test]
+fn the_operator_finds_the_largest_room_and_gets_space_back() {
+    let server = Running::start_with(&[("CONCLAVE_DISK_RESERVE_BYTES", "5000000")]);
+    let dir = server.dir().join("node1");
+    let mut owner = server.bind("user", "disk");
+    for (room, count) in [("diary", 20), ("dump", 40)] {
+        owner.enter(room, "Ada");
+        owner.open_room(room);
+        (0..count).for_each(|number| owner.say(room, &format!("{number} {}", "x".repeat(20_000))));
+    }
+    let usage = await_usage(&dir, "all messages", |usage| usage["rooms"][0]["messages"] == 40);
+    let rooms: Vec<&str> = usage["rooms"].as_array().unwrap().iter().map(|room| room["room"].as_str().unwrap()).collect();
+    assert_eq!(rooms, ["dump@conference.localhost", "diary@conference.localhost"]);
+    assert!(archive_bytes(&usage) > 1_200_000 && usage["reserve_bytes"] == 5_000_000, "{usage}");
+    assert!(done(&["disk"], &dir).contains("0.8 MB         40  dump@conference.localhost\n"));
+    let metrics = server.metrics();
+    for gauge in ["conclave_archive_disk_bytes 1", "conclave_state_disk_bytes ", "conclave_disk_reserve_bytes 5000000"] {
+        assert!(metrics.contains(&format!("\n{gauge}")), "{gauge}: {metrics}");
+    }
+
+    done(&["room", "destroy", "dump"], &dir);
+    await_usage(&dir, "the space of the room", |usage| archive_bytes(usage) < 500_000 && usage["rooms"][1].is_null());
+    done(&["settings", "set", "archive_bytes_max", "200000"], &dir);
+    await_usage(&dir, "the limit", |usage| archive_bytes(usage) < 250_000);
+    let kept: Vec<u32> =
+        owner.archive("diary").iter().map(|(_, text)| text.split(' ').next().unwrap().parse().unwrap()).collect();
+    assert!((5..10).contains(&kept.len()) && kept.iter().copied().eq(kept[0]..20), "{kept:?}");
+}
+
+#[test]
+fn the_files_alone_are_enough_and_cannot_write_to_the_terminal() {
+    let root = tempfile::tempdir().unwrap();
+    let refused = conclave(&["disk", "--dir"], root.path());
+    assert!(String::from_utf8(refused.stderr).unwrap().contains("cannot read the data of a node in "));
+    let shard = root.path().join("archive/0");
+    let mut archive = conclave_archive::Archive::open(&shard).unwrap();
+    (1..=2).for_each(|index| archive.append(&conclave_archive::Record { index, owner: index, ..Default::default() }).unwrap());
+    std::fs::write(shard.join("rooms"), "1 plain@conference.localhost\n2 \u{1b}[2Jwiper@conference.localhost\n").unwrap();
+    std::fs::create_dir(root.path().join("raft")).unwrap();
+    let shown = done(&["disk"], root.path());
+    assert!(shown.ends_with("1  plain@conference.localhost\n") && !shown.contains('\u{1b}'), "{shown}");
+}

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use crate::dev_process::{conclave, within};
 use crate::running::{Client, LIMIT};
 use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
@@ -185,6 +186,10 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
     owner.say("annals", "still");
     owner.send("<iq type='set' id='m' to='annals@conference.localhost'><query xmlns='urn:xmpp:mam:2'/></iq>");
     owner.until("is missing here or damaged");
+    within(3 * LIMIT, "the alarm in the status", || {
+        let status = conclave(&["cluster", "status", "--dir"], &nodes[0].dir);
+        String::from_utf8(status.stdout).unwrap().contains("is damaged or missing, and cannot be fetched").then_some(())
+    });
     drop(nodes);
     for dir in dirs {
         let mut accept = Command::new(env!("CARGO_BIN_EXE_conclave"));
@@ -204,6 +209,7 @@ fn no_checkpoint_passes_an_archive_whose_disk_is_full() {
     owner.send("<message type='groupchat' to='annals@conference.localhost'><body>night</body></message>");
     assert!(node.await_said("could not sync an archive").contains("No space left"));
     assert_eq!(node.wait().code(), Some(74));
+    assert!(node.said().contains("Exiting, because the disk is full."), "{}", node.said());
     // Only the log can bring the message back, and only if no checkpoint has passed it.
     std::fs::remove_dir_all(node.dir.join("archive")).unwrap();
     assert_eq!(texts(&mut log_in(&Serving::start(machine.path(), &settings))), "night");

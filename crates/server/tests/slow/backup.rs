@@ -248,6 +248,8 @@ fn one_directory_of_three_is_enough_to_go_on() {
     let said = done(&["backup", "salvage", "--accept-loss"], &[&backup, &saved.join("node3")]);
     assert!(said.contains("shard 0: recovered up to entry "), "{said}");
     let machine = dir.path().join("machine");
+    // A node that has waited there for its cluster leaves this.
+    fs::create_dir_all(machine.join("data/archive")).unwrap();
     done(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup]);
     let mut node = Serving::start(&machine, WITHOUT_TLS);
     assert_eq!(check(&node).last(), Some(&40));
@@ -255,4 +257,22 @@ fn one_directory_of_three_is_enough_to_go_on() {
     assert_eq!(archived, (1..=40).filter(|word| *word != 3).collect::<Vec<_>>());
     node.signal(Signal::TERM);
     assert!(node.wait().success());
+}
+
+#[test]
+fn all_shards_of_a_young_lone_node_get_a_home_after_it_has_accepted_a_loss() {
+    let machine = tempfile::tempdir().unwrap();
+    let mut node = Serving::start(machine.path(), WITHOUT_TLS);
+    node.signal(Signal::KILL);
+    node.wait();
+    // Before the first checkpoint, only the log knows the voters of the groups that were created behind the damage.
+    let segment = node.dir.join("raft/log/0000000000000001.segment");
+    let mut bytes = fs::read(&segment).unwrap();
+    let half = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2;
+    bytes[half..half + 64].iter_mut().for_each(|byte| *byte ^= 1);
+    fs::write(&segment, bytes).unwrap();
+    assert!(done(&["cluster", "accept-loss", "--dir"], &[&node.dir]).contains("Discarded:"));
+    let node = Serving::start(machine.path(), WITHOUT_TLS);
+    let groups = || status(&node.dir).groups;
+    assert!(groups().len() > 1 && groups().iter().all(|group| group.leader.is_some()), "{}", node.said());
 }

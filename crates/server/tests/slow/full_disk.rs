@@ -1,1 +1,114 @@
 //! Disks that fill up.
+
+use std::path::Path;
+use std::process::Command;
+
+use conclave_node::space::bytes_below;
+use conclave_preload::{Disk, Orders, Volume};
+use rustix::process::Signal;
+
+use crate::dev_process::{LIMIT, conclave, within};
+use crate::running::Client;
+use crate::serving::{Serving, WITHOUT_TLS};
+
+const MIB: u64 = 1024 * 1024;
+
+/// A machine whose volume has this size.
+struct Machine {
+    root: tempfile::TempDir,
+    disk: Disk,
+    size: u64,
+}
+
+impl Machine {
+    fn new(size: u64) -> Machine {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join("data")).unwrap();
+        let disk = Disk::new(&root.path().join("data"), &root.path().join("journal")).unwrap();
+        Machine { root, disk, size }
+    }
+
+    fn orders(&self, taken: u64) -> Orders {
+        Orders { volume: Some(Volume { size: self.size, taken }), ..Orders::default() }
+    }
+
+    /// Starts the node, while other programs have `taken` bytes of the volume.
+    fn start(&self, taken: u64) -> Serving {
+        let mut command = Command::new("conclave");
+        self.disk.preload(&mut command, &self.orders(taken)).unwrap();
+        let variables: Vec<_> =
+            command.get_envs().map(|(name, value)| (name.to_str().unwrap(), value.unwrap().to_str().unwrap())).collect();
+        let settings = format!(
+            "{WITHOUT_TLS}shards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
+             account_bytes_per_minute = 0\n"
+        );
+        let node = Serving::spawn(self.root.path(), &settings, &variables);
+        node.await_said("listening for clients on ");
+        node
+    }
+}
+
+#[track_caller]
+fn done(words: &[&str], dir: &Path) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
+    let output = command.args(words).arg("--dir").arg(dir).env("CONCLAVE_PASSWORD", "password").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+fn is_full(node: &Serving) -> bool {
+    let status = conclave(&["cluster", "status", "--json", "--dir"], &node.dir);
+    assert!(!status.stdout.is_empty(), "{status:?} {}", node.said());
+    String::from_utf8(status.stdout).unwrap().contains("\"disk_full\"")
+}
+
+fn enter(node: &Serving) -> Client {
+    let mut client = Client::after(node.status().addresses.c2s[0], 4, "user", "disk");
+    client.enter("dump", "Ada");
+    client.open_room("dump");
+    client
+}
+
+/// Sends 60 kB to the room. Returns whether the room took it.
+fn dump(client: &mut Client) -> bool {
+    client
+        .send(&format!("<message type='groupchat' to='dump@conference.localhost'><body>{}</body></message>", "x".repeat(60_000)));
+    let answer = client.until("</message>");
+    assert!(!answer.contains("<error") || answer.contains("<error type='wait'"), "{answer}");
+    !answer.contains("<error")
+}
+
+#[test]
+fn a_node_outlives_an_account_that_fills_its_disk_and_takes_messages_again_when_there_is_room() {
+    let machine = Machine::new(40 * MIB);
+    let node = machine.start(0);
+    done(&["user", "add", "user"], &node.dir);
+    let mut client = enter(&node);
+    let taken = (0..1000).take_while(|_| dump(&mut client)).count();
+    assert!((100..1000).contains(&taken), "{taken}");
+    within(LIMIT, "a disk that stays full", || (!dump(&mut client) && is_full(&node)).then_some(()));
+    client.send("<presence to='dump@conference.localhost/Ada'><status>waiting</status></presence>");
+    client.until("<status>waiting</status>");
+    let (log, archives) = (bytes_below(&node.dir.join("raft/log")), bytes_below(&node.dir.join("archive")));
+    assert!(log < archives, "the log keeps {log} bytes, and leaves {archives} to the archives");
+    done(&["settings", "set", "archive_bytes_max", "1000000"], &node.dir);
+    within(LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
+    within(LIMIT, "a message that is taken", || dump(&mut client).then_some(()));
+    assert_eq!(machine.disk.failed().unwrap(), 0, "no write may find the disk full");
+}
+
+#[test]
+fn a_node_starts_on_a_disk_that_is_full_to_the_last_byte() {
+    let machine = Machine::new(1024 * MIB);
+    let mut node = machine.start(0);
+    done(&["user", "add", "user"], &node.dir);
+    enter(&node).say("dump", "before");
+    node.signal(Signal::KILL);
+    node.wait();
+    let node = machine.start(machine.size - bytes_below(&node.dir));
+    assert!(is_full(&node));
+    done(&["room", "destroy", "dump"], &node.dir);
+    done(&["settings", "set", "archive_days", "7"], &node.dir);
+    machine.disk.order(&machine.orders(0)).unwrap();
+    within(LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
+    within(LIMIT, "a new ballast", || node.dir.join("raft/ballast").exists().then_some(()));
+}

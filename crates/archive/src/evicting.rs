@@ -1,0 +1,122 @@
+//! Makes room: the oldest records of several archives go.
+
+use std::io;
+use std::sync::Arc;
+
+use crate::archive::{Archive, DAY_MS, day_of};
+use crate::disk::{BLOCK_BYTES, File};
+use crate::filler::{Filler, NOBODY};
+use crate::record::Head;
+use crate::segment::Segment;
+use crate::segment_file::HEADER_BYTES;
+
+/// The records that one step reads, at most, so that the writer soon does other work.
+const STEP_RECORDS_MAX: usize = 100_000;
+
+/// In bytes. A shorter hole may not cover a whole block.
+const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
+
+/// One step towards freeing `bytes`, the oldest records first. Returns whether anything was deleted.
+///
+/// A closed segment that is no larger than `bytes` goes as a whole, although other archives may keep older records of its day.
+pub fn evict(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
+    let closed = archives.iter().enumerate().filter_map(|(at, archive)| Some((archive.oldest_closed()?, at)));
+    match closed.min() {
+        Some(((newest_ms, size), at)) if size <= bytes => {
+            archives[at].forget_oldest(1)?;
+            // The segment of a quiet shard stays open beyond its day.
+            archives.iter_mut().try_for_each(|archive| archive.forget_before(day_of(newest_ms) * DAY_MS).map(drop))?;
+            Ok(true)
+        }
+        _ => trim(archives, bytes),
+    }
+}
+
+/// Merges the oldest segments of all archives by time, until enough records are passed, and cuts each segment there.
+fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
+    let mut fronts = Vec::new();
+    for archive in archives {
+        let front = archive.passing_damage(Front::of(archive))?;
+        fronts.extend(front.map(|front| (archive, front)));
+    }
+    let mut has_deleted = false;
+    for _ in 0..STEP_RECORDS_MAX {
+        let is_enough = fronts.iter().map(|(_, front)| front.passed).sum::<u64>() >= bytes;
+        let oldest = fronts.iter_mut().filter(|(_, front)| !front.is_at_end).min_by_key(|(_, front)| front.time_ms());
+        let Some((archive, front)) = oldest.filter(|_| !is_enough) else { break };
+        front.is_at_end = !archive.passing_damage(front.pass())?;
+        if front.is_at_end && !front.segment.is_open() && archive.shared.damage_of(&front.segment.path).is_none() {
+            archive.forget_oldest(1)?;
+            (front.passed, has_deleted) = (0, true);
+            break;
+        }
+    }
+    fronts.retain(|(_, front)| front.passed >= HOLE_BYTES_MIN);
+    for (archive, front) in &mut fronts {
+        let head = Head { owner: NOBODY, time_ms: front.head.time_ms, ..front.first.clone() };
+        archive.write_fillers(&front.segment, &[Filler { offset: HEADER_BYTES as u64, head, end: front.offset }])?;
+        archive.shared.note_forgotten(front.segment.first.saturating_sub(1));
+    }
+    Ok(has_deleted || !fronts.is_empty())
+}
+
+/// The oldest segment of an archive, and the first record in it that is to stay.
+struct Front {
+    segment: Arc<Segment>,
+    file: File,
+    length: u64,
+    later_ms: u64,
+    first: Head,
+    offset: u64,
+    head: Head,
+    /// The bytes on disk of the records in front of it.
+    passed: u64,
+    is_at_end: bool,
+}
+
+impl Front {
+    /// None if the archive has no segment, or if that is damaged.
+    fn of(archive: &Archive) -> io::Result<Option<Front>> {
+        let view = archive.shared.view();
+        let oldest = view.segments.first().filter(|segment| archive.shared.damage_of(&segment.path).is_none());
+        let Some((segment, summary)) = oldest.and_then(|segment| Some((Arc::clone(segment), segment.summary()?))) else {
+            return Ok(None);
+        };
+        let (file, offset) = (File::open(&segment.path)?, HEADER_BYTES as u64);
+        let head = segment.head(&file, offset)?;
+        let (length, later_ms) = (summary.bytes, archive.later_ms().unwrap_or(u64::MAX));
+        Ok(Some(Front { segment, file, length, later_ms, first: head.clone(), offset, head, passed: 0, is_at_end: false }))
+    }
+
+    fn time_ms(&self) -> u64 {
+        self.head.time_ms.min(self.later_ms)
+    }
+
+    /// Goes to the next record. False if there is none.
+    fn pass(&mut self) -> io::Result<bool> {
+        let bytes = self.head.whole_bytes();
+        if self.offset + bytes >= self.length {
+            return Ok(false);
+        }
+        let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN;
+        self.head = self.segment.head(&self.file, self.offset + bytes)?;
+        self.offset += bytes;
+        self.passed += if is_hole { 0 } else { bytes };
+        Ok(true)
+    }
+}
+
+impl Archive {
+    /// The time of the newest record of the oldest segment, and its bytes on disk, if it is closed.
+    fn oldest_closed(&self) -> Option<(u64, u64)> {
+        let view = self.shared.view();
+        let [oldest, _, ..] = &view.segments[..] else { return None };
+        let newest_ms = oldest.summary().map(|summary| summary.newest_ms);
+        Some((newest_ms.into_iter().chain(self.later_ms()).min().unwrap_or(0), oldest.disk_bytes()))
+    }
+
+    /// The earliest time in all segments but the oldest. That one counts as no later, even if a wrong clock has dated it.
+    fn later_ms(&self) -> Option<u64> {
+        self.shared.view().segments.iter().skip(1).filter_map(|segment| Some(segment.summary()?.oldest_ms)).min()
+    }
+}

@@ -1,0 +1,65 @@
+//! What an archive takes of the disk.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use crate::archive::Archive;
+use crate::disk::allocated;
+use crate::index::live::Live;
+use crate::index::stored::Stored;
+use crate::names;
+use crate::segment::Segment;
+
+/// The records of one owner.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Usage {
+    pub records: u64,
+    /// With heads, and with wiped bodies.
+    pub bytes: u64,
+}
+
+impl Archive {
+    /// The bytes that its segments and their indexes take on disk.
+    pub fn disk_bytes(&self) -> u64 {
+        self.shared.view().segments.iter().map(|segment| segment.disk_bytes()).sum()
+    }
+
+    /// The time of the newest record.
+    pub fn newest_ms(&self) -> Option<u64> {
+        Some(self.shared.view().segments.last()?.summary()?.newest_ms)
+    }
+}
+
+impl Segment {
+    pub fn disk_bytes(&self) -> u64 {
+        allocated(&self.path) + allocated(&self.path.with_extension(names::INDEX))
+    }
+}
+
+/// What each owner has in the archive in this directory. Changes no file, so the writer may run meanwhile. Leaves out what
+/// cannot be read.
+pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, Usage>> {
+    let mut owners: BTreeMap<u64, Usage> = BTreeMap::new();
+    for first in names::list(dir, names::SEGMENT)? {
+        let (mut offsets, mut end) = offsets(dir, first);
+        offsets.sort_unstable();
+        for (offset, owner) in offsets.into_iter().rev() {
+            let usage = owners.entry(owner).or_default();
+            usage.records += 1;
+            usage.bytes += end.saturating_sub(offset.into());
+            end = offset.into();
+        }
+    }
+    Ok(owners)
+}
+
+/// The offset and the owner of each record of a segment, and the end of the last one.
+fn offsets(dir: &Path, first: u64) -> (Vec<(u32, u64)>, u64) {
+    let stored = Stored::open(&names::path(dir, first, names::INDEX));
+    stored.and_then(|stored| Ok((stored.offsets()?, stored.summary.bytes))).unwrap_or_else(|_| {
+        let (live, _) = Live::scan(&names::path(dir, first, names::SEGMENT), first);
+        let offsets = live.owners.iter().flat_map(|(owner, entries)| entries.iter().map(|entry| (entry.offset, *owner)));
+        (offsets.collect(), live.bytes())
+    })
+}

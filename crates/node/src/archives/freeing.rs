@@ -1,0 +1,132 @@
+//! The writer's work that frees space: it wipes the rooms that have ended, and evicts what exceeds `archive_bytes_max`. Both can
+//! take long, so they are done in slices between the jobs.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use conclave_archive::{Archive, OwnerWipe, Record, evict};
+use conclave_muc::Service;
+use conclave_raft::fatal::stop;
+use conclave_xmpp::Timestamp;
+use tracing::info;
+
+use super::files::Files;
+
+/// An eviction frees one of so many parts of the limit more than it must, so that the next message does not cause another.
+const SLACK_PARTS: u64 = 10;
+
+/// If nothing could be evicted, the next attempt waits until the archives have grown by so many bytes.
+const RETRY_BYTES: u64 = 64 * 1024;
+
+/// The bytes of a record's head and of its row in an index.
+const RECORD_BYTES: u64 = 84;
+
+/// Work that waits for its turn.
+pub(super) enum Pending {
+    Wipe(OwnerWipe),
+    /// A checkpoint, which must not pass the end of a room that is not wiped yet.
+    Sync(Box<dyn FnOnce() + Send>),
+}
+
+#[derive(Default)]
+pub(super) struct Freeing {
+    /// The log bounds this: none of a shard's checkpoints passes it.
+    pub pending: VecDeque<(u16, Pending)>,
+    /// The bytes on disk by shard, as last measured, plus those that were appended since.
+    bytes: BTreeMap<u16, u64>,
+    /// Their sum.
+    pub total: Arc<AtomicU64>,
+    /// `archive_bytes_max`.
+    bytes_max: u64,
+    retry_above: u64,
+    has_evicted: bool,
+}
+
+impl Freeing {
+    pub fn limit(&mut self, bytes_max: u64) {
+        (self.bytes_max, self.retry_above, self.has_evicted) = (bytes_max, 0, false);
+    }
+
+    pub fn count_appended(&mut self, shard: u16, records: &[Record]) {
+        let bytes: u64 = records.iter().map(|record| RECORD_BYTES + record.body.len() as u64).sum();
+        *self.bytes.entry(shard).or_default() += bytes;
+        self.total.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// The bytes to evict, if the archives exceed their limit.
+    fn excess(&self) -> Option<u64> {
+        let total = self.total.load(Ordering::Relaxed);
+        let exceeds = self.bytes_max > 0 && total > self.bytes_max.max(self.retry_above);
+        exceeds.then(|| total - self.bytes_max + self.bytes_max / SLACK_PARTS)
+    }
+}
+
+impl Files {
+    /// Does one slice of work. Returns whether there may be more.
+    pub fn free_some(&mut self) -> bool {
+        let Some((shard, pending)) = self.freeing.pending.pop_front() else { return self.evict_some() };
+        match pending {
+            Pending::Sync(then) => {
+                self.sync(shard);
+                then();
+            }
+            Pending::Wipe(mut wipe) => {
+                let (dir, archive) = self.of(shard);
+                if archive.wipe_slice(&mut wipe).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause)) {
+                    self.measure(shard);
+                } else {
+                    self.freeing.pending.push_front((shard, Pending::Wipe(wipe)));
+                }
+            }
+        }
+        true
+    }
+
+    /// Calls `then` when all that a shard has kept and wiped so far is on disk.
+    pub fn sync_then(&mut self, shard: u16, then: Box<dyn FnOnce() + Send>) {
+        if self.freeing.pending.iter().any(|(of, _)| *of == shard) {
+            return self.freeing.pending.push_back((shard, Pending::Sync(then)));
+        }
+        self.sync(shard);
+        then();
+    }
+
+    /// Deletes the files that are older than so many days. A clock that is ahead must not delete anything, so the time of the
+    /// newest message counts, too.
+    pub fn expire(&mut self, archive_days: u32, now: Timestamp) {
+        let newest = self.shards.values().filter_map(Archive::newest_ms).max().unwrap_or(0);
+        let service = Service { archive_days, ..Service::default() };
+        let Some(before) = service.archives_since(now.min(Timestamp(newest))) else { return };
+        self.shard_numbers().into_iter().for_each(|shard| self.forget_before(shard, before));
+    }
+
+    pub fn measure(&mut self, shard: u16) {
+        self.freeing.bytes.insert(shard, self.shards.get(&shard).map_or(0, Archive::disk_bytes));
+        self.freeing.total.store(self.freeing.bytes.values().sum(), Ordering::Relaxed);
+    }
+
+    fn evict_some(&mut self) -> bool {
+        if self.freeing.excess().is_none() {
+            return false;
+        }
+        self.measure_all();
+        let Some(bytes) = self.freeing.excess() else { return false };
+        if !std::mem::replace(&mut self.freeing.has_evicted, true) {
+            info!(name: "archive_limit_reached", "the archives exceed `archive_bytes_max`; deleting the oldest messages from now on");
+        }
+        let mut archives: Vec<&mut Archive> = self.shards.values_mut().collect();
+        let has_evicted = evict(&mut archives, bytes).unwrap_or_else(|cause| stop(&self.dir, "delete old messages in", &cause));
+        self.measure_all();
+        self.freeing.retry_above = if has_evicted { 0 } else { self.freeing.total.load(Ordering::Relaxed) + RETRY_BYTES };
+        has_evicted
+    }
+
+    fn measure_all(&mut self) {
+        self.shard_numbers().into_iter().for_each(|shard| self.measure(shard));
+    }
+
+    fn shard_numbers(&self) -> Vec<u16> {
+        self.shards.keys().copied().collect()
+    }
+}

@@ -1,0 +1,83 @@
+//! How much of a disk stays free.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use tracing::debug;
+
+use crate::membership::raft_dir;
+
+const MIB: u64 = 1024 * 1024;
+
+/// The derived reserve is one of so many parts of the disk. The status and the alerts warn before that, at 15 %.
+const DISK_PARTS: u64 = 10;
+
+/// In bytes: for the requests in flight when the alarm is raised, and for the log, the checkpoints and a snapshot afterwards.
+const DERIVED_MIN: u64 = 64 * MIB;
+
+/// In bytes. The log throttles itself below the reserve, so a faster disk needs no larger one.
+const DERIVED_MAX: u64 = 1024 * MIB;
+
+/// The derived reserve is at most one of so many parts of a tiny disk.
+const TINY_DISK_PARTS: u64 = 3;
+
+/// The alarm lasts until the reserve and one of so many parts of it are free, so that it does not flap.
+const HYSTERESIS_PARTS: u64 = 4;
+
+#[derive(Clone, Copy)]
+pub(super) struct Reserve {
+    pub bytes: u64,
+}
+
+impl Reserve {
+    /// `setting` is `disk_reserve_bytes`.
+    pub fn of(setting: u64, disk_bytes: u64) -> Reserve {
+        let derived = (disk_bytes / DISK_PARTS).clamp(DERIVED_MIN, DERIVED_MAX).min(disk_bytes / TINY_DISK_PARTS);
+        Reserve { bytes: if setting == 0 { derived } else { setting } }
+    }
+
+    /// The free bytes at which the alarm is cleared.
+    pub fn enough(self) -> u64 {
+        self.bytes + self.bytes / HYSTERESIS_PARTS
+    }
+
+    /// Whether the alarm is to be raised, or to stay so.
+    pub fn is_short(self, free: u64, is_raised: bool) -> bool {
+        free < if is_raised { self.enough() } else { self.bytes }
+    }
+}
+
+fn path(dir: &Path) -> PathBuf {
+    raft_dir(dir).join("reserve")
+}
+
+/// Leaves the node's `disk_reserve_bytes` in its directory, which is all that `conclave disk` knows of the node.
+pub(super) fn note_setting(dir: &Path, setting: u64) {
+    if setting != noted_setting(dir)
+        && let Err(cause) = fs::write(path(dir), setting.to_string())
+    {
+        debug!("could not write {}: {cause}", path(dir).display());
+    }
+}
+
+pub(super) fn noted_setting(dir: &Path) -> u64 {
+    fs::read_to_string(path(dir)).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserve_fits_tiny_and_huge_disks_unless_it_is_set() {
+        let derived = [60, 300, 2000, 10_240, 1_000_000].map(|disk| Reserve::of(0, disk * MIB).bytes / MIB);
+        assert_eq!(derived, [20, 64, 200, 1024, 1024]);
+        assert_eq!(Reserve::of(7, 60 * MIB).bytes, 7);
+    }
+
+    #[test]
+    fn the_alarm_is_cleared_with_more_space_than_raised_it() {
+        let short = |is_raised| [99, 100, 124, 125].map(|free| Reserve::of(100, 0).is_short(free, is_raised));
+        assert_eq!((short(false), short(true)), ([true, false, false, false], [true, true, true, false]));
+    }
+}

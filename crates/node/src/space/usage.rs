@@ -1,0 +1,99 @@
+//! What uses the disk. Only files are read, and none is locked, so it makes no difference whether the node runs.
+
+use std::cmp::Reverse;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::{fs, io};
+
+use conclave_archive::usage_by_owner;
+use conclave_raft::directory::Volume;
+use serde::Serialize;
+
+use super::reserve::{Reserve, noted_setting};
+use crate::archives::{self, RoomNames};
+use crate::membership::raft_dir;
+
+/// The disk of a data directory.
+#[derive(Serialize, Debug)]
+pub struct Usage {
+    /// The size of the file system.
+    pub size_bytes: u64,
+    /// What the node can still use of it.
+    pub free_bytes: u64,
+    /// With fewer free bytes, the alarm is raised.
+    pub reserve_bytes: u64,
+    /// The Raft log.
+    pub log_bytes: u64,
+    /// The state database, and snapshots on their way.
+    pub state_bytes: u64,
+    /// The archives of all shards that have a replica here.
+    pub archive_bytes: u64,
+    /// All else in the directory, such as the ballast and copies of damaged files.
+    pub other_bytes: u64,
+    /// The rooms with the largest archives, the largest first.
+    pub rooms: Vec<RoomUsage>,
+}
+
+/// The archive of one room.
+#[derive(Serialize, Debug)]
+pub struct RoomUsage {
+    /// Bare JID.
+    pub room: String,
+    pub messages: u64,
+    pub bytes: u64,
+}
+
+impl Usage {
+    /// Measures a data directory, and lists at most `rooms_max` rooms.
+    ///
+    /// # Errors
+    /// The directory is not that of a node, or cannot be read.
+    pub fn of(dir: &Path, rooms_max: usize) -> io::Result<Usage> {
+        fs::read_dir(raft_dir(dir))?;
+        let volume = Volume::of(dir)?;
+        let (log_bytes, state_bytes) = (bytes_below(&raft_dir(dir).join("log")), state_bytes(dir));
+        let archive_bytes = bytes_below(&dir.join(archives::DIR));
+        let mut rooms = if rooms_max == 0 { Vec::new() } else { rooms(dir)? };
+        rooms.sort_by_key(|room| Reverse(room.bytes));
+        rooms.truncate(rooms_max);
+        Ok(Usage {
+            size_bytes: volume.size,
+            free_bytes: volume.free,
+            reserve_bytes: Reserve::of(noted_setting(dir), volume.size).bytes,
+            log_bytes,
+            state_bytes,
+            archive_bytes,
+            other_bytes: bytes_below(dir).saturating_sub(log_bytes + state_bytes + archive_bytes),
+            rooms,
+        })
+    }
+}
+
+fn rooms(dir: &Path) -> io::Result<Vec<RoomUsage>> {
+    let mut rooms = Vec::new();
+    for shard in entries(&dir.join(archives::DIR)).filter(|path| path.is_dir()) {
+        let owners = usage_by_owner(&shard)?;
+        rooms.extend(RoomNames::read(&shard).rooms.into_iter().filter_map(|(archive, room)| {
+            let usage = owners.get(&archive)?;
+            Some(RoomUsage { room: room.to_string(), messages: usage.records, bytes: usage.bytes })
+        }));
+    }
+    Ok(rooms)
+}
+
+pub(super) fn state_bytes(dir: &Path) -> u64 {
+    ["state", "snapshots", "backups"].iter().map(|part| bytes_below(&raft_dir(dir).join(part))).sum()
+}
+
+/// The bytes that the files below a directory take on disk. The node may delete some meanwhile; those do not count.
+pub fn bytes_below(dir: &Path) -> u64 {
+    let bytes = |path: &Path| match fs::symlink_metadata(path) {
+        Ok(found) if found.is_dir() => bytes_below(path),
+        found => found.map_or(0, |file| file.blocks() * 512),
+    };
+    entries(dir).map(|path| bytes(&path)).sum()
+}
+
+fn entries(dir: &Path) -> impl Iterator<Item = std::path::PathBuf> {
+    fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path())
+}
