@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use conclave_node::membership::raft_dir;
-use conclave_preload::{Clock, Disk, Lost, Orders};
+use conclave_preload::{Clock, Disk, Lost, Orders, Volume};
 
 use super::Arena;
 
@@ -44,6 +44,11 @@ impl Arena {
     /// Makes each sync of a node take this many milliseconds longer from now on; 0 is no delay.
     pub fn slow_syncs(&self, node: u32, ms: u64) -> Result<(), String> {
         self.order(node, |orders| orders.slow_sync_ms = Some(ms).filter(|ms| *ms > 0))
+    }
+
+    /// Puts the directory of a node on this volume, or back on the real one.
+    pub fn set_volume(&self, node: u32, volume: Option<Volume>) -> Result<(), String> {
+        self.order(node, |orders| orders.volume = volume)
     }
 
     pub(super) fn order(&self, node: u32, change: impl FnOnce(&mut Orders)) -> Result<(), String> {

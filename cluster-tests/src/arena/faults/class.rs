@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::fault::Fault;
-use super::{clients, clocks, disks, lives, losses, members, versions, wires};
+use super::{clients, clocks, disks, lives, losses, members, versions, volumes, wires};
 use crate::dice::Dice;
 
 /// A class of faults.
@@ -79,6 +79,8 @@ pub enum Class {
     ClockDrift,
     /// A node comes back with another version of the program.
     OtherVersion,
+    /// Another program fills the volume of every node, far below its reserve. No node may end.
+    DiskFills,
 }
 
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
@@ -113,7 +115,7 @@ const fn traits(class: Class, name: &'static str, lane: Lane, nodes_min: usize, 
 
 /// A node counts as dead after 5 s of silence. Faults that are shorter and faults that are longer test different things, so both
 /// occur.
-const TRAITS: [Traits; 34] = [
+const TRAITS: [Traits; 35] = [
     traits(Class::KillHome, "kill_home", Lane::Lives, 2, 200..=6000),
     traits(Class::KillFollower, "kill_follower", Lane::Lives, 2, 200..=6000),
     traits(Class::KillTwo, "kill_two", Lane::Lives, 3, 200..=6000),
@@ -149,6 +151,7 @@ const TRAITS: [Traits; 34] = [
     traits(Class::ClockDrift, "clock_drift", Lane::Ground, 1, 2000..=10_000),
     // With two nodes, the second change would leave both with the same version.
     traits(Class::OtherVersion, "other_version", Lane::Lives, 3, 1000..=6000),
+    traits(Class::DiskFills, "disk_fills", Lane::Lives, 1, 2000..=8000),
 ];
 
 impl Class {
@@ -209,6 +212,7 @@ impl Class {
                 | Class::KillTwo
                 | Class::KillAll
                 | Class::PowerLossAll
+                | Class::DiskFills
                 | Class::Ring
                 | Class::ClientResets
                 | Class::ClientHalfOpen
@@ -251,6 +255,7 @@ impl Class {
             Class::ClientSlow => clients::slow(number, dice),
             Class::DiskFull | Class::FsyncFailure | Class::ReadError => disks::failing(self, dice),
             Class::PowerLossOne | Class::PowerLossAll => disks::power_loss(self, dice),
+            Class::DiskFills => volumes::fills(dice),
             Class::SlowFsync => disks::slow(dice),
             Class::WipedDisk | Class::OldBackup => losses::loss(self, dice),
             Class::Grow | Class::GrowWhileCut => members::growth(self, number, dice),

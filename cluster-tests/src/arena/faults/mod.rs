@@ -13,6 +13,7 @@ mod losses;
 mod members;
 mod schedule;
 mod versions;
+mod volumes;
 mod wires;
 
 pub use class::Class;
