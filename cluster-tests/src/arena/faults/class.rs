@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::fault::Fault;
-use super::{clients, clocks, disks, greedy, lives, losses, members, versions, wires};
+use super::{clients, clocks, disks, greedy, lives, losses, members, versions, volumes, wires};
 use crate::dice::Dice;
 
 /// A class of faults.
@@ -83,6 +83,8 @@ pub enum Class {
     ClockYear,
     /// One account makes rooms and sends long messages at all nodes, as fast as it can, and beyond its budgets.
     GreedyAccount,
+    /// Another program fills the volume of every node, far below its reserve. No node may end.
+    DiskFills,
 }
 
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
@@ -117,7 +119,7 @@ const fn traits(class: Class, name: &'static str, lane: Lane, nodes_min: usize, 
 
 /// A node counts as dead after 5 s of silence. Faults that are shorter and faults that are longer test different things, so both
 /// occur.
-const TRAITS: [Traits; 36] = [
+const TRAITS: [Traits; 37] = [
     traits(Class::KillHome, "kill_home", Lane::Lives, 2, 200..=6000),
     traits(Class::KillFollower, "kill_follower", Lane::Lives, 2, 200..=6000),
     traits(Class::KillTwo, "kill_two", Lane::Lives, 3, 200..=6000),
@@ -155,6 +157,7 @@ const TRAITS: [Traits; 36] = [
     traits(Class::OtherVersion, "other_version", Lane::Lives, 3, 1000..=6000),
     traits(Class::ClockYear, "clock_year", Lane::Ground, 1, 2000..=10_000),
     traits(Class::GreedyAccount, "greedy_account", Lane::Clients, 1, 2000..=10_000),
+    traits(Class::DiskFills, "disk_fills", Lane::Lives, 1, 2000..=8000),
 ];
 
 impl Class {
@@ -174,7 +177,7 @@ impl Class {
 
     /// Whether the class tests a protection that nodes below feature level 7 lack, so that it cannot hit mixed versions.
     pub fn needs_one_version(self) -> bool {
-        matches!(self, Class::ClockYear | Class::GreedyAccount)
+        matches!(self, Class::ClockYear | Class::GreedyAccount | Class::DiskFills)
     }
 
     /// The name in plans and histories, such as `kill_home`.
@@ -220,6 +223,7 @@ impl Class {
                 | Class::KillTwo
                 | Class::KillAll
                 | Class::PowerLossAll
+                | Class::DiskFills
                 | Class::Ring
                 | Class::ClientResets
                 | Class::ClientHalfOpen
@@ -263,6 +267,7 @@ impl Class {
             Class::ClientSlow => clients::slow(number, dice),
             Class::DiskFull | Class::FsyncFailure | Class::ReadError => disks::failing(self, dice),
             Class::PowerLossOne | Class::PowerLossAll => disks::power_loss(self, dice),
+            Class::DiskFills => volumes::fills(dice),
             Class::SlowFsync => disks::slow(dice),
             Class::WipedDisk | Class::OldBackup => losses::loss(self, dice),
             Class::Grow | Class::GrowWhileCut => members::growth(self, number, dice),
