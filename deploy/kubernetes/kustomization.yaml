@@ -21,3 +21,5 @@ configMapGenerator:
       - CONCLAVE_DOMAIN=example.org
       # New rooms stay when their last occupant leaves.
       - CONCLAVE_ROOM_DEFAULTS=persistentroom=1
+      # 6 of the volume's 10 GiB. Above that, nodes delete the oldest messages.
+      - CONCLAVE_ARCHIVE_BYTES_MAX=6442450944

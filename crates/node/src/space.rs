@@ -30,6 +30,16 @@ const LOOK: Duration = Duration::from_millis(200);
 /// The pause after a compaction that has not made the log small enough. A follower may still need the entries.
 const COMPACT_AGAIN: Duration = Duration::from_secs(1);
 
+/// The reserve in bytes, for this `disk_reserve_bytes` and a disk of this size.
+pub fn reserve_bytes(setting: u64, disk_bytes: u64) -> u64 {
+    Reserve::of(setting, disk_bytes).bytes
+}
+
+/// Whether to warn: less than 15 % of the disk is free, or less than one and a half reserves. The alerts have the same rule.
+pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
+    free < (size / 100 * 15).max(reserve.saturating_add(reserve / 2))
+}
+
 /// Watches the disk for as long as the node runs. If it is full now, the alarm is raised when this returns.
 pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics) {
     let (dir, setting) = (settings.dir.clone(), settings.limits.disk_reserve_bytes);
@@ -88,7 +98,7 @@ impl Watcher {
     }
 
     fn reserve(&self) -> Option<u64> {
-        Some(Reserve::of(self.setting, Volume::of(&self.dir).ok()?.size).bytes)
+        Some(reserve_bytes(self.setting, Volume::of(&self.dir).ok()?.size))
     }
 
     async fn compact(self: Arc<Self>) {

@@ -31,6 +31,7 @@ impl ShardTask {
             Step::State { index, pairs } => {
                 self.driver.restore(index, &pairs).unwrap_or_else(|undecodable| self.stop(index.unwrap_or(0), &undecodable));
                 self.shared.archives.begin(self.shard, self.driver.replica().shard().archived());
+                self.shared.archives.name_rooms(self.shard, self.driver.replica().shard(), &pairs);
             }
             Step::Entry { index, proposal } => {
                 let committed = self.driver.committed(index, proposal.as_deref(), self.moment());

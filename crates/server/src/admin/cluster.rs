@@ -143,6 +143,9 @@ pub struct NodeFigures {
     pub disk_free: Option<u64>,
     /// The size of that disk in bytes.
     pub disk_size: Option<u64>,
+    /// The free bytes below which it raises the alarm `disk_full`; 0 if its version keeps no reserve.
+    #[serde(default)]
+    pub disk_reserve: u64,
     /// When the certificate ends that clients get now, in seconds since 1970. Null: it has none.
     pub certificate_end: Option<u64>,
     /// The version that was installed while the old program went on, or empty if nobody can tell. Null: the program that runs is

@@ -17,9 +17,10 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
         End::Miscounted => {
             stream_error(StreamCondition::Conflict, "another connection tried to resume this session with a wrong count")
         }
-        End::SlowReader => {
-            stream_error(StreamCondition::PolicyViolation, "the client reads too slowly and its queue overflowed; reconnect")
-        }
+        End::SlowReader => stream_error(
+            StreamCondition::PolicyViolation,
+            "the client reads too slowly, so its queue or those of its account overflowed; reconnect",
+        ),
         End::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account was deleted"),
         End::ByAdministrator => stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session"),
         End::Stopped => shutting_down(),

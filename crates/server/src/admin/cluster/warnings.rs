@@ -1,5 +1,6 @@
 //! Warnings: problems that need attention but do not reduce fault tolerance yet.
 
+use conclave_node::space;
 use conclave_xmpp::Timestamp;
 
 use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
@@ -13,9 +14,6 @@ const BACKUP_AGE_MAX: u64 = 26 * HOUR;
 /// How many seconds before a certificate expires the warning starts. Automatic renewal happens earlier, and an operator needs a
 /// few working days.
 const CERTIFICATE_LEFT_MIN: u64 = 14 * DAY;
-
-/// The percentage of free disk space below which there is a warning, as in the alerts.
-const DISK_FREE_MIN: u64 = 15;
 
 impl ClusterStatus {
     /// Adds the warnings and the nodes that can be stopped. `time` is now, in Unix seconds.
@@ -65,7 +63,8 @@ impl NodeFigures {
             Some(left) => format!("the certificate expires on {}, in {} days", day(end), left / DAY),
             None => format!("the certificate expired on {}, and clients reject it", day(end)),
         });
-        let disk = self.free_hundredths().filter(|free| *free < DISK_FREE_MIN);
+        let is_low = self.disk_free.zip(self.disk_size).is_some_and(|(free, size)| space::is_low(free, size, self.disk_reserve));
+        let disk = self.free_hundredths().filter(|_| is_low);
         let disk = disk.map(|free| format!("only {free} % of the disk is free"));
         installed.into_iter().chain(certificate).chain(disk).collect()
     }

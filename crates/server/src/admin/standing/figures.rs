@@ -2,7 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
-use conclave_node::Node;
+use conclave_node::{Node, space};
 use rustix::fs::statvfs;
 
 use super::{installed, wire};
@@ -12,6 +12,7 @@ impl NodeFigures {
     /// Those of this node.
     pub async fn of(node: &Node) -> NodeFigures {
         let disk = statvfs(&node.settings.dir).ok();
+        let disk_size = disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize));
         let count = |gauge: &conclave_node::metrics::Gauge| u64::try_from(gauge.get()).unwrap_or(0);
         let end = (node.about.certificate_end)();
         NodeFigures {
@@ -19,7 +20,8 @@ impl NodeFigures {
             sessions: count(&node.metrics.sessions),
             rooms: count(&node.metrics.rooms),
             disk_free: disk.as_ref().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
-            disk_size: disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize)),
+            disk_size,
+            disk_reserve: space::reserve_bytes(node.settings.limits.disk_reserve_bytes, disk_size.unwrap_or(0)),
             certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
@@ -29,16 +31,18 @@ impl NodeFigures {
 
 impl From<NodeFigures> for wire::Figures {
     fn from(figures: NodeFigures) -> wire::Figures {
-        let NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms } = figures;
+        let NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms } =
+            figures;
         let alarms = alarms.into_iter().collect();
-        wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms }
+        wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms }
     }
 }
 
 impl From<wire::Figures> for NodeFigures {
     fn from(figures: wire::Figures) -> NodeFigures {
-        let wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms } = figures;
+        let wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms } =
+            figures;
         let alarms = alarms.into_iter().collect();
-        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, certificate_end, installed, alarms }
+        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms }
     }
 }

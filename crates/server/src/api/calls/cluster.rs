@@ -30,7 +30,7 @@ pub(super) const CALLS: &[Call] = &[Call {
         must(
             "health",
             Kind::Word(&["healthy", "degraded", "unavailable"]),
-            "`degraded`: everything is served, with reduced fault tolerance",
+            "`degraded`: fault tolerance is reduced, or a node has raised an alarm",
             r#""healthy""#,
         ),
         must("reasons", Kind::Texts, "Why the cluster is not healthy", "[]"),

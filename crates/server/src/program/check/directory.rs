@@ -5,9 +5,9 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use conclave_cluster::meta::ServiceSettings;
-use conclave_node::archives;
 use conclave_node::membership::raft_dir;
 use conclave_node::settings::{Member, ServiceTerms, Settings};
+use conclave_node::{archives, space};
 use rustix::fs::{Access, access, statvfs};
 
 use super::Findings;
@@ -15,9 +15,6 @@ use crate::admin;
 use crate::run::StartError;
 
 const TOPIC: &str = "directory";
-
-/// The percentage of free disk space below which there is a warning, as in the alerts.
-const DISK_FREE_MIN: u64 = 15;
 
 /// Returns the node that the directory belongs to.
 pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Member> {
@@ -74,10 +71,11 @@ pub(super) fn free_space(settings: &Settings, cluster: &ServiceSettings, finding
     };
     let [free, size] = [disk.f_bavail, disk.f_blocks].map(|blocks| blocks.saturating_mul(disk.f_frsize));
     let figures = format!("{} of {} MiB are free", free >> 20, size >> 20);
-    if free < settings.limits.disk_reserve_bytes {
+    let reserve = space::reserve_bytes(settings.limits.disk_reserve_bytes, size);
+    if free < reserve {
         findings.warn("disk", format!("{figures}, less than `disk_reserve_bytes`: rooms refuse whatever adds data"));
-    } else if free < size / 100 * DISK_FREE_MIN {
-        findings.warn("disk", format!("{figures}, less than {DISK_FREE_MIN} %; `conclave disk` shows what uses it"));
+    } else if space::is_low(free, size, reserve) {
+        findings.warn("disk", format!("{figures}, which is little; `conclave disk` shows what uses it"));
     } else {
         findings.ok("disk", figures);
     }
