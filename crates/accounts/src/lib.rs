@@ -7,6 +7,7 @@
 
 #![warn(missing_docs)]
 
+pub mod byte_rate;
 pub mod credentials;
 pub mod own;
 pub mod rooms;

@@ -36,3 +36,9 @@ impl RoomsOfSession {
 pub fn may_enter(stanza: &Stanza) -> bool {
     matches!(stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Available)
 }
+
+/// Whether a short stanza to a room can make it send much: its occupants, its history, its picture, a list.
+pub fn may_get_long_reply(stanza: &Stanza) -> bool {
+    let is_for_room = stanza.head().to.as_ref().is_some_and(|to| to.resource().is_none());
+    may_enter(stanza) || (is_for_room && matches!(stanza, Stanza::Iq(iq) if iq.is_request()))
+}

@@ -9,6 +9,7 @@ mod ahead;
 mod answered;
 mod asking;
 mod barrier;
+mod budgets;
 mod deleted_accounts;
 mod detached_sessions;
 mod endings;

@@ -16,6 +16,7 @@ pub mod edge;
 pub mod home;
 pub mod incarnation;
 pub mod journal;
+pub mod ledger;
 pub mod meta;
 #[cfg(not(debug_assertions))]
 mod planted;

@@ -16,6 +16,7 @@ use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
 use crate::home::{Home, HomeSettings, LookingUp, Output, Reading, Refused};
 use crate::incarnation::Incarnation;
+use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
@@ -78,6 +79,11 @@ impl Replica {
         }
     }
 
+    /// Shares a ledger with the other replicas of the node. Until then, budgets count this shard alone.
+    pub fn count_in(&mut self, ledger: Arc<Ledger>) {
+        self.shard.count_in(ledger);
+    }
+
     /// Uses these settings from now on. A session that is detached already keeps the grace that it was given.
     pub fn set(&mut self, settings: HomeSettings) {
         self.settings = settings;
@@ -93,7 +99,9 @@ impl Replica {
 
     /// Replaces the state by stored records. `index` is the newest entry that they contain.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
+        let ledger = self.shard.holdings.ledger().clone();
         self.shard = Shard::read(index, records)?;
+        self.shard.count_in(ledger);
         self.home = None;
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 pub mod entry;
 mod graves;
+mod holdings;
 pub mod map;
 pub mod repeats;
 pub(crate) mod resumed;
@@ -21,6 +22,7 @@ use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 
 use crate::delivery::frame::{Direct, Frame};
 use crate::incarnation::Incarnation;
+use crate::ledger::Part;
 use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::graves::Graves;
@@ -56,6 +58,8 @@ pub struct Shard {
     pub(crate) has_archives: bool,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
+    /// What the rooms hold for each account.
+    pub(crate) holdings: Part,
 }
 
 /// The result of an entry.
@@ -232,7 +236,7 @@ impl Shard {
         self.dirty.room(jid, &room);
         let occupants = room.occupant_count();
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
-        let before = (!is_talk).then(|| room.seated());
+        let before = (!is_talk).then(|| room.clone());
         let effects = match &entry.change {
             // The new edge of the session knows nothing of the room.
             Change::Reattach { session, .. } if self.repeats.holder(session.id).is_some() => {
@@ -242,14 +246,15 @@ impl Shard {
             _ => room.apply_and_archive(entry, &mut folded.archived),
         };
         self.dirty.reaffiliated(&room);
-        if !is_talk {
+        if let Some(before) = &before {
             self.directory.note(jid, room.listing());
+            self.note_holdings(before, &room, &entry.change, &effects);
         }
         self.occupants = self.occupants + room.occupant_count() - occupants;
         self.note_seats(jid, &effects);
         let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
         let mut seats = self.seating.remove(jid).unwrap_or_default();
-        frame.add(jid.clone(), effects, (before, &mut seats), asker);
+        frame.add(jid.clone(), effects, (before.as_ref().map(Room::seated), &mut seats), asker);
         if !seats.is_empty() {
             self.seating.insert(jid.clone(), seats);
         }
@@ -335,6 +340,9 @@ impl Shard {
     }
 
     fn fold_session(&mut self, change: &SessionChange, frame: &mut Frame) {
+        if let SessionChange::Deleted { account, .. } = change {
+            self.forget_creator(account);
+        }
         for replaced in self.sessions.apply(change) {
             frame.concern(replaced.attachment);
             frame.direct.push(Direct::Replaced(replaced.session));

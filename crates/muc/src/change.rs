@@ -194,6 +194,8 @@ pub struct Creation {
     pub locked_until: Option<Timestamp>,
     /// Whether the room notes when it was created. Entries of a feature level below 4 do not say so.
     pub notes_time: bool,
+    /// Whether the room notes who created it. Entries of a feature level below 7 do not say so.
+    pub notes_creator: bool,
 }
 
 /// §7.2.13: the part of the history that a client wants. Relative times are already resolved.

@@ -16,6 +16,7 @@ mod affiliates;
 pub mod affiliation;
 pub mod archive;
 mod authority;
+pub mod budgets;
 pub mod change;
 mod channel_search;
 pub mod clock;
@@ -48,6 +49,7 @@ pub mod summary;
 pub mod voice_pace;
 
 pub use affiliation::{Affiliate, Affiliation};
+pub use budgets::{Budgets, Holdings};
 pub use change::{Actor, Change, Entry, Origin};
 pub use clock::{ClockTime, End};
 pub use config::{RoomConfig, RoomDefaults};

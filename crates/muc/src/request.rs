@@ -3,6 +3,7 @@
 use conclave_xmpp::{Attachment, Condition, Element, Session, Stanza, Timestamp};
 
 use crate::archive::Revision;
+use crate::budgets::Budgets;
 use crate::clock::ClockTime;
 use crate::config::RoomDefaults;
 use crate::refusal::Refusal;
@@ -87,6 +88,8 @@ pub struct Service {
     pub groupchat_bytes_max: usize,
     /// Messages that a room accepts in a second; 0 means any number.
     pub room_messages_per_second: u32,
+    /// What one account may take. See [`Service::budgets_of`].
+    pub budgets: Budgets,
     /// Milliseconds after which a room opens with the configuration that it has, if its creator has not configured it. With 0,
     /// it is open at once.
     pub lock_milliseconds: u64,
@@ -116,6 +119,7 @@ impl Default for Service {
             archive_days: 0,
             groupchat_bytes_max: usize::MAX,
             room_messages_per_second: 0,
+            budgets: Budgets::default(),
             lock_milliseconds: 0,
             room_defaults: RoomDefaults::default(),
             secret: [0; 32],

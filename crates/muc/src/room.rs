@@ -79,6 +79,8 @@ pub(crate) struct Existing {
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
+    /// The account whose budgets the room counts against, if any.
+    pub creator: Option<BareJid>,
     pub vcard: Option<Arc<VCard>>,
     pub hats: Hats,
     /// In slow mode, everybody who has to wait, in the order in which they spoke.

@@ -55,6 +55,8 @@ pub struct RoomState {
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
+    /// The account that created the room; `None` if the service did, if the account is deleted, or before feature level 7.
+    pub creator: Option<BareJid>,
     /// The room's vCard, with its picture.
     pub vcard: Option<Arc<VCard>>,
     /// The hats, and who wears them.
@@ -98,6 +100,7 @@ impl Room {
             invite_tokens: existing.invite_tokens.clone(),
             invitations: existing.invitations.clone(),
             created: existing.created,
+            creator: existing.creator.clone(),
             vcard: existing.vcard.clone(),
             hats: existing.hats.clone(),
             speakers: existing.speakers.clone(),
@@ -132,6 +135,7 @@ impl From<RoomState> for Room {
             invite_tokens: state.invite_tokens,
             invitations: state.invitations,
             created: state.created,
+            creator: state.creator,
             vcard: state.vcard,
             hats: state.hats,
             speakers: state.speakers,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
-use conclave_muc::Service;
+use conclave_muc::{Budgets, Service};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -68,6 +68,11 @@ impl HomeTerms {
             archive_days: limits.archive_days,
             groupchat_bytes_max: limits.groupchat_bytes_max,
             room_messages_per_second: limits.room_messages_per_second,
+            budgets: Budgets {
+                rooms_max: limits.rooms_per_account_max as u64,
+                bytes_per_minute: limits.account_bytes_per_minute,
+                memory_bytes_max: limits.account_memory_bytes_max,
+            },
             lock_milliseconds: u64::from(limits.room_lock_seconds_max) * 1000,
             room_defaults: terms.room_defaults,
             secret,

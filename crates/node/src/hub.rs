@@ -2,6 +2,7 @@
 //! shard.
 
 mod administrators;
+mod creators;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -83,6 +84,7 @@ impl Hub {
         let (sessions, homes, metrics) = (shared.sessions.clone(), shared.homes.clone(), shared.metrics.clone());
         let (back, journal) = (shared.bounces.clone(), shared.journal.clone());
         let peers = Peers { raft: shared.raft.clone(), meta: shared.meta.clone(), me: shared.me.clone(), keeper };
+        sessions.budgets.follow(terms.clone(), shared.replicas.ledger.clone());
         let own = Session { jid: own_jid(&domain), id: sessions.next_id() };
         let edges = (0..shards).map(|shard| edge_task::start(shared.clone(), shard)).collect();
         let (rebindings, began, map) = (Rebindings::default(), Instant::now(), ShardMap::new(shards));
@@ -109,6 +111,7 @@ impl Hub {
             "the task that replicates the session journal",
             telling::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
         );
+        vital::spawn("the task that counts the rooms of accounts", creators::count(Arc::downgrade(&hub), shared.replicas));
         hub.peers.keeper.open(&hub);
         hub
     }

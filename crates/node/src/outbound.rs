@@ -1,6 +1,7 @@
 //! The queue of stanzas to one session: bounded, of shared bytes. Each vectored write takes all that is ready.
 
 mod batch;
+mod memory;
 mod outflow;
 mod room;
 
@@ -50,6 +51,8 @@ struct Queue {
     given: Option<Instant>,
     /// When each unanswered query to an archive began, the oldest first.
     reserved: Vec<Instant>,
+    /// Bytes that it has taken since the queues of the account were last due to be added up.
+    step_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -81,12 +84,18 @@ impl Outbound {
             stage: Stage::Open,
             given: None,
             reserved: Vec::new(),
+            step_bytes: 0,
         };
         Outbound { queue: Mutex::new(queue), ready: Notify::new(), released: Notify::new(), limits, to_len }
     }
 
     /// Queues a stanza of a shard, or of this node, which was sent at this time. Never blocks.
     pub fn push(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<(), Full> {
+        self.push_in_steps(shard, outgoing, time).map(drop)
+    }
+
+    /// The same. Returns whether it is time to add up the queues of the account.
+    pub(crate) fn push_in_steps(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<bool, Full> {
         let mut queue = self.queue();
         let (before, length, was_ready) = (queue.unread(), outgoing.len_with(self.to_len), queue.is_ready());
         if before.stanzas == 0 {
@@ -94,7 +103,7 @@ impl Outbound {
         }
         let is_full = self.is_full(Amount { stanzas: before.stanzas + 1, bytes: before.bytes + length }, queue.moved);
         match &mut queue.stage {
-            Stage::Closed => {}
+            Stage::Closed => return Ok(false),
             _ if is_full => {
                 // No later stanza may follow the gap.
                 queue.stage = Stage::Closed;
@@ -106,8 +115,9 @@ impl Outbound {
             }
             Stage::Open => queue.backlog.push(outgoing, time),
         }
+        let is_due = queue.completes_step(length);
         self.wake(queue, was_ready);
-        Ok(())
+        Ok(is_due)
     }
 
     /// The client took a batch, or its connection broke.

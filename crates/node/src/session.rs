@@ -7,6 +7,7 @@
 pub mod arriving;
 pub mod asking_as;
 pub mod binding;
+pub(crate) mod budget;
 mod departing;
 pub mod ended;
 pub mod handle;

@@ -29,7 +29,7 @@ use tracing::{info, warn};
 
 use crate::archives::Archives;
 use crate::home_terms::HomeTerms;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, Refused};
 use crate::probes::Probes;
 use crate::{ticks, vital};
 use group::Proposals;
@@ -94,8 +94,10 @@ pub fn start(shared: Shared, shard: u16, group: Group, applied: Applied) {
     shared.replicas.put(shard, inbox);
     let terms = shared.terms.borrow().clone();
     let me = *shared.me.borrow();
+    let mut driver = ReplicaDriver::new(me, terms.home, terms.service, ticks::now());
+    driver.count_in(shared.replicas.ledger.clone());
     let task = ShardTask {
-        driver: ReplicaDriver::new(me, terms.home, terms.service, ticks::now()),
+        driver,
         rooms_max: terms.rooms_max,
         shared,
         shard,
@@ -275,6 +277,7 @@ impl ShardTask {
         }
         self.driver.tick(at);
         self.shared.metrics.count_refused(self.driver.take_refused());
+        self.shared.metrics.refused.count_all(Refused::Budget, self.shared.replicas.ledger.take_refused());
         self.note_figures();
         if Instant::now() >= self.tend_at {
             self.tend_at = Instant::now() + TEND;

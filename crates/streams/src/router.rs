@@ -19,6 +19,7 @@ use crate::domain;
 pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
     let hub = requests.hub();
     hub.metrics.stanzas_in.inc();
+    let Some(stanza) = requests.within_budget(stanza) else { return };
     if let Some(iq) = vcard::request(&stanza)
         && hub.service().feature_level >= vcard::SINCE_LEVEL
         && let Some(account) = account_at(requests, iq.head.to.as_ref())

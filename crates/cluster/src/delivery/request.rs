@@ -78,6 +78,8 @@ pub enum Search {
     Of(BareJid),
     /// Rooms without occupants in which nothing has happened for so many days.
     IdleFor(u32),
+    /// Rooms that this account has created. Since feature level 7.
+    CreatedBy(BareJid),
 }
 
 /// The bound sessions that administrators want to see.

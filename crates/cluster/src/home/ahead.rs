@@ -6,6 +6,7 @@ use conclave_accounts::sessions::{BoundSessions, SessionChange};
 use conclave_muc::{Change, Entry, Room};
 use conclave_xmpp::{BareJid, Timestamp};
 
+use crate::ledger::Part;
 use crate::shard::Shard;
 
 /// The entries in flight, and the state that they will make.
@@ -24,6 +25,8 @@ struct InFlight {
     bytes: usize,
     /// The request that led to the entry: its session's id, and its number.
     request: Option<(u64, u64)>,
+    /// What the entry adds to the holdings of that session's account.
+    reserved: Option<Part>,
 }
 
 impl Ahead {
@@ -74,9 +77,16 @@ impl Ahead {
 
     /// Notes that an entry was proposed.
     pub fn push(&mut self, bytes: usize, request: Option<(u64, u64)>) {
-        self.in_flight.push_back(InFlight { bytes, request });
+        self.in_flight.push_back(InFlight { bytes, request, reserved: None });
         self.bytes += bytes;
         self.proposed += 1;
+    }
+
+    /// Keeps a reservation until the last proposed entry is committed.
+    pub fn keep(&mut self, reserved: Option<Part>) {
+        if let Some(last) = self.in_flight.back_mut() {
+            last.reserved = reserved;
+        }
     }
 
     /// Notes that the last proposed entry changes a room.

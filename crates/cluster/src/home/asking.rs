@@ -5,7 +5,7 @@ use conclave_muc::archive::Revision;
 use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
-use super::{ENTRY_BYTES_MAX, Home, Output, full_disk};
+use super::{ENTRY_BYTES_MAX, Home, Output, budgets, full_disk};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
@@ -52,7 +52,7 @@ impl Home {
                 self.refuse(room, stanza, asking, &error, out);
             }
             Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
-                Ok(()) => self.carry_out(shard, (room, stanza), outcome, asking, context, out),
+                Ok(()) => self.carry_out_within_budgets(shard, (&judged, stanza), outcome, asking, context, out),
                 Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
             },
             Err(refusal) => {
@@ -62,6 +62,27 @@ impl Home {
             }
         }
         self.begin_barrier(out);
+    }
+
+    fn carry_out_within_budgets(
+        &mut self,
+        shard: &Shard,
+        (judged, stanza): (&Room, &Stanza),
+        outcome: Outcome,
+        asking: Asking<'_>,
+        context: &Context,
+        out: &mut Vec<Output>,
+    ) {
+        let (room, proposed) = (judged.jid(), self.ahead.proposed());
+        match budgets::reserve(shard, judged, &outcome, &asking.request.session.jid.to_bare(), &context.service) {
+            Ok(reserved) => {
+                self.carry_out(shard, (room, stanza), outcome, asking, context, out);
+                if self.ahead.proposed() > proposed {
+                    self.ahead.keep(reserved);
+                }
+            }
+            Err(error) => self.refuse(room, stanza, asking, &error, out),
+        }
     }
 
     fn carry_out(

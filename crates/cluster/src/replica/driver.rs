@@ -19,6 +19,7 @@ use crate::delivery::request::Request;
 use crate::edge::Bounce;
 use crate::home::{self, HomeSettings, LookingUp, Reading};
 use crate::incarnation::Incarnation;
+use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::wire::Undecodable;
@@ -136,6 +137,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             decided: Vec::new(),
             out: VecDeque::new(),
         }
+    }
+
+    /// See [`Replica::count_in`].
+    pub fn count_in(&mut self, ledger: Arc<Ledger>) {
+        self.replica.count_in(ledger);
     }
 
     /// The next thing that the owner is to do.

@@ -42,6 +42,7 @@ impl Shard {
                 let affiliation = standing.affiliation.as_str().to_owned();
                 Some(FoundRoom { affiliation, nicks, ..FoundRoom::new(room.jid()) })
             }
+            Search::CreatedBy(account) => room.is_created_by(account).then(|| FoundRoom::new(room.jid())),
             Search::IdleFor(days) => Some(FoundRoom { used: Some(room.idle_for(*days, now)?), ..FoundRoom::new(room.jid()) }),
         };
         self.rooms.values().filter_map(found).collect()

@@ -105,6 +105,7 @@ impl Difference<'_> {
                 && before.used == after.used
                 && before.archive == after.archive
                 && before.created == after.created
+                && before.creator == after.creator
                 && before.announced == after.announced
                 && before.invite_tokens == after.invite_tokens
                 && before.speakers == after.speakers
@@ -325,6 +326,7 @@ impl<'a> Parts<'a> {
             invite_tokens: Arc::new(head.invite_tokens),
             invitations: self.invitations,
             created: head.created,
+            creator: head.creator,
             speakers: head.speakers.into_iter().collect(),
             muted: head.muted.into_iter().collect(),
             moderated: self.moderated.into_values().collect(),

@@ -148,10 +148,11 @@ impl ToEdge {
         proto::ToEdge { previous: 0, what: Some(what) }.encode_to_vec()
     }
 
-    /// From bytes.
-    pub fn decode(bytes: impl bytes::Buf) -> Decoded<ToEdge> {
+    /// From bytes. Each stanza gets memory of its own. As a slice, a short stanza in a session's queue would keep the stream's whole
+    /// buffer alive, which no limit of the queue counts.
+    pub fn decode(mut bytes: impl bytes::Buf) -> Decoded<ToEdge> {
         use proto::to_edge::What;
-        let said = proto::ToEdge::decode(bytes).map_err(Undecodable::garbled)?;
+        let said = proto::ToEdge::decode(&bytes.copy_to_bytes(bytes.remaining())[..]).map_err(Undecodable::garbled)?;
         Ok(match said.what.ok_or_else(|| Undecodable::lacks("a message type"))? {
             What::Frame(frame) => ToEdge::Frame { previous: said.previous, frame: SharedFrame::new(decode_frame(frame)?) },
             What::Joined(joined) => ToEdge::Joined { epoch: joined.epoch, from: joined.from, reset: joined.reset },
@@ -274,6 +275,7 @@ fn encode_request(request: &Request) -> proto::Request {
         Ask::Rooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
         Ask::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
         Ask::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
+        Ask::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
         Ask::Sessions(WhichSessions { of, behind, max }) => To::Sessions(proto::WhichSessions {
             of: of.as_ref().map(ToString::to_string),
             behind: behind.as_ref().map(ToString::to_string),
@@ -330,6 +332,7 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<Ask> {
         From::Rooms(room) => Ask::Rooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
         From::RoomsOf(account) => Ask::Search(Search::Of(BareJid::from_stored(&account))),
         From::IdleRooms(days) => Ask::Search(Search::IdleFor(days)),
+        From::RoomsCreatedBy(account) => Ask::Search(Search::CreatedBy(BareJid::from_stored(&account))),
         From::Sessions(which) => {
             let of =
                 which.of.as_deref().map(Jid::parse).transpose().map_err(|_| Undecodable::lacks("the JID of the sessions"))?;

@@ -32,6 +32,7 @@ pub(crate) struct Head {
     pub archive: Option<u64>,
     pub invite_tokens: Vec<InviteToken>,
     pub created: Option<Timestamp>,
+    pub creator: Option<BareJid>,
     pub speakers: Vec<Speaker>,
     pub muted: Vec<(BareJid, Muted)>,
 }
@@ -48,6 +49,7 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
         archive: state.archive,
         invite_tokens: state.invite_tokens.iter().map(|token| encode_token(token).encode_to_vec()).collect(),
         created_ms: state.created.map(|created| created.0),
+        creator: state.creator.as_ref().map(BareJid::to_string),
         muted: state.muted.iter().map(wire_muted).collect(),
         speakers: state.speakers.iter().map(|one| proto::Speaker { id: one.id.to_string(), spoke_ms: one.spoke.0 }).collect(),
     }
@@ -67,6 +69,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<Head> {
         archive: head.archive,
         invite_tokens: head.invite_tokens.iter().map(|token| read_token(token)).collect::<Decoded<_>>()?,
         created: head.created_ms.map(Timestamp),
+        creator: head.creator.as_deref().map(BareJid::from_stored),
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
         speakers: head.speakers.into_iter().map(|one| Speaker { id: one.id.into(), spoke: ClockTime(one.spoke_ms) }).collect(),
     })

@@ -112,6 +112,7 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
         Ask::Rooms(Some(bare("r@c"))),
         Ask::Search(Search::Of(bare("a@h"))),
         Ask::Search(Search::IdleFor(30)),
+        Ask::Search(Search::CreatedBy(bare("a@h"))),
         Ask::Sessions(WhichSessions { of: None, behind: None, max: 1 }),
         Ask::Sessions(WhichSessions { of: of("a@h"), behind: FullJid::parse("a@h/1").ok(), max: 200 }),
         Ask::EndSessions(vec![session.clone(), session.clone()]),

@@ -4,6 +4,7 @@
 
 mod archives;
 mod bench;
+mod budgets;
 mod codec;
 mod contract;
 mod deleted_accounts;

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use conclave_testkit::fixtures::{Fixture, unpack_all};
+pub use digest::entries;
 
 /// The archives of all releases.
 pub fn releases() -> impl Iterator<Item = Fixture> {

@@ -38,7 +38,11 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     let locked_until = Some(context.now.plus(service.lock_milliseconds));
     let nick = asked.as_read();
     let renamed = nickname::is_changed(stanza, &nick);
-    Ok(join::creation((nick, renamed), seat, Creation { config, occupant_key, locked_until, notes_time: true }))
+    Ok(join::creation(
+        (nick, renamed),
+        seat,
+        Creation { config, occupant_key, locked_until, notes_time: true, notes_creator: true },
+    ))
 }
 
 /// A room that gets a kept archive must neither show it to everybody, nor wipe it when its creator leaves. It ignores the
@@ -125,6 +129,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
         invite_tokens: Default::default(),
         invitations: Default::default(),
         created: None,
+        creator: None,
         vcard: None,
         hats: Hats::default(),
         speakers: Default::default(),
@@ -142,6 +147,7 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
         locked: Some(entry.time),
         locked_until: creation.locked_until,
         created: creation.notes_time.then_some(entry.time),
+        creator: creation.notes_creator.then(|| seat.session.jid.to_bare()),
         ..empty(&creation.config, creation.occupant_key)
     };
     existing.set_affiliate(&seat.session.jid.to_bare(), owner);

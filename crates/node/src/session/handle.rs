@@ -15,8 +15,9 @@ use conclave_xmpp::element::escape_attribute;
 use conclave_xmpp::{Session, Timestamp};
 use tokio::sync::{Notify, Semaphore};
 
+use super::budget::Budget;
 use super::kept::Kept;
-use crate::outbound::Outbound;
+use crate::outbound::{Full, Outbound};
 use crate::ticks;
 use awaited::Awaited;
 pub(crate) use offering::Taken;
@@ -42,6 +43,8 @@ pub struct SessionHandle {
     outbound: Outbound,
     /// Only if the session is in the journal of this node.
     pub(super) kept: OnceLock<Box<Kept>>,
+    /// That of its account, if the table of this node has made the session.
+    pub(super) budget: OnceLock<Arc<Budget>>,
     end: OnceLock<End>,
     ended: Notify,
 }
@@ -94,6 +97,7 @@ impl SessionHandle {
             awaited: Mutex::default(),
             outbound,
             kept: OnceLock::new(),
+            budget: OnceLock::new(),
             end: OnceLock::new(),
             ended: Notify::new(),
         }
@@ -106,8 +110,10 @@ impl SessionHandle {
 
     /// The same for a stanza that was sent at this time.
     pub(crate) fn push_at(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) {
-        if self.outbound.push(shard, outgoing, time).is_err() {
-            self.end(End::SlowReader);
+        match (self.outbound.push_in_steps(shard, outgoing, time), self.budget.get()) {
+            (Err(Full), _) => self.end(End::SlowReader),
+            (Ok(true), Some(budget)) => budget.limit_queues(),
+            (Ok(_), _) => {}
         }
         self.touch();
     }

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use conclave_accounts::byte_rate::Excess;
 use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Ask;
@@ -65,6 +66,19 @@ impl Requests {
         &self.handle
     }
 
+    /// Counts a stanza of the client against the bytes that its account may send. Returns what is to be routed, or answers it.
+    pub fn within_budget(&self, stanza: Stanza) -> Option<Stanza> {
+        let Some(budget) = self.handle.budget.get() else { return Some(stanza) };
+        match budget.count(stanza) {
+            Ok(stanza) => Some(stanza),
+            Err(Excess::Shortened(stanza)) => Some(*stanza),
+            Err(Excess::Refused(error)) => {
+                self.reply(error);
+                None
+            }
+        }
+    }
+
     /// Asks a shard. Waits while the session leaves too much unanswered.
     pub async fn ask(&self, shard: u16, ask: Ask) -> Answer {
         self.hub.ask(&self.handle, shard, ask, self.turn().await)
@@ -73,7 +87,7 @@ impl Requests {
     async fn turn(&self) -> Turn {
         // The semaphore is never closed.
         let (permit, stanza) = (self.handle.unanswered.clone().acquire_owned().await.ok(), self.routed.upgrade());
-        Turn { permit, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
+        Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
     }
 
     /// Sends a stanza to a room or its occupants. The home's answer comes as a stanza, if at all.
@@ -92,7 +106,12 @@ impl Requests {
             return self
                 .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
-        let answer = self.ask(shard, Ask::Room(room, stanza)).await;
+        let reply = match self.handle.budget.get().filter(|_| rooms::may_get_long_reply(&stanza)) {
+            Some(budget) => budget.reserve_reply().await,
+            None => None,
+        };
+        let turn = Turn { reply, ..self.turn().await };
+        let answer = self.hub.ask(&self.handle, shard, Ask::Room(room, stanza), turn);
         self.entering.extend(enters.then_some(answer));
     }
 

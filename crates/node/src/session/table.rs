@@ -10,6 +10,7 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza, Timestamp};
 
 use crate::metrics::{Metrics, Refused};
+use crate::session::budget::BudgetTable;
 use crate::session::handle::{End, SessionHandle, Taken};
 
 /// The ids of sessions are unique if the numbers of all nodes are below this.
@@ -22,6 +23,7 @@ pub struct SessionTable {
     node: u32,
     next_id: AtomicU64,
     limits: Amount,
+    pub(crate) budgets: BudgetTable,
     metrics: Arc<Metrics>,
 }
 
@@ -29,7 +31,7 @@ impl SessionTable {
     /// An empty table of a node. Its ids are above those of every earlier process of the node, and no other node gives the same.
     pub fn new(limits: Amount, node: u32, metrics: Arc<Metrics>) -> SessionTable {
         let next_id = AtomicU64::new(id_at_this_moment(node));
-        SessionTable { accounts: RwLock::default(), node, next_id, limits, metrics }
+        SessionTable { accounts: RwLock::default(), node, next_id, limits, budgets: BudgetTable::new(metrics.clone()), metrics }
     }
 
     /// A new id: above all that this node has given, and by the clock also above those of other nodes.
@@ -56,7 +58,9 @@ impl SessionTable {
 
     /// A session that no edge finds yet.
     pub(super) fn make(&self, session: Session, generation: u64) -> Arc<SessionHandle> {
-        Arc::new(SessionHandle::new(session, generation, self.limits))
+        let handle = Arc::new(SessionHandle::new(session, generation, self.limits));
+        self.budgets.add(&handle);
+        handle
     }
 
     pub(super) fn put(&self, handle: &Arc<SessionHandle>) {

@@ -61,6 +61,8 @@ pub struct Numbered {
 pub struct Turn {
     /// A session may leave only so many requests unanswered.
     pub permit: Option<OwnedSemaphorePermit>,
+    /// An account may have only so many long replies under way.
+    pub reply: Option<OwnedSemaphorePermit>,
     /// The stanza that led to the request, if stanzas are counted.
     pub stanza: Option<Arc<Unhandled>>,
     /// `None`: the request gets the next number of the session.

@@ -1,8 +1,9 @@
 //! The replicas of this node, with their figures.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use conclave_cluster::ledger::Ledger;
 use tokio::sync::mpsc;
 
 use super::ToShard;
@@ -12,6 +13,8 @@ use super::ToShard;
 pub struct Replicas {
     inboxes: RwLock<BTreeMap<u16, mpsc::UnboundedSender<ToShard>>>,
     figures: Mutex<BTreeMap<u16, Figures>>,
+    /// What their rooms hold for each account.
+    pub(crate) ledger: Arc<Ledger>,
 }
 
 /// The figures of a replica, for metrics.

@@ -238,6 +238,7 @@ fn encode_join(join: &change::Join, level: u32) -> proto::Join {
             occupant_key: creation.occupant_key.to_vec(),
             locked_until_ms: creation.locked_until.map(|until| until.0).filter(|_| level >= 2),
             notes_time: creation.notes_time && level >= 4,
+            notes_creator: creation.notes_creator && level >= crate::ledger::SINCE_LEVEL,
         }),
     }
 }
@@ -247,7 +248,13 @@ fn decode_join(join: proto::Join) -> Decoded<change::Join> {
         let config = decode_config(creation.config.ok_or_else(|| lacks("a configuration"))?)?;
         let occupant_key = creation.occupant_key.try_into().map_err(|_| lacks("a 32-byte key"))?;
         let locked_until = creation.locked_until_ms.map(Timestamp);
-        Ok(Box::new(Creation { config, occupant_key, locked_until, notes_time: creation.notes_time }))
+        Ok(Box::new(Creation {
+            config,
+            occupant_key,
+            locked_until,
+            notes_time: creation.notes_time,
+            notes_creator: creation.notes_creator,
+        }))
     });
     Ok(change::Join {
         seat: read_seat(join.seat)?,

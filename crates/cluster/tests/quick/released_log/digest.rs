@@ -9,11 +9,10 @@ use conclave_cluster::wire::log;
 use sha2::{Digest, Sha256};
 
 /// The digest of all records that change, entry by entry.
-pub fn digest(entries: &[u8]) -> String {
-    let (mut rest, mut shards, mut digest) = (entries, BTreeMap::<u64, Shard>::new(), Sha256::new());
-    while !rest.is_empty() {
-        let (shard, index, length) = (number(&mut rest, 2), number(&mut rest, 4), number(&mut rest, 4));
-        let entry = log::decode(take(&mut rest, length as usize)).unwrap();
+pub fn digest(recorded: &[u8]) -> String {
+    let (mut shards, mut digest) = (BTreeMap::<u64, Shard>::new(), Sha256::new());
+    for (shard, index, entry) in entries(recorded) {
+        let entry = log::decode(entry).unwrap();
         let shard = shards.entry(shard).or_default();
         shard.fold(index, &entry);
         let mut changes = shard.changes();
@@ -26,6 +25,15 @@ pub fn digest(entries: &[u8]) -> String {
         }
     }
     digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Each entry with its shard and its index.
+pub fn entries(mut rest: &[u8]) -> impl Iterator<Item = (u64, u64, &[u8])> {
+    std::iter::from_fn(move || {
+        rest.first()?;
+        let (shard, index, length) = (number(&mut rest, 2), number(&mut rest, 4), number(&mut rest, 4));
+        Some((shard, index, take(&mut rest, length as usize)))
+    })
 }
 
 fn take<'a>(bytes: &mut &'a [u8], count: usize) -> &'a [u8] {

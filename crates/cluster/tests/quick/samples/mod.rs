@@ -94,7 +94,13 @@ pub fn config() -> RoomConfig {
 }
 
 pub fn changes() -> Vec<Change> {
-    let creation = Creation { config: config(), occupant_key: [5; 32], locked_until: Some(Timestamp(7)), notes_time: true };
+    let creation = Creation {
+        config: config(),
+        occupant_key: [5; 32],
+        locked_until: Some(Timestamp(7)),
+        notes_time: true,
+        notes_creator: true,
+    };
     let join = Join {
         seat: seat(),
         nick: nick("Ann"),

@@ -1,0 +1,160 @@
+//! The limit on the bytes that the sessions of one account send. An account may send the bytes of a minute at once.
+//!
+//! Long stanzas are refused first. Short ones count against them, but are themselves refused only if they alone exceed the limit.
+//! So a file transfer keeps nobody from talking. Leaving and replying are never refused, but lose a long content.
+
+use conclave_xmpp::{Element, Encoded, IqKind, Node, PresenceKind, Stanza, StanzaError};
+
+/// A stanza up to this size in bytes is short: a few paragraphs, a presence, a query.
+const SHORT_BYTES_MAX: u64 = 2048;
+
+/// Bytes that each element, attribute and text counts beside its XML. Parsed, an empty element takes 24 times its length.
+const NODE_BYTES: usize = 32;
+
+const MINUTE_MS: u64 = 60_000;
+
+/// What one account has sent lately.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ByteRate {
+    /// The bytes of all stanzas that time has not yet paid for, times `MINUTE_MS`, so that no fraction is lost.
+    all: u64,
+    /// The same for short stanzas.
+    short: u64,
+    /// When these were right.
+    at: u64,
+    /// The limit at that time.
+    per_minute: u64,
+}
+
+/// What becomes of a stanza that exceeds the limit.
+#[derive(PartialEq, Debug)]
+pub enum Excess {
+    /// Its sender gets this error.
+    Refused(Option<Encoded>),
+    /// This goes on in its place.
+    Shortened(Box<Stanza>),
+}
+
+impl ByteRate {
+    /// Counts a stanza of this [`size`], or says after how many milliseconds it would pass. `now` is in milliseconds of a clock that
+    /// never goes back. `per_minute` is above 0.
+    pub fn count(&mut self, stanza: &Stanza, size: u64, per_minute: u64, now: u64) -> Result<(), u64> {
+        let is_short = size <= SHORT_BYTES_MAX;
+        if is_short && !may_be_refused(stanza) {
+            return Ok(());
+        }
+        *self = self.later(per_minute, now);
+        // One stanza may overdraw the budget, so that a low limit delays a long stanza and does not forbid it.
+        if let Some(over) = if is_short { self.short } else { self.all }.checked_sub(per_minute * MINUTE_MS) {
+            return Err(over / per_minute + 1);
+        }
+        self.all += size * MINUTE_MS;
+        self.short += if is_short { size * MINUTE_MS } else { 0 };
+        Ok(())
+    }
+
+    /// Whether the account has its whole budget again.
+    pub fn is_rested(&self, per_minute: u64, now: u64) -> bool {
+        per_minute == 0 || self.later(per_minute, now).all == 0
+    }
+
+    fn later(self, per_minute: u64, now: u64) -> ByteRate {
+        let paid = now.saturating_sub(self.at).saturating_mul(per_minute);
+        // What was sent under a higher limit would silence the account for many minutes.
+        let max = if per_minute < self.per_minute { per_minute * MINUTE_MS } else { u64::MAX };
+        let [all, short] = [self.all, self.short].map(|bytes| bytes.saturating_sub(paid).min(max));
+        ByteRate { all, short, at: now.max(self.at), per_minute }
+    }
+}
+
+impl Excess {
+    /// For a stanza that would pass after `wait_ms`.
+    pub fn of(mut stanza: Stanza, per_minute: u64, wait_ms: u64) -> Excess {
+        let limit = format!("an account may send at most {per_minute} bytes a minute");
+        if may_be_refused(&stanza) {
+            let seconds = wait_ms.div_ceil(1000);
+            return Excess::Refused(stanza.error_reply(&StanzaError::wait(format!("{limit}; try again in {seconds} s"))));
+        }
+        // Whoever has asked still gets one answer.
+        let error = vec![StanzaError::wait(format!("the reply was dropped, because {limit}; try again later")).to_element()];
+        match &mut stanza {
+            Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable => presence.payloads = Vec::new(),
+            Stanza::Presence(presence) => presence.payloads = error,
+            Stanza::Message(message) => message.payloads = error,
+            Stanza::Iq(iq) => (iq.kind, iq.payloads) = (IqKind::Error, error),
+        }
+        Excess::Shortened(Box::new(stanza))
+    }
+}
+
+/// The bytes that a stanza counts as. They are those that the server writes, because escapes and namespaces can make that many times
+/// what the client wrote.
+pub fn size(stanza: &Stanza) -> u64 {
+    let to = stanza.head().to.as_ref().map_or(0, |to| to.as_str().len());
+    (stanza.relayed_from("").len_with(to) + NODE_BYTES * stanza.payloads().iter().map(nodes).sum::<usize>()) as u64
+}
+
+fn nodes(element: &Element) -> usize {
+    let inner = element.nodes().iter().map(|node| if let Node::Element(child) = node { nodes(child) } else { 1 });
+    1 + element.attributes().len() + inner.sum::<usize>()
+}
+
+fn may_be_refused(stanza: &Stanza) -> bool {
+    stanza.may_be_answered() && !matches!(stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PER_MINUTE: u64 = 60_000;
+
+    fn stanza(name: &str, kind: &str, content: &str) -> Stanza {
+        let text = format!("<{name} to='r@c/A' id='1' type='{kind}'><x xmlns='x'>{content}</x></{name}>");
+        Stanza::from_text(text.as_bytes()).unwrap()
+    }
+
+    /// How many of a thousand such stanzas pass at one moment.
+    fn passed(rate: &mut ByteRate, stanza: &Stanza, now: u64) -> usize {
+        (0..1000).filter(|_| rate.count(stanza, size(stanza), PER_MINUTE, now).is_ok()).count()
+    }
+
+    #[test]
+    fn the_bytes_of_a_minute_pass_at_once_and_then_the_rate_holds() {
+        let (mut rate, long) = (ByteRate::default(), stanza("message", "chat", &"x".repeat(10_000)));
+        assert_eq!(passed(&mut rate, &long, 5), 6);
+        let wait = rate.count(&long, size(&long), PER_MINUTE, 5).unwrap_err();
+        assert_eq!([wait - 1, wait, 30_000].map(|later| passed(&mut rate, &long, 5 + later)), [0, 1, 2]);
+        assert_eq!([60_000, 100_000].map(|now| rate.is_rested(PER_MINUTE, now)), [false, true]);
+        assert_eq!(passed(&mut rate, &long, 1_000_000), 6, "a pause saves no more than one minute");
+    }
+
+    #[test]
+    fn short_stanzas_outlast_long_ones_and_short_replies_and_leaves_outlast_both() {
+        let mut rate = ByteRate::default();
+        assert_eq!(passed(&mut rate, &stanza("message", "chat", &"x".repeat(200_000)), 0), 1);
+        let talk = stanza("message", "chat", &"x".repeat(1000));
+        assert_eq!(passed(&mut rate, &talk, 0) as u64, PER_MINUTE.div_ceil(size(&talk)));
+        for (name, kind) in [("presence", "unavailable"), ("iq", "result"), ("message", "error")] {
+            assert_eq!(passed(&mut rate, &stanza(name, kind, ""), 0), 1000, "{kind}");
+            let long = stanza(name, kind, &"x".repeat(3000));
+            assert_eq!(passed(&mut rate, &long, 0), 0, "{kind}");
+            let Excess::Shortened(short) = Excess::of(long, PER_MINUTE, 1) else { panic!("{kind} is refused") };
+            assert!(size(&short) < SHORT_BYTES_MAX);
+            assert_eq!(short.kind(), Some(if kind == "result" { "error" } else { kind }));
+        }
+    }
+
+    #[test]
+    fn a_lower_limit_does_not_charge_for_what_the_higher_one_allowed() {
+        let (mut rate, long) = (ByteRate::default(), stanza("message", "chat", &"x".repeat(10_000)));
+        assert_eq!(rate.count(&long, 100 * PER_MINUTE, 1000 * PER_MINUTE, 0), Ok(()));
+        assert_eq!([0, 1].map(|now| passed(&mut rate, &long, now)), [0, 1]);
+    }
+
+    #[test]
+    fn a_stanza_counts_as_what_the_server_makes_of_it() {
+        let size_of = |content: &str| size(&stanza("message", "chat", &content.repeat(1000)));
+        assert!(size_of("x") < 1200 && size_of("<![CDATA[&]]>") > 5000 && size_of("<a/>") > 32_000);
+    }
+}

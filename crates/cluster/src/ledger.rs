@@ -1,0 +1,126 @@
+//! What the rooms of all replicas on a node hold for each account. No shard can judge a budget alone, because the rooms of an
+//! account are in many shards.
+//!
+//! Nothing of this is stored: each replica derives its part from its rooms. A home reserves what it proposes, so the homes of one
+//! node never exceed a budget together. They learn of the decisions of other nodes when their replicas apply them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use conclave_muc::{Budgets, Holdings};
+use conclave_xmpp::{BareJid, StanzaError};
+
+/// The feature level from which rooms know their creators.
+pub const SINCE_LEVEL: u32 = 7;
+
+type Watcher = Box<dyn Fn(&BareJid) + Send + Sync>;
+
+/// The holdings of all accounts, as one node knows them.
+#[derive(Default)]
+pub struct Ledger {
+    sums: Mutex<Sums>,
+    watcher: OnceLock<Watcher>,
+}
+
+#[derive(Default)]
+struct Sums {
+    here: ByAccount,
+    /// The rooms in shards without a replica on this node, when they were last counted.
+    elsewhere: ByAccount,
+    refused: u64,
+}
+
+/// Has no entry for an account that holds nothing.
+#[derive(Debug, Default)]
+struct ByAccount(BTreeMap<BareJid, Holdings>);
+
+/// What one replica, or one proposal, adds to a ledger until it is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct Part {
+    ledger: Arc<Ledger>,
+    own: ByAccount,
+}
+
+impl Ledger {
+    /// What the replicas of this node hold for an account, and what its homes have proposed.
+    pub fn of(&self, account: &BareJid) -> Holdings {
+        self.sums().here.of(account)
+    }
+
+    /// Calls `watcher` whenever an account with a limit asks a home of this node for a new room. It must not block.
+    pub fn watch_creators(&self, watcher: impl Fn(&BareJid) + Send + Sync + 'static) {
+        // A node has one watcher.
+        let _ = self.watcher.set(Box::new(watcher));
+    }
+
+    /// An account has created so many rooms in the shards that have no replica on this node.
+    pub fn note_elsewhere(&self, account: &BareJid, rooms: u64) {
+        self.sums().elsewhere.change(account, |_| Holdings { rooms, ..Holdings::default() });
+    }
+
+    /// How many requests were refused since the last call.
+    pub fn take_refused(&self) -> u64 {
+        std::mem::take(&mut self.sums().refused)
+    }
+
+    fn sums(&self) -> MutexGuard<'_, Sums> {
+        self.sums.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Ledger {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Ledger").finish_non_exhaustive()
+    }
+}
+
+impl Part {
+    pub fn of(ledger: Arc<Ledger>) -> Part {
+        Part { ledger, own: ByAccount::default() }
+    }
+
+    pub fn ledger(&self) -> &Arc<Ledger> {
+        &self.ledger
+    }
+
+    /// Something that held `before` for an account holds `after` from now on.
+    pub fn note(&mut self, account: &BareJid, before: Holdings, after: Holdings) {
+        if before != after {
+            let change = |held| held + after - before;
+            self.own.change(account, change);
+            self.ledger.sums().here.change(account, change);
+        }
+    }
+
+    /// Reserves `more` for an account in the same ledger, if its budgets allow that.
+    pub fn reserve(&self, account: &BareJid, more: Holdings, budgets: Budgets) -> Result<Part, StanzaError> {
+        if more.rooms > 0 && budgets.rooms_max > 0 {
+            self.ledger.watcher.get().inspect(|watcher| watcher(account));
+        }
+        let mut sums = self.ledger.sums();
+        budgets.admit(sums.here.of(account) + sums.elsewhere.of(account), more).inspect_err(|_| sums.refused += 1)?;
+        sums.here.change(account, |held| held + more);
+        Ok(Part { ledger: self.ledger.clone(), own: ByAccount([(account.clone(), more)].into()) })
+    }
+}
+
+impl Drop for Part {
+    fn drop(&mut self) {
+        let mut sums = self.ledger.sums();
+        self.own.0.iter().for_each(|(account, own)| sums.here.change(account, |held| held - *own));
+    }
+}
+
+impl ByAccount {
+    fn of(&self, account: &BareJid) -> Holdings {
+        self.0.get(account).copied().unwrap_or_default()
+    }
+
+    fn change(&mut self, account: &BareJid, change: impl FnOnce(Holdings) -> Holdings) {
+        match change(self.of(account)) {
+            held if held == Holdings::default() => self.0.remove(account),
+            held => self.0.insert(account.clone(), held),
+        };
+    }
+}

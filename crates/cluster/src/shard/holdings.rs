@@ -1,0 +1,57 @@
+//! The shard's part of its node's ledger follows the rooms.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use conclave_muc::{Change, Effect, Holdings, Room, SeatChange};
+use conclave_xmpp::{BareJid, FullJid};
+
+use super::Shard;
+use crate::ledger::{Ledger, Part};
+
+impl Shard {
+    /// Counts all rooms in this ledger, and no longer in the former one.
+    pub(crate) fn count_in(&mut self, ledger: Arc<Ledger>) {
+        self.holdings = Part::of(ledger);
+        for room in self.rooms.values() {
+            let seats = room.seats().map(|(_, seat)| &seat.session.jid);
+            note(&mut self.holdings, &Room::absent(room.jid().clone()), room, seats);
+        }
+    }
+
+    /// Looks only at the seats that a change names, because a room may have thousands.
+    pub(super) fn note_holdings(&mut self, before: &Room, after: &Room, change: &Change, effects: &[Effect]) {
+        let mut seats: BTreeSet<&FullJid> = effects.iter().filter_map(seat_of).collect();
+        if let Change::Presence(seat) = change {
+            seats.insert(&seat.session.jid);
+        }
+        note(&mut self.holdings, before, after, seats.into_iter());
+    }
+
+    pub(super) fn forget_creator(&mut self, account: &BareJid) {
+        for (jid, room) in self.rooms.iter_mut().filter(|(_, room)| room.is_created_by(account)) {
+            let before = room.clone();
+            self.dirty.room(jid, room);
+            room.forget_creator();
+            note(&mut self.holdings, &before, room, std::iter::empty());
+        }
+    }
+}
+
+fn seat_of(effect: &Effect) -> Option<&FullJid> {
+    match effect {
+        Effect::Seat(SeatChange::Taken { session, .. }) => Some(&session.jid),
+        Effect::Seat(SeatChange::Left(jid)) => Some(jid),
+        Effect::Seat(_) | Effect::Send { .. } => None,
+    }
+}
+
+fn note<'a>(part: &mut Part, before: &Room, after: &Room, seats: impl Iterator<Item = &'a FullJid>) {
+    seats.for_each(|jid| part.note(&jid.to_bare(), before.held_by_seat(jid), after.held_by_seat(jid)));
+    let (had, has) = (before.held_for_creator(), after.held_for_creator());
+    // No change gives a room another creator.
+    if let Some((creator, _)) = had.or(has) {
+        let [had, has] = [had, has].map(|held| held.map_or_else(Holdings::default, |(_, held)| held));
+        part.note(creator, had, has);
+    }
+}

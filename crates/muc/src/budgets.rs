@@ -1,0 +1,165 @@
+//! The budgets of an account, and what rooms hold against them.
+//!
+//! A room counts against the account that created it, whoever owns it now. Ownership is given without consent, so it would let one
+//! account use up the budget of another, or pass its own rooms on and create more.
+
+use std::ops::{Add, Sub};
+
+use conclave_xmpp::{BareJid, FullJid, Nick, StanzaError, Timestamp};
+
+use crate::change::{Change, Entry};
+use crate::occupant::Seat;
+use crate::request::Service;
+use crate::room::Room;
+
+/// Bytes of memory that a seat takes beside its texts, in the room and in the indexes of its shard and its edge.
+const SEAT_BYTES: usize = 768;
+
+/// Bytes of texts that a seat counts as, at least. So an account at its limit can still change an ordinary presence.
+const SEAT_TEXT_BYTES_MIN: usize = 768;
+
+/// Bytes of memory that an affiliation takes beside its texts.
+const AFFILIATE_BYTES: usize = 256;
+
+/// Seats may take this fraction of an account's memory, and affiliations as much. The rest is for its queues.
+const ONE_IN: u64 = 4;
+
+/// What one account may take. 0 stands for no limit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Budgets {
+    /// Rooms that it has created.
+    pub rooms_max: u64,
+    /// Bytes that it sends to one node.
+    pub bytes_per_minute: u64,
+    /// Memory of one node.
+    pub memory_bytes_max: u64,
+}
+
+/// What rooms hold for one account.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Holdings {
+    /// Rooms that it has created.
+    pub rooms: u64,
+    /// Memory of its seats, with their presences.
+    pub seat_bytes: u64,
+    /// Memory of the affiliations in the rooms that it has created.
+    pub affiliation_bytes: u64,
+}
+
+impl Add for Holdings {
+    type Output = Holdings;
+
+    fn add(self, other: Holdings) -> Holdings {
+        self.zip(other, u64::saturating_add)
+    }
+}
+
+/// No part falls below zero.
+impl Sub for Holdings {
+    type Output = Holdings;
+
+    fn sub(self, other: Holdings) -> Holdings {
+        self.zip(other, u64::saturating_sub)
+    }
+}
+
+impl Holdings {
+    fn zip(self, other: Holdings, join: fn(u64, u64) -> u64) -> Holdings {
+        Holdings {
+            rooms: join(self.rooms, other.rooms),
+            seat_bytes: join(self.seat_bytes, other.seat_bytes),
+            affiliation_bytes: join(self.affiliation_bytes, other.affiliation_bytes),
+        }
+    }
+
+    fn of_seat(nick: &Nick, seat: &Seat) -> Holdings {
+        // The indexes have their own copies of the address and the nick.
+        let texts = seat.presence.as_str().len() + 3 * (seat.session.jid.as_str().len() + nick.as_str().len());
+        Holdings { seat_bytes: (SEAT_BYTES + texts.max(SEAT_TEXT_BYTES_MIN)) as u64, ..Holdings::default() }
+    }
+}
+
+impl Service {
+    /// The budgets of an account. Admins have no limits, and neither has the service itself.
+    pub fn budgets_of(&self, account: &BareJid) -> Budgets {
+        if account.local().is_none() || self.admins.contains(account) { Budgets::default() } else { self.budgets }
+    }
+}
+
+impl Budgets {
+    /// Judges whether an account may hold `more`. It keeps what it holds, also above a limit.
+    pub fn admit(self, held: Holdings, more: Holdings) -> Result<(), StanzaError> {
+        let exceeds = |held: u64, more: u64, max: u64| max > 0 && more > 0 && held + more > max;
+        let share = self.memory_bytes_max.div_ceil(ONE_IN);
+        let text = if exceeds(held.rooms, more.rooms, self.rooms_max) {
+            format!("an account may have created at most {} rooms; destroy one of yours first", self.rooms_max)
+        } else if exceeds(held.seat_bytes, more.seat_bytes, share) {
+            format!("the presences of an account in rooms may take at most {share} bytes; leave a room, or shorten your presence")
+        } else if exceeds(held.affiliation_bytes, more.affiliation_bytes, share) {
+            format!("the affiliations in the rooms that an account has created may take at most {share} bytes; remove some first")
+        } else {
+            return Ok(());
+        };
+        Err(StanzaError::wait(text))
+    }
+
+    /// The bytes that rooms leave for the account's queues; `None` for no limit.
+    pub fn queue_bytes_max(self, held: Holdings) -> Option<u64> {
+        let share = self.memory_bytes_max / ONE_IN;
+        (self.memory_bytes_max > 0)
+            .then(|| self.memory_bytes_max - held.seat_bytes.min(share) - held.affiliation_bytes.min(share))
+    }
+}
+
+impl Room {
+    /// The account that created the room, and what the room holds for it beside seats.
+    pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
+        let existing = self.existing.as_deref()?;
+        let affiliation_bytes = (existing.affiliates.size() * AFFILIATE_BYTES + existing.index.bytes) as u64;
+        Some((existing.creator.as_ref()?, Holdings { rooms: 1, seat_bytes: 0, affiliation_bytes }))
+    }
+
+    /// Whether the room counts against the budgets of this account.
+    pub fn is_created_by(&self, account: &BareJid) -> bool {
+        self.held_for_creator().is_some_and(|(creator, _)| creator == account)
+    }
+
+    /// What the seat of this full JID holds; nothing if it has none.
+    pub fn held_by_seat(&self, jid: &FullJid) -> Holdings {
+        let occupant = self.existing.as_deref().and_then(|existing| existing.occupants.get(existing.sessions.get(jid)?));
+        occupant.and_then(|occupant| Some(Holdings::of_seat(&occupant.nick, occupant.seat(jid)?))).unwrap_or_default()
+    }
+
+    /// What a change adds to the holdings of the account that asks for it.
+    pub fn growth(&self, change: &Change, asker: &BareJid) -> Holdings {
+        let join = match change {
+            Change::Join(join) => join,
+            Change::Admit(admission) => &admission.join,
+            Change::Rename(rename) => return self.growth_of_seat(&rename.to, &rename.seat, None),
+            Change::Presence(seat) => {
+                return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
+            }
+            Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
+            _ => return Holdings::default(),
+        };
+        let rooms = u64::from(join.creation.as_ref().is_some_and(|creation| creation.notes_creator));
+        Holdings { rooms, ..self.growth_of_seat(&join.nick, &join.seat, join.replaces.as_ref()) }
+    }
+
+    /// The creator's account is deleted. The next account of that name begins with its whole budget.
+    pub fn forget_creator(&mut self) {
+        self.existing.iter_mut().for_each(|existing| existing.creator = None);
+    }
+
+    fn growth_of_seat(&self, nick: &Nick, seat: &Seat, replaces: Option<&FullJid>) -> Holdings {
+        Holdings::of_seat(nick, seat) - self.held_by_seat(replaces.unwrap_or(&seat.session.jid))
+    }
+
+    /// Only the creator is refused, so its budget never keeps the room's other admins from banning somebody.
+    fn growth_of_affiliations(&self, change: &Change, asker: &BareJid) -> Option<Holdings> {
+        let (_, before) = self.held_for_creator().filter(|(creator, _)| *creator == asker)?;
+        let (mut after, time, change) = (self.clone(), Timestamp::default(), change.clone());
+        after.apply(&Entry { index: 0, time, origin: None, notes_use: false, archives: false, change });
+        Some(after.held_for_creator()?.1 - before)
+    }
+}

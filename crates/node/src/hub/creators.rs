@@ -1,0 +1,41 @@
+//! In a cluster of more than three nodes, some shards have no replica on this one. Whenever an account asks a home of this node for
+//! a new room, the node counts the account's rooms in those shards. The home does not wait for that, so a shard without a home keeps
+//! nobody from creating rooms in the others.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::{Ask, Search};
+use conclave_cluster::ledger;
+use conclave_xmpp::BareJid;
+use futures_util::future::join_all;
+use tokio::sync::mpsc;
+
+use super::Hub;
+use crate::shard_task::Replicas;
+
+/// Creations that wait for the next count, at most. An account that finds no room is counted after its next one.
+const WAITING_MAX: usize = 256;
+
+pub(super) async fn count(hub: Weak<Hub>, replicas: Arc<Replicas>) {
+    let (creators, mut waiting) = mpsc::channel(WAITING_MAX);
+    replicas.ledger.watch_creators(move |account| drop(creators.try_send(account.clone())));
+    let mut accounts = Vec::new();
+    while waiting.recv_many(&mut accounts, WAITING_MAX).await > 0 {
+        let Some(hub) = hub.upgrade() else { return };
+        let accounts: BTreeSet<BareJid> = std::mem::take(&mut accounts).into_iter().collect();
+        if hub.service().feature_level >= ledger::SINCE_LEVEL {
+            join_all(accounts.iter().map(|account| count_elsewhere(&hub, &replicas, account))).await;
+        }
+    }
+}
+
+/// A shard that does not answer counts as empty.
+async fn count_elsewhere(hub: &Hub, replicas: &Replicas, account: &BareJid) {
+    let shards = hub.shards().filter(|shard| replicas.get(*shard).is_none() && hub.home_of(*shard).is_some());
+    let answers = join_all(shards.map(|shard| hub.ask_own(shard, Ask::Search(Search::CreatedBy(account.clone()))))).await;
+    let rooms =
+        answers.into_iter().map(|answer| if let Ok(Some(Verdict::Found(rooms))) = answer { rooms.len() as u64 } else { 0 });
+    replicas.ledger.note_elsewhere(account, rooms.sum());
+}
