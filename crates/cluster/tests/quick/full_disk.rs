@@ -1,5 +1,6 @@
 //! What a home takes while the disk of a replica is full.
 
+use conclave_cluster::delivery::frame::Direct;
 use conclave_cluster::delivery::request::Ask;
 use conclave_xmpp::{Element, Jid, Stanza};
 
@@ -42,6 +43,30 @@ fn only_what_adds_data_has_to_wait() {
         assert_eq!((sent.contains("<error type='wait'"), sent.contains("<error")), (waits, waits), "{asked}: {sent}");
     }
     let direct = Stanza::from_element(element("<message type='chat' to='bob@h'><body>hi</body></message>")).unwrap();
-    assert!(bench.put("ann", Ask::User(Jid::parse("bob@h").unwrap(), direct)).concat().contains("disk is full"));
+    bench.put("ann", Ask::User(Jid::parse("bob@h").unwrap(), direct));
+    let [Direct::Stanza { bytes, .. }] = &bench.last_frame.direct[..] else { panic!("{:?}", bench.last_frame) };
+    assert!(String::from_utf8_lossy(bytes).contains("disk is full"));
     assert_eq!(bench.replica.take_refused().disk, 5);
+}
+
+#[test]
+fn a_message_is_retracted_once_and_without_a_new_text() {
+    let mut bench = Bench::new();
+    for stanza in [join("Ann"), open(), say("oops")] {
+        bench.ask("ann", stanza);
+    }
+    bench.commit_all();
+    bench.context.disk_full = true;
+    let id = bench.kept()[0].message.stanza_id.clone();
+    let own = format!(
+        "<message type='groupchat' to='r@c'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>padding</body></message>"
+    );
+    let moderation = format!(
+        "<iq type='set' id='m' to='r@c'><moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'><retract xmlns='urn:xmpp:message-retract:1'/></moderate></iq>"
+    );
+    for (stanza, waits) in [(&own, false), (&own, true), (&moderation, true)] {
+        let sent = [bench.ask("ann", element(stanza)), bench.commit_all()].concat().concat();
+        assert_eq!((sent.contains("<error type='wait'"), sent.contains("<retract")), (waits, !waits), "{sent}");
+        assert!(!sent.contains("padding"), "{sent}");
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Element, Fragment, Iq, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{Condition, Element, Fragment, Iq, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
 
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
@@ -112,13 +112,25 @@ pub(crate) fn decide_own(
     said.retracts =
         named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
     // Each message allows one retraction out of turn. If a retraction did, too, people could retract one by the next without end.
-    match (named.is_some_and(|named| !named.is_wiped && !named.is_retraction), turn) {
-        (true, Ok(None)) => {}
+    match (wipes_a_message(&revisions, context)?, turn) {
+        (true, Ok(None)) if !context.disk_full => {}
         (true, _) => said.content = without_text(&lookup.id),
         (false, turn) => said.slowed = turn?,
     }
     said.revisions = to_wipe(revisions, context);
     Ok(Outcome::Log(Change::Message(said)))
+}
+
+/// Whether the named revision is a message with its text. A full disk takes no other retraction, since each is archived.
+fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Refusal> {
+    let wipes = revisions.first().is_some_and(|named| !named.is_wiped && !named.is_retraction);
+    if context.disk_full && !wipes {
+        return Err(Refusal::new(
+            Condition::ResourceConstraint,
+            "the server's disk is full, and this retraction would wipe no message",
+        ));
+    }
+    Ok(wipes)
 }
 
 /// A retraction in both versions of XEP-0424, without the body that clients add: by that, a sender could speak out of turn.
@@ -160,7 +172,10 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
     message::check_size(&announcement(room, existing, &retraction), context)?;
     let lookup = lookup(room, existing, id);
     Ok(match revisions(existing, &lookup, request) {
-        Some(revisions) => Outcome::Log(Change::Retract(Retraction { revisions: to_wipe(revisions, context), ..retraction })),
+        Some(revisions) => {
+            wipes_a_message(&revisions, context)?;
+            Outcome::Log(Change::Retract(Retraction { revisions: to_wipe(revisions, context), ..retraction }))
+        }
         None => Outcome::LookUp(Box::new(lookup)),
     })
 }
