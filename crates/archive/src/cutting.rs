@@ -41,13 +41,20 @@ impl Archive {
         self.load()
     }
 
-    /// Removes the oldest segments, up to the last one whose records are all older than this. Gives the number of segments.
+    /// Removes the oldest segments, as long as all their records are older than this. Gives the number of segments.
     pub fn forget_before(&mut self, time_ms: u64) -> io::Result<u64> {
+        self.expire(time_ms, u64::MAX)
+    }
+
+    /// The same, but segments that a wrong clock has dated after `now_ms` do not protect the later ones.
+    pub fn expire(&mut self, time_ms: u64, now_ms: u64) -> io::Result<u64> {
         let mut count = 0;
         for (at, segment) in self.shared.view().segments.iter().enumerate() {
-            // A damaged segment, or one that a wrong clock has dated in the future, goes with the next one.
-            if segment.summary().is_some_and(|summary| summary.newest_ms < time_ms) {
-                count = at + 1;
+            match segment.summary() {
+                Some(summary) if summary.newest_ms < time_ms => count = at + 1,
+                Some(summary) if summary.newest_ms <= now_ms => break,
+                // It is damaged or misdated, and goes with the next one.
+                _ => {}
             }
         }
         if count > 0 {

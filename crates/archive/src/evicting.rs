@@ -19,13 +19,15 @@ const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
 /// One step towards freeing `bytes`, the oldest records first. Returns whether anything was deleted.
 ///
 /// A closed segment that is no larger than `bytes` goes as a whole, although other archives may keep older records of its day.
-pub fn evict(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
+pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Result<bool> {
     let closed = archives.iter().enumerate().filter_map(|(at, archive)| Some((archive.oldest_closed()?, at)));
     match closed.min() {
         Some(((newest_ms, size), at)) if size <= bytes => {
             archives[at].forget_oldest(1)?;
-            // The segment of a quiet shard stays open beyond its day.
-            archives.iter_mut().try_for_each(|archive| archive.forget_before(day_of(newest_ms) * DAY_MS).map(drop))?;
+            // The segment of a quiet shard stays open beyond its day. A date in the future must not take today's with it.
+            archives
+                .iter_mut()
+                .try_for_each(|archive| archive.forget_before(day_of(newest_ms.min(now_ms)) * DAY_MS).map(drop))?;
             Ok(true)
         }
         _ => trim(archives, bytes),

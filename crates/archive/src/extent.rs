@@ -16,19 +16,20 @@ pub struct Extent {
 }
 
 impl Reader {
-    /// The newest `max` records of an owner that are from `start_ms` or later. The times of its records must not go back.
-    pub fn extent(&self, owner: u64, start_ms: u64, max: u64) -> Result<Extent, Damage> {
+    /// The newest `max` records of an owner that are from `start_ms` or later. Their times must not go back, except
+    /// after segments that a wrong clock has dated after `now_ms`.
+    pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<Extent, Damage> {
         let is_whole = self.missing().is_none();
-        let extent = self.read(|view| extent(view, owner, start_ms, max))?;
+        let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;
         Ok(Extent { count: extent.count.filter(|_| is_whole), ..extent })
     }
 }
 
-fn extent(view: &View, owner: u64, start_ms: u64, max: u64) -> io::Result<Extent> {
+fn extent(view: &View, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> io::Result<Extent> {
     let (mut after, mut count) = (None, view.count(owner));
     for segment in &view.segments {
         let Some(summary) = segment.summary() else { continue };
-        if count <= max && summary.oldest_ms >= start_ms {
+        if count <= max && (start_ms..=now_ms).contains(&summary.oldest_ms) {
             break;
         }
         segment.with_run(owner, |run| {

@@ -16,6 +16,8 @@ use crate::{Archive, Damage, Page, Query, Record, SegmentInfo, names};
 const SEGMENT_BYTES: u64 = 600;
 
 /// In memory if there is a place for that: these tests sync a lot.
+use crate::archive::DAY_MS;
+
 fn temp_dir() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
@@ -232,15 +234,37 @@ fn replicas_that_forget_a_quiet_day_at_different_moments_have_the_same_segments(
     assert_eq!((late.segments(), content(&open(late_dir.path()))), (early.segments(), Ok(tomorrow.to_vec())));
 }
 
+/// An archive with a record of one owner on each of these days.
+fn of_days(days: &[u64]) -> (TempDir, Archive, Vec<Record>) {
+    let (dir, mut archive) = example(0);
+    let dated: Vec<Record> =
+        days.iter().zip(0..).map(|(day, number)| Record { time_ms: day * DAY_MS, owner: 1, ..record(2 * number) }).collect();
+    feed(&mut archive, &dated);
+    (dir, archive, dated)
+}
+
 #[test]
 fn a_day_that_was_dated_in_the_future_expires_with_the_next_one() {
-    let (_dir, mut archive) = example(0);
-    let days = [1, 366, 2, 3].into_iter().zip(0..);
-    let dated: Vec<Record> = days.map(|(day, number)| Record { time_ms: day * 86_400_000, ..record(2 * number) }).collect();
-    feed(&mut archive, &dated);
-    assert_eq!(archive.forget_before(2 * 86_400_000).unwrap(), 1);
-    assert_eq!(archive.forget_before(3 * 86_400_000).unwrap(), 2);
+    let (_dir, mut archive, dated) = of_days(&[1, 366, 2, 3]);
+    let extent = archive.reader().extent(1, (3 * DAY_MS, 4 * DAY_MS), u64::MAX).unwrap();
+    assert_eq!(extent.after, Some((dated[2].index, 0)));
+    assert_eq!(archive.expire(2 * DAY_MS, 4 * DAY_MS).unwrap(), 1);
+    assert_eq!(archive.expire(3 * DAY_MS, 4 * DAY_MS).unwrap(), 2);
     assert_eq!(content(&archive), Ok(dated[3..].to_vec()));
+}
+
+#[test]
+fn a_day_that_was_dated_in_the_past_takes_no_younger_one_with_it() {
+    let (_dir, mut archive, _) = of_days(&[365, 1, 366]);
+    assert_eq!(archive.expire(300 * DAY_MS, 366 * DAY_MS).unwrap(), 0);
+    assert_eq!(archive.reader().extent(1, (300 * DAY_MS, 366 * DAY_MS), u64::MAX).unwrap().after, None);
+}
+
+#[test]
+fn evicting_a_day_of_the_future_leaves_the_present_of_other_archives() {
+    let ((_one, mut ahead, _), (_other, mut right, today)) = (of_days(&[366, 367]), of_days(&[2]));
+    assert!(crate::evict(&mut [&mut ahead, &mut right], u64::MAX, 2 * DAY_MS).unwrap());
+    assert_eq!(content(&right), Ok(today));
 }
 
 #[test]
@@ -250,8 +274,11 @@ fn the_extent_has_the_newest_records_by_age_and_by_count() {
     for (start_ms, max) in (990..1520).step_by(10).flat_map(|start_ms| (0..25).map(move |max| (start_ms, max))) {
         let count = own.iter().filter(|record| record.time_ms >= start_ms).count().min(max);
         let after = own.iter().rev().nth(count).map(|record| (record.index, record.part));
-        assert_eq!(archive.reader().extent(1, start_ms, max as u64), Ok(crate::Extent { after, count: Some(count as u64) }));
+        assert_eq!(
+            archive.reader().extent(1, (start_ms, u64::MAX), max as u64),
+            Ok(crate::Extent { after, count: Some(count as u64) })
+        );
     }
     archive.set_missing(Some(5)).unwrap();
-    assert_eq!(archive.reader().extent(1, 0, 9).unwrap().count, None);
+    assert_eq!(archive.reader().extent(1, (0, u64::MAX), 9).unwrap().count, None);
 }

@@ -110,7 +110,8 @@ impl Probes {
         compared.send_replace(true);
         full.send_replace(reports.iter().filter(|(_, report)| report.disk_full).map(|(node, _)| *node).collect());
         let ahead = self.shards_ahead().len();
-        let repair = "so messages get wrong dates and archives expire early; run `conclave cluster repair-time`";
+        let repair =
+            "so messages get wrong dates and archives expire early; if `date` is right, run `conclave cluster repair-time`";
         alarms.set(Alarm::TimeAhead, (ahead > 0).then(|| format!("the time of {ahead} shards is in the future, {repair}")));
         let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
             format!(

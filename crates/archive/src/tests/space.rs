@@ -55,7 +55,7 @@ fn an_eviction_between_the_slices_of_a_wipe_harms_no_record() {
     feed(&mut archive, &log);
     let mut wipe = archive.begin_wipe(1, 0..=5000);
     assert!(!archive.wipe_slice(&mut wipe).unwrap());
-    assert!(evict(&mut [&mut archive], 100 * KIB).unwrap());
+    assert!(evict(&mut [&mut archive], 100 * KIB, u64::MAX).unwrap());
     while !archive.wipe_slice(&mut wipe).unwrap() {}
     assert_intact(&mut archive);
     assert_eq!(page(&archive, &all(2)).unwrap().records, log[4990..]);
@@ -70,7 +70,7 @@ fn the_oldest_records_of_all_archives_go_first() {
     }
     let limit = 300 * KIB;
     while let Some(excess) = (busy.disk_bytes() + quiet.disk_bytes()).checked_sub(limit).filter(|excess| *excess > 0) {
-        assert!(evict(&mut [&mut busy, &mut quiet], excess + 30 * KIB).unwrap());
+        assert!(evict(&mut [&mut busy, &mut quiet], excess + 30 * KIB, u64::MAX).unwrap());
     }
     let mut kept = [indexes(&busy, 1), indexes(&quiet, 1)].concat();
     assert!(busy.reader().forgotten() > 0 && busy.reader().forgotten() < kept[0]);

@@ -84,7 +84,9 @@ impl Files {
 
     pub fn forget_before(&mut self, shard: u16, before: Timestamp) {
         let (dir, archive) = self.of(shard);
-        let gone = archive.forget_before(before.0).unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
+        let gone = archive
+            .expire(before.0, crate::ticks::wall_clock().0)
+            .unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
         if gone > 0 {
             info!(shard, "deleted {gone} archive files older than `archive_days`");
             self.measure(shard);

@@ -116,7 +116,8 @@ impl Files {
             info!(name: "archive_limit_reached", "the archives exceed `archive_bytes_max`; deleting the oldest messages from now on");
         }
         let mut archives: Vec<&mut Archive> = self.shards.values_mut().collect();
-        let has_evicted = evict(&mut archives, bytes).unwrap_or_else(|cause| stop(&self.dir, "delete old messages in", &cause));
+        let has_evicted = evict(&mut archives, bytes, crate::ticks::wall_clock().0)
+            .unwrap_or_else(|cause| stop(&self.dir, "delete old messages in", &cause));
         self.measure_all();
         self.freeing.retry_above = if has_evicted { 0 } else { self.freeing.total.load(Ordering::Relaxed) + RETRY_BYTES };
         has_evicted

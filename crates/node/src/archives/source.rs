@@ -93,7 +93,7 @@ impl Source for Room<'_> {
 
     fn extent(&self, retention: Retention) -> Result<Extent, Unreadable> {
         let (since, max) = (retention.since.unwrap_or_default(), retention.messages_max.unwrap_or(u64::MAX));
-        let extent = self.reader.extent(self.archive, since.0, max).map_err(Unreadable::File)?;
+        let extent = self.reader.extent(self.archive, (since.0, crate::ticks::wall_clock().0), max).map_err(Unreadable::File)?;
         Ok(Extent { after: extent.after.map(|(index, _)| index), count: extent.count })
     }
 }

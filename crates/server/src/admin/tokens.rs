@@ -1,7 +1,5 @@
 //! The tokens with which programs use the HTTP API.
 
-use std::time::SystemTime;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use conclave_cluster::meta::{ApiToken, MetaRequest};
@@ -44,7 +42,7 @@ pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
 
 /// Seconds since 1970.
 pub(crate) fn now() -> u64 {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs()
+    conclave_node::ticks::wall_clock().0 / 1000
 }
 
 async fn add(node: &Node, name: String, may: &[String], days: u32) -> Answer {
