@@ -7,7 +7,7 @@ use std::ops::{Add, Sub};
 
 use conclave_xmpp::{BareJid, FullJid, Nick, StanzaError, Timestamp};
 
-use crate::change::{Change, Entry};
+use crate::change::{Change, Entry, Item};
 use crate::occupant::Seat;
 use crate::request::Service;
 use crate::room::Room;
@@ -111,6 +111,10 @@ impl Budgets {
     }
 }
 
+fn evicts(item: &Item) -> bool {
+    matches!(item, Item::Affiliation { evicted: Some(_), .. })
+}
+
 impl Room {
     /// The account that created the room, and what the room holds for it beside seats.
     pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
@@ -139,6 +143,8 @@ impl Room {
             Change::Presence(seat) => {
                 return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
             }
+            // Others can fill the lists of a room, and must not keep its creator from banning them by that.
+            Change::Moderate(moderation) if moderation.items.iter().all(evicts) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
             _ => return Holdings::default(),
         };

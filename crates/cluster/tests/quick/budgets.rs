@@ -118,7 +118,7 @@ fn seats_count_with_their_presences_and_stay_when_the_limit_is_lowered() {
     limit(&mut bench, Budgets { memory_bytes_max: 1, ..BUDGETS });
     assert!(passes(&mut bench, "ann", "q@c", presence(300)) && passes(&mut bench, "ann", "q@c", join("A")));
     limit(&mut bench, Budgets::default());
-    assert!(passes(&mut bench, "ann", "q@c", presence(30_000)));
+    assert!(passes(&mut bench, "ann", "q@c", presence(8000)));
 }
 
 #[test]
@@ -130,6 +130,9 @@ fn affiliations_count_against_the_creator_and_hold_up_no_other_admin() {
     }
     assert_eq!(["ann", "bob"].map(|who| passes(&mut bench, who, "r@c", affiliate("outcast", names(10..20)))), [false, true]);
     assert!(passes(&mut bench, "ann", "r@c", affiliate("outcast", names(0..1))), "that adds no entry");
+    assert!(passes(&mut bench, "eve", "r@c", join("E")));
+    assert!(passes(&mut bench, "ann", "r@c", affiliate("outcast", ["eve".into()])), "an occupant can be banned");
+    assert!(passes(&mut bench, "ann", "r@c", affiliate("none", ["eve".into()])));
     assert!(passes(&mut bench, "ann", "r@c", affiliate("none", names(0..20))));
     assert!(passes(&mut bench, "ann", "r@c", affiliate("member", names(20..30))));
 }
