@@ -57,6 +57,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     certificate(settings, &mut findings);
     match settings.entering.as_ref().map(|entering| entering.check_secret()) {
         Some(Ok(())) => findings.ok("secret", "`cluster_secret_file` holds a usable secret"),
+        Some(Err(cause)) if member.is_some() => findings.warn("secret", cause),
         Some(Err(cause)) => findings.fail("secret", cause),
         None => {}
     }

@@ -63,7 +63,11 @@ impl Door {
         stop: &CancellationToken,
     ) -> Result<Option<Arc<Door>>, ClusterError> {
         let Some(entering) = &settings.entering else { return Ok(None) };
-        Secrets::read(&entering.secret_file)?;
+        match Secrets::read(&entering.secret_file) {
+            // A member serves without the secret, and rereads the file at every use.
+            Err(cause) if cluster.is_some() => warn!("{cause}; no node can join through this one until that is corrected"),
+            read => drop(read?),
+        }
         let address = entering.address();
         let failed = |cause| ClusterError::EnterListen(address, cause);
         let listener = listen(address, entering.listen.is_none()).await.map_err(failed)?;
