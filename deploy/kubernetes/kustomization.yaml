@@ -2,7 +2,7 @@
 #
 # Set the domain and the name of the image below. Then build and push the image, make the two secrets, and apply everything:
 #
-#   docker build -f deploy/Dockerfile -t registry.example.org/conclave:0.5.0 . && docker push registry.example.org/conclave:0.5.0
+#   docker build -f deploy/Dockerfile -t registry.example.org/conclave:0.6.0 . && docker push registry.example.org/conclave:0.6.0
 #   openssl rand -hex 32 > secret && kubectl create secret generic conclave-cluster --from-file=secret
 #   kubectl create secret tls conclave-tls --cert=fullchain.pem --key=key.pem
 #   kubectl apply -k .
@@ -12,7 +12,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [services.yaml, statefulset.yaml, disruption.yaml, network.yaml]
 images:
-  - {name: conclave, newName: registry.example.org/conclave, newTag: "0.5.0"}
+  - {name: conclave, newName: registry.example.org/conclave, newTag: "0.6.0"}
 configMapGenerator:
   # Any setting of `conclave serve --help` can stand here, as CONCLAVE_ and its name in capitals. A change restarts the pods, one
   # after the other.
@@ -21,5 +21,5 @@ configMapGenerator:
       - CONCLAVE_DOMAIN=example.org
       # New rooms stay when their last occupant leaves.
       - CONCLAVE_ROOM_DEFAULTS=persistentroom=1
-      # 6 of the volume's 10 GiB. Above that, nodes delete the oldest messages.
-      - CONCLAVE_ARCHIVE_BYTES_MAX=6442450944
+      # For a new cluster: 6 of the volume's 10 GiB. Above that, nodes delete the oldest messages.
+      # - CONCLAVE_ARCHIVE_BYTES_MAX=6442450944

@@ -370,8 +370,9 @@ fn the_longest_addresses_have_keys_that_the_store_takes() {
     // Each part of an address has at most 1023 bytes (RFC 7622 §3.1).
     let local = "l".repeat(1023);
     let mut kept = Kept::new(&format!("{local}@c"));
-    let nick = "n".repeat(1023);
-    says(&mut kept, &format!("{local}@h/{nick}"), &format!("<presence to='{local}@c/{nick}'>{JOIN}</presence>"));
+    // A room takes no longer nick than this.
+    let (resource, nick) = ("r".repeat(1023), "\u{20000}".repeat(128));
+    says(&mut kept, &format!("{local}@h/{resource}"), &format!("<presence to='{local}@c/{nick}'>{JOIN}</presence>"));
     assert_eq!((kept.records.len(), kept.reread().occupant_count()), (3, 1));
     // Names that the keys have as they are, and names that they have as a hash, can be told apart. So can rooms.
     let mut other = Kept::new(&format!("{local}@d"));

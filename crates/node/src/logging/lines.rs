@@ -148,15 +148,17 @@ mod tests {
             }
         };
         name_node(2, "conclave-3f");
+        // Another test of this process may have been first.
+        let Named { node, cluster } = NAMED.get().unwrap();
         let human = logged(LogFormat::Human, say);
         assert_eq!(human.lines().count(), 5, "{human}");
-        assert!(human.contains(" shard=3 [event=home_taken node=2 cluster=conclave-3f]\n"), "{human}");
-        assert!(human.lines().skip(1).all(|line| line.ends_with(" [node=2 cluster=conclave-3f]")), "{human}");
+        assert!(human.contains(&format!(" shard=3 [event=home_taken node={node} cluster={cluster}]\n")), "{human}");
+        assert!(human.lines().skip(1).all(|line| line.ends_with(&format!(" [node={node} cluster={cluster}]"))), "{human}");
 
         let json = logged(LogFormat::Json, say);
         let lines: Vec<serde_json::Value> = json.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         assert_eq!(lines.len(), 5, "{json}");
-        assert!(lines.iter().all(|line| line["node"] == 2 && line["cluster"] == "conclave-3f"), "{json}");
+        assert!(lines.iter().all(|line| line["node"] == *node && line["cluster"] == *cluster), "{json}");
         assert_eq!((&lines[0]["event"], &lines[0]["fields"]["shard"]), (&"home_taken".into(), &3.into()));
         assert_eq!(lines[0]["fields"]["message"], "this node becomes the \"home\"");
         assert!(lines[1].get("event").is_none(), "{json}");

@@ -27,6 +27,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
     expect![[r#"
         # HELP conclave_build The version of the program, and the cluster of this node.
         # TYPE conclave_build info
+        # HELP conclave_alarm 1 while an alarm of this node is raised, otherwise 0.
+        # TYPE conclave_alarm gauge
         # HELP conclave_node_started_timestamp_seconds Start time of this node, in seconds since the Unix epoch.
         # TYPE conclave_node_started_timestamp_seconds gauge
         # UNIT conclave_node_started_timestamp_seconds seconds
@@ -46,6 +48,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_deliveries counter
         # HELP conclave_commits Entries that this node proposed and that were committed.
         # TYPE conclave_commits counter
+        # HELP conclave_login_failures Logins with a wrong password or an unknown account.
+        # TYPE conclave_login_failures counter
         # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.
         # TYPE conclave_frame_sent_bytes counter
         # UNIT conclave_frame_sent_bytes bytes

@@ -15,6 +15,8 @@ const OTHERS: &[&str] = &[
     // The bug that a build for tests is to have.
     #[cfg(debug_assertions)]
     crate::planted::VARIABLE,
+    // How long the test of a greedy account runs.
+    "CONCLAVE_GREEDY_SECONDS",
     // More scenarios for the tests.
     "CONCLAVE_SCENARIOS",
 ];

@@ -85,7 +85,7 @@ mod tests {
         let mut writer = Writer::begin(Vec::new(), &head).unwrap();
         let pair = |key: &'static str| Ok((key.as_bytes().into(), "value".as_bytes().into()));
         writer.group(GroupId(0), 1, [pair("account/a@example.org")].into_iter()).unwrap();
-        let record = Record { index: 1, body: b"hello".to_vec(), ..Record::default() };
+        let record = Record { index: 1, owner: 1, body: b"hello".to_vec(), ..Record::default() };
         writer.archive(GroupId(2), vec![record], None).unwrap();
         writer.group(GroupId(2), 1, [pair("room/r@rooms.example.org\0head")].into_iter()).unwrap();
         let dir = tempfile::tempdir().unwrap();
