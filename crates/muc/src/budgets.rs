@@ -111,8 +111,8 @@ impl Budgets {
     }
 }
 
-fn evicts(item: &Item) -> bool {
-    matches!(item, Item::Affiliation { evicted: Some(_), .. })
+fn removes_an_occupant(item: &Item) -> bool {
+    matches!(item, Item::Affiliation { roles, .. } if roles.iter().any(|(_, role)| *role == crate::Role::None))
 }
 
 impl Room {
@@ -144,7 +144,7 @@ impl Room {
                 return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
             }
             // Others can fill the lists of a room, and must not keep its creator from banning them by that.
-            Change::Moderate(moderation) if moderation.items.iter().all(evicts) => return Holdings::default(),
+            Change::Moderate(moderation) if moderation.items.iter().all(removes_an_occupant) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
             _ => return Holdings::default(),
         };

@@ -31,10 +31,12 @@ fn the_operator_finds_the_largest_room_and_gets_space_back() {
         owner.open_room(room);
         (0..count).for_each(|number| owner.say(room, &format!("{number} {}", "x".repeat(20_000))));
     }
-    let usage = await_usage(&dir, "all messages", |usage| usage["rooms"][0]["messages"] == 40);
+    // The command reads the files one after the other, while the node still writes them.
+    let usage =
+        await_usage(&dir, "all messages", |usage| usage["rooms"][0]["messages"] == 40 && archive_bytes(usage) > 1_200_000);
     let rooms: Vec<&str> = usage["rooms"].as_array().unwrap().iter().map(|room| room["room"].as_str().unwrap()).collect();
     assert_eq!(rooms, ["dump@conference.localhost", "diary@conference.localhost"]);
-    assert!(archive_bytes(&usage) > 1_200_000 && usage["reserve_bytes"] == 5_000_000, "{usage}");
+    assert_eq!(usage["reserve_bytes"], 5_000_000);
     assert!(done(&["disk"], &dir).contains("0.8 MB         40  dump@conference.localhost\n"));
     let metrics = server.metrics();
     for gauge in ["conclave_archive_disk_bytes 1", "conclave_state_disk_bytes ", "conclave_disk_reserve_bytes 5000000"] {
