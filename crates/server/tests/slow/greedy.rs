@@ -20,8 +20,9 @@ const TRIES: usize = 3;
 const SESSIONS: usize = 32;
 const ROOMS_PER_SESSION: usize = 1000;
 
-/// Bytes of a text that just fits into a message or a presence.
+/// Bytes of a text that just fits into a message, and of one that just fits into a presence.
 const LONG: usize = 60_000;
+const LONG_STATUS: usize = 8000;
 
 /// How long a session that parks itself has a connection, and then has none.
 const PARKING: Duration = Duration::from_secs(3);
@@ -84,7 +85,7 @@ impl Greed {
         match self {
             Rooms => create(&own, session) + &fill_history(&own),
             Histories => join(&open, session, 0) + &fill_history(&open),
-            Seats => join(&open, session, if step.is_multiple_of(2) { LONG } else { 0 }),
+            Seats => join(&open, session, if step.is_multiple_of(2) { LONG_STATUS } else { 0 }),
             Members => {
                 let room = format!("members{session}-{}", step / 100);
                 let items: String = (0..200).map(|item| format!("<item jid='{step}-{item}@h' affiliation='member'/>")).collect();
