@@ -57,6 +57,11 @@ impl File {
         Ok(())
     }
 
+    /// Whether this byte takes no space. A file system that cannot tell has no holes.
+    pub fn is_hole(&self, offset: u64) -> bool {
+        rustix::fs::seek(&self.file, rustix::fs::SeekFrom::Hole(offset)) == Ok(offset)
+    }
+
     /// Waits until the content is on disk, and its length.
     pub fn sync(&self) -> io::Result<()> {
         self.file.sync_data().map_err(Damage::failed("sync", &self.path, 0))?;

@@ -100,7 +100,9 @@ impl Front {
         if self.offset + bytes >= self.length {
             return Ok(false);
         }
-        let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN;
+        // Older versions wiped by writing zeros. What an earlier eviction has covered never counts, so that each one advances.
+        let is_freed = || self.head.owner == NOBODY || self.file.is_hole(self.offset + bytes / 2);
+        let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN && is_freed();
         self.head = self.segment.head(&self.file, self.offset + bytes)?;
         self.offset += bytes;
         self.passed += if is_hole { 0 } else { bytes };

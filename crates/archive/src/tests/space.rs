@@ -86,6 +86,18 @@ fn the_oldest_records_of_all_archives_go_first() {
 }
 
 #[test]
+fn zeros_that_an_older_version_wrote_count_as_space_that_is_freed() {
+    let dir = temp_dir();
+    let mut archive = large(dir.path());
+    feed(&mut archive, &(1..=40).map(|index| sized(index, 1, 40_000)).collect::<Vec<_>>());
+    (1..=20).for_each(|index| assert!(archive.wipe(1, index, 0).unwrap()));
+    let path = super::segment_path(dir.path(), &archive.segments()[0]);
+    std::fs::write(&path, std::fs::read(&path).unwrap()).unwrap();
+    assert!(evict(&mut [&mut archive], 700 * KIB, u64::MAX).unwrap());
+    assert!(indexes(&archive, 1).ends_with(&(21..=40).collect::<Vec<_>>()));
+}
+
+#[test]
 fn usage_is_counted_in_closed_and_open_segments() {
     let (dir, _archive) = example(30);
     let own: Vec<u64> = records(30).iter().filter(|record| record.owner == 1).map(|record| record.body.len() as u64).collect();
