@@ -220,6 +220,11 @@ impl Home {
         self.epoch
     }
 
+    /// The time of the next entry, unless the clock is later by then.
+    pub fn time(&self) -> Timestamp {
+        self.time
+    }
+
     /// What the home has refused since the last call.
     pub fn take_refused(&mut self) -> Refused {
         std::mem::take(&mut self.refused)

@@ -144,9 +144,14 @@ impl Replica {
         self.activate(me, now, false, out);
     }
 
+    /// The earliest time that the next entry can have. A quiet home may hold a later one than its log.
+    pub fn time(&self) -> Timestamp {
+        self.home.as_ref().map_or(self.shard.time, Home::time)
+    }
+
     /// Whether the time of the shard is ahead of `now`, and the feature level allows taking it back.
     pub fn may_rewind(&self, now: Timestamp) -> bool {
-        clocks::is_ahead(self.shard.time, now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
+        clocks::is_ahead(self.time(), now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
     }
 
     /// Like [`Replica::begin`]. If it `rewinds`, the time of the shard goes back to `now`.

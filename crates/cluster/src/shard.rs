@@ -87,11 +87,6 @@ impl Shard {
         self.archived
     }
 
-    /// The time of the newest entry.
-    pub fn time(&self) -> Timestamp {
-        self.time
-    }
-
     /// The epoch in force.
     pub fn epoch(&self) -> u64 {
         self.epoch

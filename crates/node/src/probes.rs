@@ -112,7 +112,10 @@ impl Probes {
         let ahead = self.shards_ahead().len();
         let repair =
             "so messages get wrong dates and archives expire early; if `date` is right, run `conclave cluster repair-time`";
-        alarms.set(Alarm::TimeAhead, (ahead > 0).then(|| format!("the time of {ahead} shards is in the future, {repair}")));
+        alarms.set(
+            Alarm::TimeAhead,
+            (ahead > 0).then(|| format!("the time of {} is in the future, {repair}", repairing::shards(ahead))),
+        );
         let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
             format!(
                 "the round trip to node {node} is over {ROUND_TRIP_MAX_MS} ms, so shards may lose their homes; check the network"

@@ -295,7 +295,14 @@ impl ShardTask {
         let shard = self.driver.replica().shard();
         let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
         let serves = self.driver.replica().serves().is_some();
-        let figures = Figures { epoch: shard.epoch(), applied: shard.applied(), time: shard.time(), serves, rooms, occupants };
+        let figures = Figures {
+            epoch: shard.epoch(),
+            applied: shard.applied(),
+            time: self.driver.replica().time(),
+            serves,
+            rooms,
+            occupants,
+        };
         self.publish(Some(figures));
     }
 

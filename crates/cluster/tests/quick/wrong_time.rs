@@ -41,6 +41,14 @@ fn only_a_rewind_takes_the_time_back() {
 }
 
 #[test]
+fn a_home_that_logged_nothing_meanwhile_is_ahead_too() {
+    let mut bench = Bench::new();
+    let right = bench.context.now;
+    bench.replica.tick(1, right.plus(YEAR), &mut Vec::new());
+    assert!(bench.replica.may_rewind(right));
+}
+
+#[test]
 fn a_cluster_with_older_nodes_does_not_rewind() {
     let (bench, right) = a_year_ahead(6);
     assert!(!bench.replica.may_rewind(right));

@@ -5,15 +5,19 @@ use std::time::Duration;
 
 use conclave_cluster::clocks::{self, REWINDS_SINCE_LEVEL};
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::wire::{RepairReply, RepairRequest};
 use super::{ANSWER_MAX, Probes, client, peers};
+use crate::alarms::Alarm;
 use crate::shard_task::ToShard;
 use crate::{Node, ticks};
 
 /// The pause before the nodes are asked whether the shards have followed.
 const RETRY: Duration = Duration::from_millis(200);
+
+/// By then every node has compared the clocks again, even if a peer does not answer.
+const COMPARED_MAX: Duration = Duration::from_secs(5);
 
 impl Probes {
     pub(super) fn shards_ahead(&self) -> Vec<u16> {
@@ -27,7 +31,11 @@ impl Probes {
         if !has_jumped && !accept_clock {
             ahead.iter().filter_map(|shard| self.0.replicas.get(*shard)).for_each(|inbox| drop(inbox.send(ToShard::RewindTime)));
         }
-        RepairReply { shards_ahead: ahead.into_iter().map(u32::from).collect(), has_jumped }
+        RepairReply {
+            shards_ahead: ahead.into_iter().map(u32::from).collect(),
+            has_jumped,
+            ignores_clock: self.0.alarms.is_raised(Alarm::ClockWrong),
+        }
     }
 }
 
@@ -36,27 +44,20 @@ impl Probes {
 /// # Errors
 /// The feature level is too low, or a clock has jumped.
 pub async fn repair_time(node: &Node, accept_clocks: bool) -> Result<String, String> {
-    let request = RepairRequest { accept_clock: accept_clocks };
+    if accept_clocks {
+        return accept(node).await;
+    }
     let mut repaired = BTreeSet::new();
     loop {
-        let replies = ask_all(node, request).await;
-        let jumped: Vec<String> =
-            replies.iter().filter(|(_, reply)| reply.has_jumped).map(|(node, _)| node.to_string()).collect();
-        let ahead: Vec<u32> = replies.into_iter().flat_map(|(_, reply)| reply.shards_ahead).collect();
-        match (accept_clocks, jumped.join(", ")) {
-            (true, none) if none.is_empty() => return Ok("no clock of a running node has jumped".to_owned()),
-            (true, nodes) => return Ok(format!("accepted the system clock of node {nodes}")),
-            (false, none) if none.is_empty() => {}
-            (false, nodes) => {
-                return Err(format!(
-                    "the system clock of node {nodes} has jumped; correct it, or use --accept-clocks if it is right"
-                ));
-            }
+        let replies = ask_all(node, RepairRequest { accept_clock: false }).await;
+        if let Some(nodes) = nodes(&replies, |reply| reply.has_jumped) {
+            return Err(format!("the system clock has jumped on {nodes}; correct it, or use --accept-clocks if it is right"));
         }
+        let ahead: Vec<u32> = replies.into_iter().flat_map(|(_, reply)| reply.shards_ahead).collect();
         if ahead.is_empty() {
             return Ok(match repaired.len() {
                 0 => "the time of no shard is ahead".to_owned(),
-                shards => format!("took the time of {shards} shards back to {}", ticks::wall_clock()),
+                count => format!("took the time of {} back to {}", shards(count), ticks::wall_clock()),
             });
         }
         if node.cluster.meta().borrow().feature_level() < REWINDS_SINCE_LEVEL {
@@ -65,6 +66,32 @@ pub async fn repair_time(node: &Node, accept_clocks: bool) -> Result<String, Str
         repaired.extend(ahead);
         sleep(RETRY).await;
     }
+}
+
+/// Returns when all nodes use their system clocks, so that a repair can follow at once.
+async fn accept(node: &Node) -> Result<String, String> {
+    let request = RepairRequest { accept_clock: true };
+    let Some(jumped) = nodes(&ask_all(node, request).await, |reply| reply.has_jumped) else {
+        return Ok("no clock of a running node has jumped".to_owned());
+    };
+    let until = Instant::now() + COMPARED_MAX;
+    while let Some(outvoted) = nodes(&ask_all(node, request).await, |reply| reply.ignores_clock) {
+        if Instant::now() >= until {
+            return Err(format!("no majority agrees with the system clock on {outvoted}; synchronise the clocks of all nodes"));
+        }
+        sleep(RETRY).await;
+    }
+    Ok(format!("accepted the system clock on {jumped}"))
+}
+
+/// Such as "nodes 1, 3"; `None` if there is none.
+fn nodes(replies: &[(u32, RepairReply)], is: fn(&RepairReply) -> bool) -> Option<String> {
+    let numbers: Vec<String> = replies.iter().filter(|(_, reply)| is(reply)).map(|(node, _)| node.to_string()).collect();
+    (!numbers.is_empty()).then(|| format!("node{} {}", if numbers.len() > 1 { "s" } else { "" }, numbers.join(", ")))
+}
+
+pub(super) fn shards(count: usize) -> String {
+    format!("{count} shard{}", if count == 1 { "" } else { "s" })
 }
 
 /// The replies of this node and of the others that answer.

@@ -51,7 +51,7 @@ impl Time {
         ticks::choose_offset(clocks.used());
         let (off, side) = (in_words(wall.abs_diff(clocks.used())), if wall > clocks.used() { "ahead" } else { "behind" });
         let advice = if clocks.has_jumped() {
-            "Correct it. If it is right, run `conclave cluster repair-time --accept-clocks`"
+            "Correct it. If all system clocks are right, run `conclave cluster repair-time --accept-clocks`"
         } else {
             "Synchronise the clocks of all nodes"
         };
