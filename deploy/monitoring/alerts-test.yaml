@@ -108,3 +108,20 @@ tests:
         expr: ALERTS{alertstate="firing"}
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveSeveralClusters",alertstate="firing",severity="page",job="conclave"}', value: 1}
+
+  - name: an alarm, a small disk near its reserve, and guessed passwords
+    interval: 1m
+    input_series:
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="clock_wrong"}', values: '1x40'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="disk_full"}', values: '0x40'}
+      - {series: 'conclave_disk_free_bytes{job="conclave",instance="a"}', values: '40x40'}
+      - {series: 'conclave_disk_size_bytes{job="conclave",instance="a"}', values: '100x40'}
+      - {series: 'conclave_disk_reserve_bytes{job="conclave",instance="a"}', values: '33x40'}
+      - {series: 'conclave_login_failures_total{job="conclave",instance="a"}', values: '0+20x40'}
+    promql_expr_test:
+      - eval_time: 40m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveAlarm",alertstate="firing",severity="page",job="conclave",instance="a",alarm="clock_wrong"}', value: 1}
+          - {labels: 'ALERTS{alertname="ConclaveDiskFull",alertstate="firing",severity="page",job="conclave",instance="a"}', value: 1}
+          - {labels: 'ALERTS{alertname="ConclaveLoginsFail",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
