@@ -50,7 +50,7 @@ fn only_what_adds_data_has_to_wait() {
 }
 
 #[test]
-fn a_message_is_retracted_once_and_without_a_new_text() {
+fn a_message_is_retracted_once_and_without_a_long_text() {
     let mut bench = Bench::new();
     for stanza in [join("Ann"), open(), say("oops")] {
         bench.ask("ann", stanza);
@@ -58,8 +58,10 @@ fn a_message_is_retracted_once_and_without_a_new_text() {
     bench.commit_all();
     bench.context.disk_full = true;
     let id = bench.kept()[0].message.stanza_id.clone();
+    let padding = "padding".repeat(200);
+    bench.context.service = Default::default();
     let own = format!(
-        "<message type='groupchat' to='r@c'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>padding</body></message>"
+        "<message type='groupchat' to='r@c'><retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>{padding}</body></message>"
     );
     let moderation = format!(
         "<iq type='set' id='m' to='r@c'><moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'><retract xmlns='urn:xmpp:message-retract:1'/></moderate></iq>"

@@ -93,6 +93,9 @@ fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
 }
 
+/// The bytes of content that a retraction keeps on a full disk: enough for the fallback text of clients.
+const FULL_DISK_BYTES_MAX: usize = 1024;
+
 /// An occupant retracts its own message. `turn` says whether it could say something new now, and what slow mode would note of that.
 pub(crate) fn decide_own(
     existing: &Existing,
@@ -113,7 +116,7 @@ pub(crate) fn decide_own(
         named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
     // Each message allows one retraction out of turn. If a retraction did, too, people could retract one by the next without end.
     match (wipes_a_message(&revisions, context)?, turn) {
-        (true, Ok(None)) if !context.disk_full => {}
+        (true, Ok(None)) if !context.disk_full || said.content.as_str().len() <= FULL_DISK_BYTES_MAX => {}
         (true, _) => said.content = without_text(&lookup.id),
         (false, turn) => said.slowed = turn?,
     }
