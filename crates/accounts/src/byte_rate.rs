@@ -75,7 +75,7 @@ impl Excess {
             let seconds = wait_ms.div_ceil(1000);
             return Excess::Refused(stanza.error_reply(&StanzaError::wait(format!("{limit}; try again in {seconds} s"))));
         }
-        // Whoever has asked still gets one answer.
+        // The requester still gets exactly one reply.
         let error = vec![StanzaError::wait(format!("the reply was dropped, because {limit}; try again later")).to_element()];
         match &mut stanza {
             Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable => presence.payloads = Vec::new(),

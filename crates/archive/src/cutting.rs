@@ -63,7 +63,7 @@ impl Archive {
         Ok(count as u64)
     }
 
-    /// Removes so many of the oldest segments.
+    /// Removes the `count` oldest segments.
     pub(crate) fn forget_oldest(&mut self, count: usize) -> io::Result<()> {
         self.sync()?;
         let shared = Arc::clone(&self.shared);

@@ -158,7 +158,7 @@ pub fn is_zero(bytes: &[u8]) -> bool {
     bytes.chunks(ZEROS.len()).all(|block| *block == ZEROS[..block.len()])
 }
 
-/// The bytes that a file takes on disk; 0 if there is none. XFS allocates beyond the end for a while, which does not count.
+/// The allocated bytes of a file; 0 if the file is missing. Blocks that XFS preallocates past the end are not counted.
 pub fn allocated(path: &Path) -> u64 {
     fs::metadata(path).map_or(0, |file| (file.blocks() * 512).min(file.len().next_multiple_of(BLOCK_BYTES)))
 }

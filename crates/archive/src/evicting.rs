@@ -94,7 +94,7 @@ impl Front {
         self.head.time_ms.min(self.later_ms)
     }
 
-    /// Goes to the next record. False if there is none.
+    /// Advances to the next record. Returns false at the last record of the segment.
     fn pass(&mut self) -> io::Result<bool> {
         let bytes = self.head.whole_bytes();
         if self.offset + bytes >= self.length {

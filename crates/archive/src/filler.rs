@@ -1,6 +1,6 @@
 //! Filler records, which give back the space of records that nobody can ask for any more.
 //!
-//! A filler is a wiped record whose body covers the records behind it. The body becomes a hole in the file. All other records keep
+//! A filler is a wiped record whose body covers the following records. The body becomes a hole in the file. All other records keep
 //! their offsets, so the segment still ends where it does on other replicas, and older versions read it.
 
 use std::io;
@@ -54,7 +54,7 @@ impl Runs {
         }
     }
 
-    /// The fillers, if they free at least so many bytes more than wiping does, which leaves a block for each head.
+    /// The fillers, if they free at least `bytes_min` more than wiping. Wiping keeps one block per record head.
     pub fn worth(self, bytes_min: u64) -> Option<Vec<Filler>> {
         let gain = |(run, count): &(Filler, u64)| (run.end - run.offset).min(count * BLOCK_BYTES).saturating_sub(2 * BLOCK_BYTES);
         let is_worth = self.runs.iter().map(gain).sum::<u64>() >= bytes_min;

@@ -63,7 +63,7 @@ impl Clocks {
         (self.believed, self.ahead_max, self.believes) = (wall, STEP_MAX_MS, true);
     }
 
-    /// Compares the wall clock with the opinions of those other nodes that have answered, in a cluster of so many `members`.
+    /// Compares the wall clock with the times that peers have reported. `members` is the number of nodes in the cluster.
     pub fn compare(&mut self, wall: i64, others: &[i64], members: usize) {
         self.read(wall, others);
         let own = self.opinion();

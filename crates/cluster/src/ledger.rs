@@ -54,7 +54,7 @@ impl Ledger {
         let _ = self.watcher.set(Box::new(watcher));
     }
 
-    /// An account has created so many rooms in the shards that have no replica on this node.
+    /// Records the number of rooms that an account has created in shards without a replica on this node.
     pub fn note_elsewhere(&self, account: &BareJid, rooms: u64) {
         self.sums().elsewhere.change(account, |_| Holdings { rooms, ..Holdings::default() });
     }

@@ -1,7 +1,7 @@
 //! The budgets of an account, and what rooms hold against them.
 //!
-//! A room counts against the account that created it, whoever owns it now. Ownership is given without consent, so it would let one
-//! account use up the budget of another, or pass its own rooms on and create more.
+//! A room counts against its creator, not its owners. An owner can make any account an owner without its consent. If owners were
+//! counted, one account could use up another's budget, or hand its rooms over and create more.
 
 use std::ops::{Add, Sub};
 

@@ -65,7 +65,7 @@ impl<'a> Found<'a> {
         fits
     }
 
-    /// The messages, and behind them the result.
+    /// The messages, followed by the IQ result.
     pub fn into_stanzas(mut self) -> Vec<Encoded> {
         if matches!(self.selection.page, Place::Before(_) | Place::Last) {
             self.results.reverse();
