@@ -116,14 +116,15 @@ fn alarms_keep_no_node_from_stopping() {
 async fn the_status_shows_the_alarm_of_a_running_node() {
     let dir = tempfile::tempdir().unwrap();
     let running = Running::start(crate::run::tests::settings(dir.path(), &[])).await.unwrap();
-    running.node.metrics.alarms.set(Alarm::TimeAhead, Some("shard 3\nis ahead".to_owned()));
+    // The node's periodic checks would clear any other alarm whose cause is missing.
+    running.node.metrics.alarms.set(Alarm::OpenFiles, Some("no files\nare left".to_owned()));
     let path = dir.path().to_owned();
     let commands =
         move || ["wait --timeout 20", "status", "status --json"].map(|words| typed(&format!("{words} --dir DIR"), &path));
     let [waited, table, json] = tokio::task::spawn_blocking(commands).await.unwrap();
-    assert!(waited.ends_with("healthy but for alarms\n  node 1: shard 3\\nis ahead\n"), "{waited}");
-    assert!(table.starts_with("degraded: an alarm needs attention\n  node 1: shard 3\\nis ahead\n"), "{table}");
+    assert!(waited.ends_with("healthy but for alarms\n  node 1: no files\\nare left\n"), "{waited}");
+    assert!(table.starts_with("degraded: an alarm needs attention\n  node 1: no files\\nare left\n"), "{table}");
     let status: serde_json::Value = serde_json::from_str(&json).unwrap();
-    assert_eq!(status["nodes"][0]["figures"]["alarms"]["time_ahead"], "shard 3\nis ahead");
+    assert_eq!(status["nodes"][0]["figures"]["alarms"]["open_files"], "no files\nare left");
     running.stop().await;
 }
