@@ -1,11 +1,12 @@
 # Three nodes of Conclave that form one cluster by themselves.
 #
-# Set the domain and the name of the image below. Then build and push the image, make the two secrets, and apply everything:
+# Set the domain and the name of the image below. Then, in the root of the repository, build and push the image, make the two
+# secrets, and apply everything:
 #
 #   docker build -f deploy/Dockerfile -t registry.example.org/conclave:0.6.0 . && docker push registry.example.org/conclave:0.6.0
 #   openssl rand -hex 32 > secret && kubectl create secret generic conclave-cluster --from-file=secret
 #   kubectl create secret tls conclave-tls --cert=fullchain.pem --key=key.pem
-#   kubectl apply -k .
+#   kubectl apply -k deploy/kubernetes
 #
 # The certificate is for the domain and for conference.DOMAIN. cert-manager can make the secret conclave-tls, and renew it.
 apiVersion: kustomize.config.k8s.io/v1beta1
