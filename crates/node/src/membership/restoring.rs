@@ -221,7 +221,8 @@ impl Unfinished {
     /// Gives the new directory to the owner of the old one, since it is often root who restores. Then moves its parts.
     fn put_in_place(&self) -> Result<(), RestoreError> {
         let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
-        if fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
+        // A volume of Kubernetes belongs to root, and the node writes to it through its group.
+        if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
             give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }
         let has_archives = made.join(archives::DIR).exists();
