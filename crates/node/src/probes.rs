@@ -37,6 +37,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of a probe. It also bounds the error of a peer's time.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
+/// How long a node may go by a peer's report: then it has a newer one, or none.
+pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
+
 /// The round trip that raises an alarm, in milliseconds. Above 400, a lease ends before the peer can renew it.
 const ROUND_TRIP_MAX_MS: i64 = 350;
 

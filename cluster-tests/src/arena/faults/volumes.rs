@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use conclave_node::alarms::Alarm;
+use conclave_node::probes::REPORT_AGE_MAX;
 use conclave_node::space::bytes_below;
 use conclave_preload::Volume;
 
@@ -84,6 +85,8 @@ impl Fault for Fills {
                 false => Ok(()),
             })?;
         }
+        // The manual allows a home to refuse data for this long after a peer's alarm. A later refusal fails the run.
+        std::thread::sleep(REPORT_AGE_MAX);
         Ok("the volumes are free, and the alarms are cleared".to_owned())
     }
 }
