@@ -140,7 +140,14 @@ fn stay_of<'r, 'a>(order: &Order, room: &'r Room<'a>, seat: &Seat<'a>, end: u64)
     let uses = stay.entry.is_some_and(|(first, last)| first <= seat.taken.index && (last == first || seat.taken.index >= last));
     // Nor does a seat that was taken when the stay was over, by a request whose answer came too late.
     let over = stay.left.is_some_and(|left| left.at < order.decided(seat.taken.index));
-    (uses && !over).then_some((session, stay))
+    // Nor does a seat that was taken after the removal that the stay was told of.
+    let since = stay.entry.map_or(0, |(_, last)| last);
+    let mut ends = room.seating.seats.iter().filter(|other| other.jid == seat.jid).filter_map(|other| other.until);
+    let was_removed = stay.told.is_some()
+        && ends.any(|(entry, how)| {
+            matches!(how, Gone::Kicked | Gone::Disaffiliated | Gone::Closed) && (since..seat.taken.index).contains(&entry.index)
+        });
+    (uses && !over && !was_removed).then_some((session, stay))
 }
 
 /// Finds detached sessions that did not have all of their grace to come back. Only the times of entries tell that, so runs with
@@ -211,6 +218,22 @@ mod tests {
         assert_eq!(breach(&late), "B is removed from r@s and not told");
         let wrong = format!("{BOTH}= role bob none\nB misses bob none 110\nB left removed\nA misses bob none 307\n{SAID}");
         assert_eq!(breach(&wrong), "B is removed, which has the code [307], and is told [110]");
+    }
+
+    /// Without messages and a usable clock, the judge cannot tell which entry began a stay.
+    #[test]
+    fn a_farewell_belongs_to_the_first_removal_of_its_stay() {
+        let back = "= join B bob\nB joined\nA sees bob\n";
+        let judged = |code: u16| {
+            let mut run = run(&format!(
+                "{BOTH}{SAID}B received 1 s1\n= affiliation B outcast bob\nB misses bob none {code},110\nB left removed\n\
+                 A misses bob none 301\n{back}= role bob none\nB misses bob none 307,110\nB left removed\nA misses bob none 307\n{back}"
+            ));
+            run.plan.faults.push("clock_year".to_owned());
+            check(&Evidence::of(&run))
+        };
+        assert!(judged(301).passed(), "{:?}", judged(301).breaches());
+        assert_eq!(judged(333).breaches(), ["B is removed, which has the code [301, 307, 321], and is told [333, 110]"]);
     }
 
     #[test]
