@@ -8,8 +8,8 @@
 #
 # The files belong to the user of the image, because Compose gives them to the containers as they are. A certificate for a trial:
 #
-#   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=localhost \
-#     -addext subjectAltName=DNS:localhost,DNS:conference.localhost -keyout tls/key.pem -out tls/fullchain.pem
+#   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=example.org \
+#     -addext subjectAltName=DNS:example.org,DNS:conference.example.org -keyout tls/key.pem -out tls/fullchain.pem
 #
 # One machine is one point of failure. For a service that survives the loss of a machine, run each node on its own.
 name: conclave
