@@ -50,6 +50,20 @@ impl SharedFrame {
         Arc::new(SharedFrame { encoded, bytes: OnceLock::new() })
     }
 
+    /// The frame without the stanzas for single sessions of other nodes. The queue to a slow edge would otherwise hold the
+    /// history that every newcomer at a fast edge gets, and no budget counts that.
+    pub fn narrowed_to(self: &Arc<Self>, node: u32) -> Arc<SharedFrame> {
+        let is_foreign = |part: &Part| matches!(part, Part::Send { only: Some(only), .. } if *only != node);
+        let EncodedFrame { index, time, sections, direct, answers, unseated } = &self.encoded;
+        if !sections.iter().any(|(_, parts)| parts.iter().any(is_foreign)) {
+            return self.clone();
+        }
+        let own = |parts: &[Part]| parts.iter().filter(|part| !is_foreign(part)).cloned().collect();
+        let sections = sections.iter().map(|(room, parts)| (room.clone(), own(parts))).collect();
+        let (index, time, unseated) = (*index, *time, *unseated);
+        SharedFrame::new(EncodedFrame { index, time, sections, direct: direct.clone(), answers: answers.clone(), unseated })
+    }
+
     /// The bytes that another node gets.
     pub fn for_node(&self, node: u32) -> Bytes {
         if self.encoded.is_for_all() {

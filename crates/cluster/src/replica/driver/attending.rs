@@ -33,7 +33,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 let mut subscriber = Subscriber { edge, stream_id, last, at_home };
                 for frame in frames {
                     let prepared = SharedFrame::new(EncodedFrame::of(&frame));
-                    self.out.extend(subscriber.takes(&frame).map(|previous| say(stream_id, previous, &prepared)));
+                    self.out.extend(subscriber.takes(&frame).map(|previous| say(&subscriber, previous, &prepared)));
                 }
                 let former = |other: &mut Subscriber| other.edge.node == edge.node && other.at_home == at_home;
                 self.out.extend(self.subscribers.extract_if(.., former).map(|former| Output::Close(former.stream_id)));
@@ -70,7 +70,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         for subscriber in self.subscribers.iter_mut().filter(|subscriber| frame.concerns(subscriber.edge.node)) {
             if let Some(previous) = subscriber.takes(frame) {
                 let prepared = prepared.get_or_insert_with(|| SharedFrame::new(EncodedFrame::of(frame)));
-                self.out.push_back(say(subscriber.stream_id, previous, prepared));
+                self.out.push_back(say(subscriber, previous, prepared));
             }
         }
     }
@@ -116,6 +116,6 @@ impl Subscriber {
     }
 }
 
-fn say<O>(stream_id: u64, previous: u64, frame: &std::sync::Arc<SharedFrame>) -> Output<O> {
-    Output::Say { stream_id, said: ToEdge::Frame { previous, frame: frame.clone() } }
+fn say<O>(to: &Subscriber, previous: u64, frame: &std::sync::Arc<SharedFrame>) -> Output<O> {
+    Output::Say { stream_id: to.stream_id, said: ToEdge::Frame { previous, frame: frame.narrowed_to(to.edge.node) } }
 }

@@ -23,6 +23,7 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use conclave_cluster::delivery::Part;
 use conclave_cluster::delivery::request::{Ask, Request};
 use conclave_cluster::edge::driver::{self, EdgeDriver};
 use conclave_cluster::home::HomeSettings;
@@ -310,6 +311,11 @@ impl Play {
             Output::Barrier(round) => replica.barrier_ended(round, true, at),
             Output::Say { stream_id: link, said } => {
                 let (edge, link) = (link as u32 / 1000, link % 1000);
+                if let ToEdge::Frame { frame, .. } = &said {
+                    let mut parts = frame.encoded.sections.iter().flat_map(|(_, parts)| parts);
+                    let is_foreign = |part: &Part| matches!(part, Part::Send { only: Some(only), .. } if *only != edge);
+                    assert!(!parts.any(is_foreign), "the queue to edge {edge} holds the stanzas of another node");
+                }
                 if self.streams.contains_key(&(edge, link)) {
                     self.say(&format!("  node {node} to edge {edge}: {}", told::to_edge(&said)));
                     self.under_way.push_back((edge, link, node, Word::ToEdge(said)));
