@@ -146,6 +146,9 @@ impl Room {
             // Others can fill the lists of a room, and must not keep its creator from banning them by that.
             Change::Moderate(moderation) if moderation.items.iter().all(removes_an_occupant) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
+            Change::Configure(configuration) if configuration.ranks.is_some() => {
+                return self.growth_of_affiliations(change, asker).unwrap_or_default();
+            }
             _ => return Holdings::default(),
         };
         let rooms = u64::from(join.creation.as_ref().is_some_and(|creation| creation.notes_creator));

@@ -130,6 +130,8 @@ fn affiliations_count_against_the_creator_and_hold_up_no_other_admin() {
     }
     assert_eq!(["ann", "bob"].map(|who| passes(&mut bench, who, "r@c", affiliate("outcast", names(10..20)))), [false, true]);
     assert!(passes(&mut bench, "ann", "r@c", affiliate("outcast", names(0..1))), "that adds no entry");
+    assert!(!passes(&mut bench, "ann", "r@c", configure("muc#roomconfig_roomadmins", "new@h")), "the form adds entries, too");
+    assert!(passes(&mut bench, "ann", "r@c", configure("muc#roomconfig_roomname", "Garden")));
     assert!(passes(&mut bench, "eve", "r@c", join("E")));
     assert!(passes(&mut bench, "ann", "r@c", affiliate("outcast", ["eve".into()])), "an occupant can be banned");
     assert!(passes(&mut bench, "ann", "r@c", affiliate("none", ["eve".into()])));
