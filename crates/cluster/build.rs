@@ -6,7 +6,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let proto = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto");
     println!("cargo::rerun-if-changed={}", proto.display());
     let mut files: Vec<_> = std::fs::read_dir(&proto)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
-    // What is in these is none of this crate's business.
+    // This crate does not use these files.
     let of_others =
         |path: &std::path::Path| ["raft.proto", "peers.proto", "keeper.proto"].iter().any(|name| path.ends_with(name));
     files.retain(|path| path.extension().is_some_and(|extension| extension == "proto") && !of_others(path));

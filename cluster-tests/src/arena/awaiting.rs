@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 /// The limit for things that should happen at once. It is long, because the machines that run the tests are slow and shared.
 pub const LIMIT: Duration = Duration::from_secs(20);
 
-/// How long nodes may take to start and to form a cluster. The service promises nothing about that, and each of the many steps
+/// How long nodes may take to start and to form a cluster. The service guarantees nothing about that, and each of the many steps
 /// waits for a disk.
 pub const START_LIMIT: Duration = Duration::from_secs(90);
 

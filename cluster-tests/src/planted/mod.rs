@@ -27,7 +27,7 @@ pub enum Proof {
     Simulated {
         trial: &'static str,
         seed: u64,
-        /// The promise that is found broken.
+        /// The invariant that is found broken.
         promise: &'static str,
     },
     /// A play of people in the simulation, with this seed, which the judge judges.
@@ -35,7 +35,7 @@ pub enum Proof {
         /// The traffic profile, which says what the people do.
         profile: Profile,
         seed: u64,
-        /// The promise that the judge finds broken.
+        /// The invariant that the judge finds broken.
         promise: &'static str,
     },
     /// A run of real processes, with this seed.
@@ -45,9 +45,9 @@ pub enum Proof {
         /// The classes of faults.
         faults: &'static [&'static str],
         seed: u64,
-        /// The promises that are found broken.
+        /// The invariants that are found broken.
         promises: &'static [&'static str],
-        /// Words of a node that finds the damage itself, before a promise is broken.
+        /// Words of a node that finds the damage itself, before an invariant is broken.
         complaint: Option<&'static str>,
     },
     /// A test that plants the bug by itself.

@@ -1,5 +1,5 @@
-//! Promises of a cluster under faults, each tested with many seeds. A failure names its seed, and `CONCLAVE_SEED` plays that seed
-//! alone.
+//! Invariants of a cluster under faults, each tested with many seeds. A failure names its seed, and `CONCLAVE_SEED` plays that
+//! seed alone.
 
 use cluster_tests::simulation::{Trial, regressions};
 

@@ -1,9 +1,9 @@
 //! The accounts of the service: who may log in, which sessions are bound, and which session receives a stanza (RFC 6121).
 //!
-//! The crate is built like a room. Each request is judged once, the log holds the decision, and every replica folds it to the
-//! same state. This crate has no clock, no I/O and no randomness.
+//! As with rooms, each request is decided once, the log stores the decision, and every replica applies it. This crate has no
+//! clock, no I/O and no randomness.
 //!
-//! Invariants of `docs/guarantees.md` that this crate keeps: a stanza reaches only the sessions that its receiver has bound (I19).
+//! The crate keeps invariant I19 of `docs/guarantees.md`: a stanza reaches only sessions that its recipient has bound.
 
 #![warn(missing_docs)]
 

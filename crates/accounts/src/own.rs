@@ -1,4 +1,4 @@
-//! The server's answers to sessions that ask their own account (RFC 6120 §10.3), or discover another one.
+//! Answers a session's IQs to its own account (RFC 6120 §10.3), and its discovery requests to other accounts.
 
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, PresenceKind, StanzaError, ns};
 
@@ -18,8 +18,8 @@ pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
     }
 }
 
-/// Answers a request for the items of another account; `None` for any other IQ. No account shows its sessions to others, so the
-/// list is empty. It is the same if there is no such account, so that nobody can find out which accounts exist (XEP-0030 §8).
+/// Answers a `disco#items` request to another account; `None` for any other IQ. The list is always empty, because accounts hide
+/// their sessions. An unknown account gets the same reply, which prevents account enumeration (XEP-0030 §8).
 pub fn items_of_another(iq: &Iq) -> Option<Element> {
     let query = iq.payload().filter(|query| iq.kind == IqKind::Get && query.is("query", ns::DISCO_ITEMS))?;
     Some(Element::new("query", ns::DISCO_ITEMS).with_some("node", query.attribute("node")))
@@ -32,8 +32,8 @@ fn info() -> Element {
     Element::new("query", ns::DISCO_INFO).with_child(identity).with_children(features.map(feature))
 }
 
-/// The priority that a presence without an address gives to its session: `Some(None)` if the session becomes unavailable, `None`
-/// if the presence is of another kind.
+/// The priority that a presence without `to` sets for its session. `Some(None)` if the session becomes unavailable; `None` if the
+/// presence is neither available nor unavailable.
 pub fn priority(presence: &Presence) -> Option<Option<i8>> {
     match presence.kind {
         PresenceKind::Available => {

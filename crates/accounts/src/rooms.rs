@@ -1,15 +1,15 @@
-//! The limit on the rooms of one session. No room can judge it, because the rooms of a session are in many shards.
+//! Limits how many rooms one session may join. A room cannot enforce this, because a session's rooms are in many shards.
 
 use std::collections::BTreeSet;
 
 use conclave_xmpp::{BareJid, PresenceKind, Stanza, StanzaError};
 
-/// The rooms in which a session sits.
+/// The rooms in which a session has a seat.
 #[derive(Debug, Default)]
 pub struct RoomsOfSession(BTreeSet<BareJid>);
 
 impl RoomsOfSession {
-    /// Notes that the session has taken or lost a seat.
+    /// Records that the session has gained (`sits` is true) or lost its seat in a room.
     pub fn note(&mut self, room: &BareJid, sits: bool) {
         if sits {
             self.0.insert(room.clone());
@@ -23,7 +23,8 @@ impl RoomsOfSession {
         self.0.iter()
     }
 
-    /// Judges a request to enter a room, as if the `undecided` earlier ones will all succeed. A `max` of 0 is no limit.
+    /// Checks a join against the limit. `undecided` is the number of joins in flight, which count as successful. A `max` of 0
+    /// means no limit.
     pub fn admit(&self, room: &BareJid, undecided: usize, max: usize) -> Result<(), StanzaError> {
         if max == 0 || self.0.len() + undecided < max || self.0.contains(room) {
             return Ok(());
@@ -32,12 +33,12 @@ impl RoomsOfSession {
     }
 }
 
-/// Whether a stanza to a room can give the session a seat. Only the room knows which elements of a presence ask for one.
+/// Whether a stanza to a room may be a join. Any available presence counts, because only the room interprets its payload.
 pub fn may_enter(stanza: &Stanza) -> bool {
     matches!(stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Available)
 }
 
-/// Whether a short stanza to a room can make it send much: its occupants, its history, its picture, a list.
+/// Whether a stanza to a room can trigger a long reply, such as the occupants, the history, the avatar or a list.
 pub fn may_get_long_reply(stanza: &Stanza) -> bool {
     let is_for_room = stanza.head().to.as_ref().is_some_and(|to| to.resource().is_none());
     may_enter(stanza) || (is_for_room && matches!(stanza, Stanza::Iq(iq) if iq.is_request()))

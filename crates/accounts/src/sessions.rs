@@ -1,7 +1,7 @@
-//! The bound sessions of the accounts of a shard: which session holds which resource, by way of which attachment. Each request is
-//! judged once, the log holds the decision, and every replica folds it to the same state.
+//! The bound sessions of a shard's accounts: which session holds which resource, and through which attachment. The home decides
+//! each request once and logs the decision; every replica applies it.
 //!
-//! Of two sessions, the newer one comes later in the log. Rooms have other logs and cannot see that order. So a session that
+//! This shard's log orders the sessions of a full JID, but rooms have other logs and cannot see that order. So a session that
 //! takes over a full JID always has a higher id than the former holder.
 
 mod presences;
@@ -19,18 +19,18 @@ use crate::vcard::VCards;
 pub use presences::Unannounced;
 pub use receivers::relayed;
 
-/// All bound sessions of the accounts of one shard, as committed. A clone shares all memory that neither side changes later.
+/// The committed sessions of one shard's accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct BoundSessions {
     /// By account and full JID. An account without sessions has no entry.
     accounts: RedBlackTreeMapSync<BareJid, RedBlackTreeMapSync<FullJid, BoundSession>>,
-    /// The full JIDs that are bound by way of each attachment. An attachment without sessions has no entry.
+    /// The bound full JIDs of each attachment. An attachment without sessions has no entry.
     attached: RedBlackTreeMapSync<Attachment, RedBlackTreeSetSync<FullJid>>,
     len: usize,
-    /// The vCards of the same accounts. They outlive the sessions that set them.
+    /// The vCards of the shard's accounts. They outlive the sessions that set them.
     vcards: VCards,
-    /// For each name whose account was ever deleted, the lowest generation that may still use it. These are the names of all shards,
-    /// because any account can enter any room.
+    /// The lowest valid generation of each account name that was ever deleted. The map covers the accounts of all shards, because
+    /// any account can join any room.
     generations: RedBlackTreeMapSync<BareJid, u64>,
 }
 
@@ -39,42 +39,41 @@ pub struct BoundSessions {
 pub struct BoundSession {
     /// Its full JID and its id.
     pub session: Session,
-    /// The way to its connection.
+    /// The node incarnation that has the session's connection.
     pub attachment: Attachment,
     /// The priority of its presence (RFC 6121 §4.7.2.3); `None` if it has sent no presence, or is unavailable.
     pub priority: Option<i8>,
-    /// Only if its client can resume it at any node. Since feature level 5.
+    /// `Some` if the client can resume the session at any node. Since feature level 5.
     pub resumption: Option<Resumption>,
 }
 
-/// What the account knows of a session that outlives its node (XEP-0198).
+/// The state of a session that can be resumed at another node (XEP-0198).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Resumption {
-    /// How often the session has gone to another node.
+    /// How many times the session has moved to another node.
     pub moves: u32,
-    /// So many shards may know the session. A node that takes it over has to tell them all.
+    /// How many shards may have state for the session. A node that takes the session over must notify all of them.
     pub shards: u32,
-    /// Whether its node has ended. The session stays bound for the grace, and its stanzas wait at the replicas.
+    /// Whether the session's node is down. The session stays bound for the grace period, and the replicas buffer its stanzas.
     pub is_detached: bool,
 }
 
-/// A request of a session about itself. The caller has prepared the resource, and knows that the account is the session's own.
+/// A session's request to change its own binding. The caller has normalised the resource and authenticated the account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SessionRequest {
-    /// The session wants to hold its full JID. It replaces the present holder.
+    /// Binds the session's full JID, and replaces its current holder.
     Bind {
         /// The session.
         session: Session,
-        /// The way to its connection.
+        /// The node incarnation that has the session's connection.
         attachment: Attachment,
     },
-    /// The session wants to hold its full JID again: its node was taken for dead, and lives. If another session holds the full
-    /// JID by now, that one keeps it. Only an earlier session of the same node is replaced: it holds the full JID because it
-    /// asked first.
+    /// Binds the session again after its node was wrongly declared dead. If another session has taken the full JID meanwhile,
+    /// that session keeps it. The exception is an older session of the same node, which merely rebound first: it is replaced.
     Rebind {
         /// The session.
         session: Session,
-        /// The way to its connection.
+        /// The node incarnation that has the session's connection.
         attachment: Attachment,
         /// The priority of its presence; `None` if it is unavailable.
         priority: Option<i8>,
@@ -91,33 +90,32 @@ pub enum SessionRequest {
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// The client may resume the session at any node, or the session is about to ask one more shard. Since feature level 5.
+    /// Makes the session resumable at any node, or raises its shard count before it uses another shard. Since feature level 5.
     Resumable {
         /// The session.
         session: Session,
-        /// How often it has gone to another node.
+        /// How many times the session has moved to another node.
         moves: u32,
-        /// So many shards may know it.
+        /// How many shards may have state for the session.
         shards: u32,
     },
 }
 
-/// A decision, as the log holds it. Except for `Bound`, a change of a session does nothing if the session does not hold its full
-/// JID.
+/// A logged decision about sessions. Except for `Bound`, a change has no effect if its session does not hold the full JID.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SessionChange {
     /// The session holds its full JID from now on.
     Bound {
         /// The session.
         session: Session,
-        /// The way to its connection.
+        /// The node incarnation that has the session's connection.
         attachment: Attachment,
         /// The priority of its presence; `None` if it is unavailable. A new session has sent no presence yet.
         priority: Option<i8>,
         /// The session that loses the full JID.
         replaces: Option<Replaced>,
     },
-    /// The session is gone.
+    /// The session has ended.
     Unbound {
         /// The session.
         session: Session,
@@ -129,39 +127,39 @@ pub enum SessionChange {
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// An incarnation of a node has ended, or is about to end. Its sessions are gone, or detached if they can be resumed.
+    /// A node's incarnation has ended, or is about to end. Its resumable sessions are detached, and the others are unbound.
     Ended {
         /// The incarnation.
         attachment: Attachment,
     },
-    /// The session has another attachment now. Its node goes on as another incarnation.
+    /// The session has a new attachment, for example because its node continues as a new incarnation.
     Moved {
         /// The session.
         session: Session,
-        /// The new way to its connection.
+        /// The node incarnation that now has the session's connection.
         attachment: Attachment,
     },
-    /// The session can be resumed at any node, or has gone to another one. Since feature level 5.
+    /// The session has become resumable at any node, or has moved to another node. Since feature level 5.
     Resumable {
         /// The session.
         session: Session,
-        /// How often it has gone to another node.
+        /// How many times the session has moved to another node.
         moves: u32,
-        /// At least so many shards may know it.
+        /// How many shards may have state for the session. The stored count never decreases.
         shards: u32,
     },
-    /// An account was deleted, and no room of the shard knows it any more. Since feature level 6.
+    /// An account was deleted, and the shard's rooms have dropped all references to it. Since feature level 6.
     Deleted {
-        /// Its name.
+        /// The deleted account.
         account: BareJid,
         /// The next account of that name has this generation or a higher one.
         generation: u64,
     },
-    /// An account has another vCard. Since feature level 4.
+    /// Replaces or removes an account's vCard. Since feature level 4.
     VCard {
         /// The account.
         account: BareJid,
-        /// The element `vCard`; `None` if the account has none any more.
+        /// The `<vCard/>` element; `None` removes it.
         vcard: Option<Fragment>,
     },
 }
@@ -169,10 +167,10 @@ pub enum SessionChange {
 /// Why a request is refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SessionRefusal {
-    /// The account has all the sessions that it may have.
+    /// The account has reached its session limit.
     TooMany,
-    /// The holder of the full JID has this id, which is higher than that of the session that asks. The session must ask again
-    /// with a higher id: of two sessions with one full JID, the later one has the higher id.
+    /// The current holder of the full JID has this id, which is higher than the requester's. The requester must retry with a
+    /// higher id, because rooms treat the higher id as the newer session.
     Behind(u64),
     /// A newer session holds the full JID.
     Replaced,
@@ -183,13 +181,13 @@ pub enum SessionRefusal {
 pub struct Replaced {
     /// The session.
     pub session: Session,
-    /// The way to its connection.
+    /// The node incarnation that has the session's connection.
     pub attachment: Attachment,
 }
 
 impl BoundSessions {
-    /// Judges a request. The result is `Ok(None)` if the state is already as the request wants it, or if a session ends or sends
-    /// a presence after it has lost its full JID.
+    /// Decides a request. Returns `Ok(None)` if there is nothing to log: the request would change nothing, or a session unbinds
+    /// or sends a presence after it has lost its full JID.
     pub fn decide(&self, request: &SessionRequest, per_account_max: usize) -> Result<Option<SessionChange>, SessionRefusal> {
         match request {
             SessionRequest::Bind { session, attachment } => self.bind(session, *attachment, per_account_max),
@@ -223,7 +221,7 @@ impl BoundSessions {
             // The session holds the full JID already. It keeps its presence; at most its attachment changes.
             Some(holder) if holder.attachment == attachment => return Ok(None),
             Some(_) => return Ok(Some(SessionChange::Moved { session, attachment })),
-            // The sessions of a dead node must not keep an account out.
+            // Detached sessions do not count, so that a dead node's sessions cannot lock an account out.
             None if self.of(&session.jid.to_bare()).filter(|bound| !bound.is_detached()).count() >= per_account_max => {
                 return Err(SessionRefusal::TooMany);
             }
@@ -253,7 +251,7 @@ impl BoundSessions {
         }
     }
 
-    /// Folds a change. There are no rules here. Returns the sessions that lost their resource to another session.
+    /// Applies a logged change, without checking any rule. Returns the sessions that lost their resource to another session.
     pub fn apply(&mut self, change: &SessionChange) -> Vec<Replaced> {
         match change {
             SessionChange::Bound { session, attachment, priority, .. } => {
@@ -302,8 +300,7 @@ impl BoundSessions {
         Vec::new()
     }
 
-    /// Reports the session that holds the full JID here, not the one that the change names. So every session that is replaced is
-    /// told.
+    /// Returns the full JID's actual former holder, not the one in the change, so that every replaced session is notified.
     fn apply_bound(&mut self, session: &Session, attachment: Attachment, priority: Option<i8>) -> Vec<Replaced> {
         let held = self.take(&session.jid);
         self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
@@ -311,7 +308,7 @@ impl BoundSessions {
         replaced.map(|held| Replaced { session: held.session, attachment: held.attachment }).into_iter().collect()
     }
 
-    /// For each name whose account was ever deleted, the lowest generation that may still use it.
+    /// The lowest valid generation of each account name that was ever deleted.
     pub fn generations(&self) -> &RedBlackTreeMapSync<BareJid, u64> {
         &self.generations
     }
@@ -341,13 +338,13 @@ impl BoundSessions {
         self.accounts.values().flat_map(|sessions| sessions.values())
     }
 
-    /// The sessions that are bound by way of an attachment, by full JID.
+    /// The sessions of an attachment, sorted by full JID.
     pub fn of_attachment(&self, attachment: Attachment) -> Vec<Session> {
         let jids = self.attached.get(&attachment).into_iter().flat_map(|jids| jids.iter());
         jids.filter_map(|jid| self.holder(jid)).map(|bound| bound.session.clone()).collect()
     }
 
-    /// All attachments by way of which a session is bound. Detached sessions do not count.
+    /// The attachments that have at least one bound session. Detached sessions do not count.
     pub fn attachments(&self) -> BTreeSet<Attachment> {
         let is_attached = |jid: &FullJid| self.holder(jid).is_some_and(|bound| !bound.is_detached());
         self.attached.iter().filter(|(_, jids)| jids.iter().any(is_attached)).map(|(attachment, _)| *attachment).collect()
@@ -363,7 +360,7 @@ impl BoundSessions {
         self.len == 0
     }
 
-    /// Puts back a session that was stored.
+    /// Inserts a session, for example from a snapshot. Replaces any holder of its full JID.
     pub fn put(&mut self, bound: BoundSession) {
         let jid = bound.session.jid.clone();
         self.take(&jid);
@@ -377,8 +374,7 @@ impl BoundSessions {
         self.len += 1;
     }
 
-    /// The sessions of all accounts that may differ from another state. Accounts that both states share in memory are passed
-    /// over.
+    /// The sessions that may differ from those in `other`. Skips accounts whose data both states share in memory.
     pub fn unlike<'a>(&'a self, other: &'a BoundSessions) -> impl Iterator<Item = &'a BoundSession> {
         let same = |there: &RedBlackTreeMapSync<FullJid, BoundSession>, here: &RedBlackTreeMapSync<FullJid, BoundSession>| {
             there.ptr_eq(here)

@@ -4,25 +4,25 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-/// A file does not hold what was written to it, or it could not be read.
+/// A file is corrupt or unreadable.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{}, byte {byte}: {what}", file.display())]
 pub struct Damage {
     pub file: PathBuf,
-    /// From the beginning of the file.
+    /// The offset of the damage in the file.
     pub byte: u64,
     pub what: String,
 }
 
-/// What is inside each [`io::Error`] of this crate.
+/// The payload of this crate's [`io::Error`]s.
 #[derive(Debug)]
 struct Fault {
     damage: Damage,
-    /// Trying again would not help.
+    /// Whether the failure is permanent, so that a retry would not help.
     is_lasting: bool,
 }
 
-/// The disk could not read a sector: `EIO` of Linux.
+/// Linux's `EIO`: the disk could not read a sector.
 const SECTOR_UNREADABLE: i32 = 5;
 
 impl Damage {
@@ -30,22 +30,22 @@ impl Damage {
         Self { file: file.to_owned(), byte, what: what.into() }
     }
 
-    /// The damage that a read ran into. None if the read failed for a reason that may pass.
+    /// The damage that caused a read error; `None` if the error may be transient.
     pub(crate) fn within(error: &io::Error) -> Option<&Self> {
         Fault::within(error).filter(|fault| fault.is_lasting).map(|fault| &fault.damage)
     }
 
-    /// The damage in a failed read. A failure that may pass stays an error.
+    /// Extracts the damage from a read error. A transient error is returned as `Err`.
     pub(crate) fn lasting(error: io::Error) -> io::Result<Self> {
         Self::within(&error).cloned().ok_or(error)
     }
 
-    /// Any failure, in the form in which readers are told.
+    /// Converts any error, permanent or transient, to the form that queries return.
     pub(crate) fn of(error: &io::Error, file: &Path) -> Self {
         Fault::within(error).map_or_else(|| Self::new(file, 0, error.to_string()), |fault| fault.damage.clone())
     }
 
-    /// Names the file and the attempt in an error of the operating system.
+    /// Returns a function that adds the file and the failed operation to an OS error.
     pub(crate) fn failed(what: &'static str, file: &Path, byte: u64) -> impl FnOnce(io::Error) -> io::Error {
         move |error| {
             let is_lasting = error.kind() == io::ErrorKind::NotFound || error.raw_os_error() == Some(SECTOR_UNREADABLE);

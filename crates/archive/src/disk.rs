@@ -1,4 +1,4 @@
-//! All that this crate does to the disk. Tests record the steps here, and cut the power after each.
+//! This crate's file operations. Tests record them here, and simulate a power loss after each one.
 
 use std::fs;
 use std::io;
@@ -10,7 +10,7 @@ use crate::damage::Damage;
 #[cfg(test)]
 use crate::tests::power::{Step, note};
 
-/// In bytes. File systems allocate and free whole blocks.
+/// The unit in which file systems allocate and free space.
 pub const BLOCK_BYTES: u64 = 4096;
 
 /// An open file that knows its path, so that errors can name it.
@@ -21,7 +21,7 @@ pub struct File {
 }
 
 impl File {
-    /// Makes the file, or empties it.
+    /// Creates or truncates the file.
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = fs::File::options().read(true).write(true).create(true).truncate(true).open(path);
         let file = file.map_err(Damage::failed("create", path, 0))?;
@@ -47,7 +47,7 @@ impl File {
         Ok(())
     }
 
-    /// Makes these bytes zeros, and frees their blocks if the file system can.
+    /// Zeroes a range, and frees its blocks if the file system can punch holes.
     pub fn zero(&self, offset: u64, length: usize) -> io::Result<()> {
         if (length as u64) < BLOCK_BYTES || !punch_hole(&self.file, offset, length as u64) {
             return self.write(&vec![0; length], offset);
@@ -57,12 +57,12 @@ impl File {
         Ok(())
     }
 
-    /// Whether this byte takes no space. A file system that cannot tell has no holes.
+    /// Whether this offset lies in a hole. False if the file system cannot report holes.
     pub fn is_hole(&self, offset: u64) -> bool {
         rustix::fs::seek(&self.file, rustix::fs::SeekFrom::Hole(offset)) == Ok(offset)
     }
 
-    /// Waits until the content is on disk, and its length.
+    /// Waits until the file's content and length are on disk.
     pub fn sync(&self) -> io::Result<()> {
         self.file.sync_data().map_err(Damage::failed("sync", &self.path, 0))?;
         #[cfg(test)]
@@ -81,7 +81,7 @@ impl File {
         Ok(self.file.metadata().map_err(Damage::failed("read the length of", &self.path, 0))?.len())
     }
 
-    /// Reads so many bytes, or fewer if the file ends before.
+    /// Reads `length` bytes, or fewer at the end of the file.
     pub fn read(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; length];
         let mut read = 0;
@@ -98,7 +98,7 @@ impl File {
     }
 }
 
-/// Makes the directory and those above it. Their names are on disk when this returns.
+/// Creates the directory and its parents, and syncs their directory entries.
 pub fn create_dir(dir: &Path) -> io::Result<()> {
     if dir.is_dir() {
         return Ok(());
@@ -116,7 +116,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes the file if it is there.
+/// Removes the file; a missing file is not an error.
 pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -127,7 +127,7 @@ pub fn remove(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits until names that were added, changed or removed in the directory are on disk.
+/// Waits until the directory's created, renamed and removed entries are on disk.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
     fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(Damage::failed("sync", dir, 0))?;
     #[cfg(test)]
@@ -146,7 +146,7 @@ fn punch_hole(_: &fs::File, _: u64, _: u64) -> bool {
     false
 }
 
-/// Appends a piece of a segment from another replica to its copy, which is `offset` bytes long. Holes stay holes.
+/// Appends a chunk of a fetched segment to its local copy, which is `offset` bytes long. Blocks of zeros become holes.
 pub fn write_sparse(file: &fs::File, bytes: &[u8], offset: u64) -> io::Result<()> {
     file.set_len(offset + bytes.len() as u64)?;
     let blocks = bytes.chunks(BLOCK_BYTES as usize).zip((offset..).step_by(BLOCK_BYTES as usize));

@@ -1,5 +1,5 @@
-//! A replica that began in the middle. It got the state of the rooms from another replica, and the log only from there on. Until it
-//! has fetched what came before, a page must not pass over the gap.
+//! The gap in the archive of a replica that started from a snapshot: it has the rooms' state, but no earlier records. Until it
+//! has fetched them, queries that reach into the gap fail. The file `missing` stores where the gap ends:
 //!
 //! ```text
 //! checksum u32 | index u64
@@ -20,20 +20,20 @@ const NAME: &str = "missing";
 
 const BYTES: usize = 12;
 
-/// No entry of a log has this index.
+/// Stands for the end of the gap if the file is corrupt. No log entry has this index.
 const UNKNOWN: u64 = u64::MAX;
 
 /// Records up to this index may be missing.
 #[derive(Debug, Clone)]
 pub struct Missing {
     pub upto: u64,
-    /// What queries are told that need them.
+    /// The error for queries that need the missing records.
     pub damage: Damage,
 }
 
 impl Archive {
-    /// Says that records up to this index may be missing, or, with None, that all were adopted. Until then, pages that need them
-    /// are refused, and [`damaged`](Self::damaged) names the gap. When this returns, the mark is on disk.
+    /// Declares that records up to this index may be missing; `None` declares that all were adopted. While the gap exists,
+    /// queries that reach into it fail, and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.
     pub fn set_missing(&mut self, upto: Option<u64>) -> io::Result<()> {
         let path = path(&self.dir);
         match upto {
@@ -45,22 +45,22 @@ impl Archive {
         Ok(())
     }
 
-    /// Says that all missing records were adopted, or are too old to be kept. The archive then reaches as far as its gap did.
+    /// Declares that all missing records were adopted or have expired. Advances the last position to at least the end of the gap.
     pub fn close_gap(&mut self) -> io::Result<()> {
         self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
         self.sync()?;
         self.set_missing(None)
     }
 
-    /// Up to which index records may be missing.
+    /// The index up to which records may be missing; `None` if there is no gap.
     pub fn missing(&self) -> Option<u64> {
         self.shared.missing().map(|missing| missing.upto)
     }
 
-    /// What the last run knew.
+    /// Loads the gap from the file `missing`.
     pub(crate) fn load_missing(&mut self) -> io::Result<()> {
         if let Some(upto) = in_directory(&self.dir)? {
-            // If nobody knows, anything that is here now may have a gap.
+            // If the file is corrupt, assume that the gap may extend to the last record.
             self.hide(Some(if upto == UNKNOWN { self.last.map_or(0, |last| last.0) } else { upto }));
         }
         Ok(())
@@ -78,7 +78,7 @@ impl Archive {
     }
 }
 
-/// The mark of a directory, which is [`UNKNOWN`] if it is damaged.
+/// Reads where a directory's gap ends. `None` if there is no gap; [`UNKNOWN`] if the file is corrupt.
 pub fn in_directory(dir: &Path) -> io::Result<Option<u64>> {
     let path = path(dir);
     if !path.exists() {

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! 00000000000000000017.seg     records
-//! 00000000000000000017.idx     where the records of each owner are; made when the segment closes
-//! 00000000000000000017.got     a segment from another replica, on its way to its place
+//! 00000000000000000017.idx     where the records of each owner are; written when the segment closes
+//! 00000000000000000017.got     a segment from another replica that is being adopted
 //! 00000000000000000017.old     a segment whose records are being appended again
-//! missing                      up to where records have to be fetched from another replica
-//! synced                       which segments there are, and up to where the open one is known to be on disk
+//! missing                      the index up to which records must be fetched from another replica
+//! synced                       the list of segments, and the synced length of the open one
 //! verified                     the name of the segment that was verified last
-//! *.new                        a file that was not finished
+//! *.new                        a temporary file, renamed when it is complete
 //! ```
 
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ pub const GOT: &str = "got";
 pub const OLD: &str = "old";
 const UNFINISHED: &str = "new";
 
-/// As many as the highest index has.
+/// The number of decimal digits in `u64::MAX`.
 const DIGITS: usize = 20;
 
 pub fn path(dir: &Path, first: u64, extension: &str) -> PathBuf {
@@ -33,12 +33,12 @@ pub fn segment_name(first: u64) -> String {
     format!("{first:0DIGITS$}.{SEGMENT}")
 }
 
-/// The first index of the segment with this name. The name may come from another node, so it must not lead out of the directory.
+/// Parses a segment's name into its first index. The name may come from another node, so strict parsing prevents path traversal.
 pub fn segment_first(name: &str) -> Option<u64> {
     first(name, SEGMENT)
 }
 
-/// The same for any file of a segment.
+/// Parses the first index from the name of any file of a segment, whatever its extension.
 pub fn first_of(path: &Path) -> Option<u64> {
     first(path.file_name()?.to_str()?, path.extension()?.to_str()?)
 }
@@ -56,7 +56,7 @@ pub fn list(dir: &Path, extension: &str) -> io::Result<BTreeSet<u64>> {
     Ok(found)
 }
 
-/// Removes what a crash left unfinished.
+/// Removes the temporary files that a crash left behind.
 pub fn remove_unfinished(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();

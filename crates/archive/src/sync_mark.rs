@@ -1,4 +1,5 @@
-//! The mark that says up to where the archive is on disk. It tells damage from the torn tail that a power loss leaves.
+//! The sync mark, a file that records how much of the archive is on disk. Recovery uses it to distinguish damage from the torn
+//! tail that a power loss leaves.
 //!
 //! ```text
 //! checksum u32 | part u32 | index u64 | open segment u64 | its synced bytes u64 | its day u64 | all segments, each u64
@@ -14,21 +15,21 @@ use crate::{Position, names};
 
 const NAME: &str = "synced";
 
-/// Without the segments.
+/// The length of the file without the list of segments.
 const BYTES: usize = 40;
 
-/// What stands in the place of the last record while there was none. No entry of a log has this index.
+/// The stored form of `last: None`. No log entry has this index.
 const NOTHING: Position = (u64::MAX, u32::MAX);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Synced {
-    /// The last record that is on disk, even if its segment was forgotten.
+    /// The last synced record, even if its segment has been deleted since.
     pub last: Option<Position>,
     /// The first index of the open segment, and how many of its bytes are on disk.
     pub open: (u64, u64),
     /// The day of the open segment, in case it cannot be read.
     pub day: u64,
-    /// The first indexes of the segments that must be there.
+    /// The first indexes of the segments that must exist.
     pub segments: Vec<u64>,
 }
 
@@ -37,7 +38,7 @@ impl Synced {
         dir.join(NAME)
     }
 
-    /// A new archive has no mark.
+    /// Returns the default if the file is missing, as in a new archive.
     pub fn read(dir: &Path) -> io::Result<Self> {
         let path = Self::path(dir);
         if !path.exists() {
@@ -58,8 +59,8 @@ impl Synced {
         })
     }
 
-    /// When this returns, the mark is on disk, and so are the names of all files in the directory. File systems keep the order in
-    /// which names changed, so the mark is never there before the segment that it names.
+    /// Writes the mark, and syncs it and the directory. File systems persist directory changes in order, so the mark never
+    /// reaches the disk before a segment that it lists.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         let (index, part) = self.last.unwrap_or(NOTHING);
         let mut bytes = vec![0; 4];

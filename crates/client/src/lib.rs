@@ -1,7 +1,7 @@
-//! The client's side of a stream, on plain TCP: for servers on this machine, in tests, scenarios and the demo.
+//! The client's side of an XMPP stream over plain TCP, for local servers in tests, scenarios and the demo.
 //!
-//! A [`Connection`] logs in and exchanges stanzas. Some clients look for marks in bytes instead, because they must cost little
-//! or send something that is no XML. They log in by the [`login::steps`].
+//! A [`Connection`] logs in and exchanges parsed stanzas. Clients that must be cheap, or that send invalid XML, work on raw bytes
+//! instead. They log in with [`login::steps`].
 
 mod connection;
 pub mod login;

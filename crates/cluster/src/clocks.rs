@@ -1,4 +1,5 @@
-//! Which time a node uses when wall clocks disagree or jump. A wrong time would date messages, expire archives and end bans.
+//! Chooses the time that a node uses when wall clocks disagree or jump. A wrong time would misdate messages, expire archives
+//! early and end bans early.
 //!
 //! All times here are *offsets*: milliseconds since 1970 minus the node's monotonic clock. A good wall clock has a constant offset.
 
@@ -7,14 +8,14 @@ use conclave_xmpp::Timestamp;
 /// Milliseconds by which two clocks may differ and still agree. Clocks that are synchronised at all are much closer.
 pub const TOLERANCE_MS: i64 = 30_000;
 
-/// The longest step of its wall clock that a node believes by itself, in milliseconds. It covers a corrected time zone, and a
-/// machine that was suspended for a night.
+/// The largest step of its wall clock that a node trusts without confirmation, in milliseconds. It allows for a corrected time
+/// zone, or a machine that was suspended for a night.
 const STEP_MAX_MS: i64 = 86_400_000;
 
-/// The longest downtime that a node believes by itself, in milliseconds. After a longer one, a wrong clock is as likely.
+/// The longest downtime that a node trusts without confirmation, in milliseconds. Beyond it, a wrong clock is as likely.
 const DOWNTIME_MAX_MS: i64 = 7 * 86_400_000;
 
-/// The feature level since which the time of a shard can be taken back.
+/// The feature level from which a shard's time can be set back.
 pub const REWINDS_SINCE_LEVEL: u32 = 7;
 
 /// Whether the time of a shard is further ahead than two agreeing clocks can explain.
@@ -22,33 +23,33 @@ pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
     shard > now.plus(2 * TOLERANCE_MS.unsigned_abs())
 }
 
-/// The times of one node.
+/// One node's wall clock, and the time that the node uses.
 #[derive(Clone, Copy, Debug)]
 pub struct Clocks {
-    /// The wall clock, when the node last believed it; until then, the time that the node saved before it stopped.
+    /// The last trusted reading of the wall clock. Before the first one, the time that the node saved before it stopped.
     believed: i64,
-    /// How far the wall clock may be ahead of that.
+    /// How far the wall clock may be ahead of `believed` and still be trusted.
     ahead_max: i64,
-    /// Whether the node believes its wall clock now.
+    /// Whether the node trusts its wall clock now.
     believes: bool,
     /// The time in use; `None` until the first comparison.
     used: Option<i64>,
 }
 
 impl Clocks {
-    /// A node starts with this wall clock. `saved` is the last time that it used before it stopped.
+    /// The state of a node that has just started. `saved` is the last time that it used before it stopped.
     pub fn start(wall: i64, saved: Option<i64>) -> Clocks {
         let mut clocks = Clocks { believed: saved.unwrap_or(wall), ahead_max: DOWNTIME_MAX_MS, believes: false, used: None };
         clocks.read(wall, &[]);
         clocks
     }
 
-    /// The time that this node tells the others: its wall clock, unless that has jumped.
+    /// The time that this node reports to its peers: its wall clock, or the time in use if the wall clock has jumped.
     pub fn opinion(&self) -> i64 {
         if self.believes { self.believed } else { self.used() }
     }
 
-    /// The time that dates entries.
+    /// The time in use, from which log entries get their timestamps.
     pub fn used(&self) -> i64 {
         self.used.unwrap_or(self.believed)
     }
@@ -58,7 +59,7 @@ impl Clocks {
         !self.believes
     }
 
-    /// The operator says that the wall clock is right.
+    /// Trusts this reading of the wall clock, for example because the operator has confirmed it.
     pub fn accept(&mut self, wall: i64) {
         (self.believed, self.ahead_max, self.believes) = (wall, STEP_MAX_MS, true);
     }
@@ -69,7 +70,7 @@ impl Clocks {
         let own = self.opinion();
         let all = || [own].into_iter().chain(others.iter().copied());
         let has_majority = |time: &i64| 2 * all().filter(|other| agree(*time, *other)).count() > members;
-        // Without a majority, the earliest time is the safest: it expires nothing.
+        // Without a majority, keep the time in use. At startup, take the earliest time, because it expires nothing too soon.
         self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
     }
 
@@ -95,8 +96,8 @@ mod tests {
     const DAY: i64 = 24 * HOUR;
     const YEAR: i64 = 365 * DAY;
 
-    /// The right time is 0. Each row has the members, the saved time, the wall clock at the start, the comparisons (the wall
-    /// clock, and the others' opinions), and the time in use afterwards.
+    /// The correct time is 0. A row has: the cluster size, the saved time, the wall clock at startup, the comparisons (own wall
+    /// clock, peers' times), and the expected time in use.
     #[test]
     fn a_node_uses_the_time_of_the_majority_and_follows_no_jump() {
         type Row = (&'static str, usize, Option<i64>, i64, &'static [(i64, &'static [i64])], i64);

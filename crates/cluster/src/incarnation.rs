@@ -1,21 +1,21 @@
-//! Incarnations: the lives of nodes, as meta counts them. Every seat in a room belongs to one.
+//! Incarnations of nodes, which meta numbers. Every seat in a room belongs to one.
 
 use std::fmt;
 
 use conclave_xmpp::Attachment;
 
-/// One life of a node. It ends with the node's process, or when meta takes the node for dead. If the node lives all the same, it
-/// gets the next number.
+/// One run of a node. It ends when the process ends, or when meta declares the node dead. A node that was wrongly declared dead
+/// continues with the next number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Incarnation {
-    /// The node, from 1; never reused.
+    /// The node's id. Ids start at 1 and are never reused.
     pub node: u32,
-    /// From 1, in the order in which meta registered them.
+    /// Counts the node's incarnations from 1, in the order in which meta registered them.
     pub number: u32,
 }
 
 impl Incarnation {
-    /// The incarnation in 64 bits, as rooms and accounts keep it.
+    /// The incarnation packed into 64 bits, as rooms and accounts store it.
     pub fn attachment(self) -> Attachment {
         Attachment(u64::from(self.node) << 32 | u64::from(self.number))
     }

@@ -1,8 +1,8 @@
-//! What the rooms of all replicas on a node hold for each account. No shard can judge a budget alone, because the rooms of an
-//! account are in many shards.
+//! Counts each account's use of its budgets, over all replicas on a node. No shard can check a budget alone, because an account's
+//! rooms are spread over many shards.
 //!
-//! Nothing of this is stored: each replica derives its part from its rooms. A home reserves what it proposes, so the homes of one
-//! node never exceed a budget together. They learn of the decisions of other nodes when their replicas apply them.
+//! The ledger is not stored: each replica derives its part from its rooms. A home reserves budget for each proposal, so the homes
+//! of one node never exceed a budget together. Decisions of other nodes count once the local replicas apply them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,7 @@ pub const SINCE_LEVEL: u32 = 7;
 
 type Watcher = Box<dyn Fn(&BareJid) + Send + Sync>;
 
-/// The holdings of all accounts, as one node knows them.
+/// The budget usage of all accounts, as one node knows it.
 #[derive(Default)]
 pub struct Ledger {
     sums: Mutex<Sums>,
@@ -26,16 +26,16 @@ pub struct Ledger {
 #[derive(Default)]
 struct Sums {
     here: ByAccount,
-    /// The rooms in shards without a replica on this node, when they were last counted.
+    /// The rooms in shards without a replica on this node, as of the last count.
     elsewhere: ByAccount,
     refused: u64,
 }
 
-/// Has no entry for an account that holds nothing.
+/// Holdings by account. An account that holds nothing has no entry.
 #[derive(Debug, Default)]
 struct ByAccount(BTreeMap<BareJid, Holdings>);
 
-/// What one replica, or one proposal, adds to a ledger until it is dropped.
+/// The share of one replica or one proposal in a ledger. Dropping it subtracts the share.
 #[derive(Debug, Default)]
 pub(crate) struct Part {
     ledger: Arc<Ledger>,
@@ -43,12 +43,12 @@ pub(crate) struct Part {
 }
 
 impl Ledger {
-    /// What the replicas of this node hold for an account, and what its homes have proposed.
+    /// An account's holdings in the replicas of this node, including what the local homes have reserved.
     pub fn of(&self, account: &BareJid) -> Holdings {
         self.sums().here.of(account)
     }
 
-    /// Calls `watcher` whenever an account with a limit asks a home of this node for a new room. It must not block.
+    /// Calls `watcher` whenever an account with a room limit asks a local home to create a room. `watcher` must not block.
     pub fn watch_creators(&self, watcher: impl Fn(&BareJid) + Send + Sync + 'static) {
         // A node has one watcher.
         let _ = self.watcher.set(Box::new(watcher));
@@ -84,7 +84,7 @@ impl Part {
         &self.ledger
     }
 
-    /// Something that held `before` for an account holds `after` from now on.
+    /// Records that a seat or a room now counts as `after` instead of `before` for an account.
     pub fn note(&mut self, account: &BareJid, before: Holdings, after: Holdings) {
         if before != after {
             let change = |held| held + after - before;

@@ -1,5 +1,5 @@
-//! Everything that is stored or sent, as bytes. Each file of `proto/` has its own module here, and its generated types never
-//! leave that module.
+//! The encoding of everything that this crate stores or sends. Each `.proto` file that it uses has a module here, and the
+//! generated types never leave that module.
 
 pub mod accounts;
 pub mod archive;
@@ -15,8 +15,8 @@ use std::fmt;
 
 pub(crate) type Decoded<T> = Result<T, Undecodable>;
 
-/// Bytes that this version cannot read: an entry, a record of the store, or a word of another node. A replica that meets such an
-/// entry in its log stops, because it must not skip it.
+/// Bytes that this version cannot decode: a log entry, a stored record, or a peer's message. A replica stops at such an entry,
+/// because it must not skip it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Undecodable {
     what: String,
@@ -36,7 +36,7 @@ impl Undecodable {
         Undecodable { what: format!("it lacks {what}") }
     }
 
-    /// The bytes do not have the form of the message.
+    /// The bytes are malformed.
     pub(crate) fn garbled(cause: impl fmt::Display) -> Undecodable {
         Undecodable { what: cause.to_string() }
     }

@@ -1,15 +1,14 @@
 //! Text files in the encodings in which editors and shells save them. Windows PowerShell redirects output to UTF-16.
 
-/// Why the bytes of a file are no text. It reads as the rest of a sentence that begins with the file.
+/// Why a file cannot be decoded. The message continues a sentence whose subject is the file.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    /// The first line that is not UTF-8. Nothing tells one 8-bit encoding from another, so none is guessed.
+    /// The first line that is not UTF-8. The 8-bit encodings cannot be distinguished, so the decoder tries none.
     #[error("is not UTF-8 in line {0}, but perhaps Windows-1252 or Latin-1; save it as UTF-8")]
     NotUtf8(usize),
     /// The first line with a null byte.
     #[error("has null bytes in line {0}, perhaps from text in UTF-16 or UTF-32; save it as UTF-8")]
     Null(usize),
-    /// It begins as UTF-16, and does not go on so.
     #[error("begins as UTF-16, but is truncated or mixes encodings; save it as UTF-8")]
     BrokenUtf16,
 }

@@ -1,4 +1,4 @@
-//! What follows from the affiliates of a room, kept beside them, so that no change of one has to read them all.
+//! An index over a room's affiliates, so that changing one affiliate does not require a scan of all.
 
 use conclave_xmpp::{BareJid, Nick};
 use rpds::{ListSync, RedBlackTreeSetSync};
@@ -7,13 +7,13 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::clock::ClockTime;
 use crate::room::Room;
 
-/// Nothing of this is stored.
+/// Derived from the affiliates, and never stored.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AffiliateIndex {
     pub owners: usize,
-    /// Bytes of all addresses, nicks and reasons as XML, at most.
+    /// An upper bound on the size of all JIDs, nicks and reasons, in bytes of escaped XML.
     pub bytes: usize,
-    /// The bans that end by themselves, the next one first.
+    /// The timed bans, ordered by expiry.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
     /// The accounts and domains whose records the last entry has changed.
     pub changed: ListSync<BareJid>,
@@ -44,7 +44,7 @@ fn bytes(jid: &BareJid, affiliate: &Affiliate) -> usize {
 }
 
 impl Room {
-    /// The accounts and domains whose affiliation, nick or reason the last entry has changed. Some may come twice.
+    /// The accounts and domains whose affiliation, nick or reason the last entry changed. May contain duplicates.
     pub fn reaffiliated(&self) -> impl Iterator<Item = &BareJid> {
         self.existing.iter().flat_map(|existing| &existing.index.changed)
     }

@@ -1,4 +1,4 @@
-//! The budgets of an account, and what rooms hold against them.
+//! Per-account resource limits (budgets), and the usage in rooms that counts against them.
 //!
 //! A room counts against its creator, not its owners. An owner can make any account an owner without its consent. If owners were
 //! counted, one account could use up another's budget, or hand its rooms over and create more.
@@ -12,33 +12,34 @@ use crate::occupant::Seat;
 use crate::request::Service;
 use crate::room::Room;
 
-/// Bytes of memory that a seat takes beside its texts, in the room and in the indexes of its shard and its edge.
+/// The memory overhead of a seat in bytes, excluding its strings. It includes the indexes of the shard and the edge.
 const SEAT_BYTES: usize = 768;
 
-/// Bytes of texts that a seat counts as, at least. So an account at its limit can still change an ordinary presence.
+/// The minimum number of bytes charged for a seat's strings, so that an account at its limit can still change an ordinary
+/// presence.
 const SEAT_TEXT_BYTES_MIN: usize = 768;
 
-/// Bytes of memory that an affiliation takes beside its texts.
+/// The memory overhead of an affiliation in bytes, excluding its strings.
 const AFFILIATE_BYTES: usize = 256;
 
-/// Seats may take this fraction of an account's memory, and affiliations as much. The rest is for its queues.
+/// Seats and affiliations may each use `1 / ONE_IN` of an account's memory budget. The rest is for its queues.
 const ONE_IN: u64 = 4;
 
-/// What one account may take. 0 stands for no limit.
+/// The resource limits of one account. 0 means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Budgets {
-    /// Rooms that it has created.
+    /// The maximum number of existing rooms that the account has created.
     pub rooms_max: u64,
-    /// Bytes that it sends to one node.
+    /// The bytes per minute that the account may send to one node.
     pub bytes_per_minute: u64,
-    /// Memory of one node.
+    /// The memory that the account may use on one node.
     pub memory_bytes_max: u64,
 }
 
-/// What rooms hold for one account.
+/// The resources that one account uses in rooms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Holdings {
-    /// Rooms that it has created.
+    /// The number of rooms that the account has created.
     pub rooms: u64,
     /// Memory of its seats, with their presences.
     pub seat_bytes: u64,
@@ -54,7 +55,7 @@ impl Add for Holdings {
     }
 }
 
-/// No part falls below zero.
+/// Each field saturates at zero.
 impl Sub for Holdings {
     type Output = Holdings;
 
@@ -87,7 +88,8 @@ impl Service {
 }
 
 impl Budgets {
-    /// Judges whether an account may hold `more`. It keeps what it holds, also above a limit.
+    /// Checks that an account which uses `held` may add `more`. Only growth is refused: an account above a limit keeps what it
+    /// has.
     pub fn admit(self, held: Holdings, more: Holdings) -> Result<(), StanzaError> {
         let exceeds = |held: u64, more: u64, max: u64| max > 0 && more > 0 && held + more > max;
         let share = self.memory_bytes_max.div_ceil(ONE_IN);
@@ -103,7 +105,7 @@ impl Budgets {
         Err(StanzaError::wait(text))
     }
 
-    /// The bytes that rooms leave for the account's queues; `None` for no limit.
+    /// The bytes of the memory budget that remain for the account's queues; `None` means no limit.
     pub fn queue_bytes_max(self, held: Holdings) -> Option<u64> {
         let share = self.memory_bytes_max / ONE_IN;
         (self.memory_bytes_max > 0)
@@ -116,7 +118,7 @@ fn removes_an_occupant(item: &Item) -> bool {
 }
 
 impl Room {
-    /// The account that created the room, and what the room holds for it beside seats.
+    /// The room's creator, and what the room charges to its budgets, excluding seats.
     pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
         let existing = self.existing.as_deref()?;
         let affiliation_bytes = (existing.affiliates.size() * AFFILIATE_BYTES + existing.index.bytes) as u64;
@@ -128,13 +130,13 @@ impl Room {
         self.held_for_creator().is_some_and(|(creator, _)| creator == account)
     }
 
-    /// What the seat of this full JID holds; nothing if it has none.
+    /// What the seat of this full JID charges to its account's budgets; zero if it has no seat.
     pub fn held_by_seat(&self, jid: &FullJid) -> Holdings {
         let occupant = self.existing.as_deref().and_then(|existing| existing.occupants.get(existing.sessions.get(jid)?));
         occupant.and_then(|occupant| Some(Holdings::of_seat(&occupant.nick, occupant.seat(jid)?))).unwrap_or_default()
     }
 
-    /// What a change adds to the holdings of the account that asks for it.
+    /// The additional usage that `change` would charge to `asker`, the requesting account.
     pub fn growth(&self, change: &Change, asker: &BareJid) -> Holdings {
         let join = match change {
             Change::Join(join) => join,
@@ -143,7 +145,7 @@ impl Room {
             Change::Presence(seat) => {
                 return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
             }
-            // Others can fill the lists of a room, and must not keep its creator from banning them by that.
+            // Other users can fill a room's affiliation lists. That must not stop the creator from banning them.
             Change::Moderate(moderation) if moderation.items.iter().all(removes_an_occupant) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
             Change::Configure(configuration) if configuration.ranks.is_some() => {
@@ -155,7 +157,7 @@ impl Room {
         Holdings { rooms, ..self.growth_of_seat(&join.nick, &join.seat, join.replaces.as_ref()) }
     }
 
-    /// The creator's account is deleted. The next account of that name begins with its whole budget.
+    /// Clears the creator after its account was deleted, so that a new account with that name starts with a full budget.
     pub fn forget_creator(&mut self) {
         self.existing.iter_mut().for_each(|existing| existing.creator = None);
     }
@@ -164,7 +166,7 @@ impl Room {
         Holdings::of_seat(nick, seat) - self.held_by_seat(replaces.unwrap_or(&seat.session.jid))
     }
 
-    /// Only the creator is refused, so its budget never keeps the room's other admins from banning somebody.
+    /// `None` unless `asker` is the creator, so that the creator's budget never stops other admins from banning a user.
     fn growth_of_affiliations(&self, change: &Change, asker: &BareJid) -> Option<Holdings> {
         let (_, before) = self.held_for_creator().filter(|(creator, _)| *creator == asker)?;
         let (mut after, time, change) = (self.clone(), Timestamp::default(), change.clone());

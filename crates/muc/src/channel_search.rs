@@ -1,4 +1,4 @@
-//! XEP-0433, the search for public rooms: its form, what a submitted form asks for, and the answer.
+//! XEP-0433, the search for public rooms: the search form, its parsing, and the results.
 
 use conclave_xmpp::{
     Condition, DataForm, Element, ErrorKind, Field, FieldKind, FormError, FormKind, StanzaError, ns, result_set,
@@ -9,19 +9,19 @@ use crate::listing::{Listing, ListingDetails, RoomOrder, RoomQuery, WordPlaces, 
 const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 const BY_OCCUPANTS: &str = "{urn:xmpp:channel-search:0:order}nusers";
 
-/// The only type of service whose channels are found here.
+/// The only service type that this search returns.
 const MUC: &str = "xep-0045";
 
 /// The value of `anonymity-mode` for rooms in which everybody sees real JIDs.
 const NOT_ANONYMOUS: &str = "{urn:xmpp:channel-search:0:anonymity}none";
 const SEMI_ANONYMOUS: &str = "muc_semianonymous";
 
-/// Words of a search, at most, because each is looked for in all public rooms.
+/// The maximum number of words in a search, because each word is matched against all public rooms.
 const WORDS_MAX: usize = 10;
-/// Characters of a search, at most. That is more than ten words have.
+/// The maximum length of a search in characters. It is ample for ten words.
 const QUERY_CHARS_MAX: usize = 500;
 
-/// The form that a client fills in. Fields that a submission leaves out have the values of this form.
+/// The search form. Its values are the defaults for fields that a submission omits.
 pub(crate) fn form() -> Element {
     let yes = |var, label| Field::new(FieldKind::Boolean, var, "true").label(label);
     let form = DataForm::new(FormKind::Form, ns::CHANNEL_SEARCH_PARAMS)
@@ -40,7 +40,7 @@ pub(crate) fn form() -> Element {
     Element::new("search", ns::CHANNEL_SEARCH).with_child(form.to_element())
 }
 
-/// Reads what a submitted form asks for; `None` if it asks only for channels of other types than rooms (§6.2).
+/// Parses a submitted search form; `None` if it asks only for service types other than MUC (§6.2).
 pub(crate) fn read(search: &Element, x: &Element) -> Result<Option<RoomQuery>, StanzaError> {
     let form = DataForm::submitted(x, ns::CHANNEL_SEARCH_PARAMS).map_err(unreadable)?;
     let (words, places) = (words(&form)?, places(&form)?);
@@ -54,7 +54,7 @@ pub(crate) fn read(search: &Element, x: &Element) -> Result<Option<RoomQuery>, S
     Ok(wants_rooms(&form)?.then_some(query))
 }
 
-/// A field that is left blank constrains nothing.
+/// Whether the field `types` includes MUC rooms. A blank field matches every type.
 fn wants_rooms(form: &DataForm) -> Result<bool, StanzaError> {
     let types = form.get("types").map_err(unreadable)?.map_or(&[][..], |field| &field.values);
     Ok(types.iter().all(String::is_empty) || types.iter().any(|kind| kind == MUC))
@@ -66,7 +66,7 @@ pub(crate) fn nothing_found(search: &Element) -> Element {
     Element::new("result", ns::CHANNEL_SEARCH).with_children(set)
 }
 
-/// The words to look for. There are none if the client wants all rooms.
+/// The search terms; empty if the client asks for all rooms.
 fn words(form: &DataForm) -> Result<Vec<String>, StanzaError> {
     let query = form.get("q").and_then(|field| field.map_or(Ok(""), Field::value)).map_err(unreadable)?;
     match (is_set(form, "all", false)?, query) {
@@ -88,7 +88,7 @@ fn words(form: &DataForm) -> Result<Vec<String>, StanzaError> {
     Ok(words)
 }
 
-/// Several words between quotation marks count as one.
+/// Splits a query into search terms. A phrase in quotation marks is one term.
 fn split(query: &str) -> Vec<String> {
     let parts = query.split('"').enumerate();
     let words = parts.flat_map(|(number, part)| match number % 2 {
@@ -98,7 +98,8 @@ fn split(query: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).map(searchable).collect()
 }
 
-/// The standard has two names for the field of addresses: `sinaddr` in its examples, and `sinaddress` in its table.
+/// The parts of a room to search in. XEP-0433 calls the address field `sinaddr` in its examples and `sinaddress` in its table, so
+/// both count.
 fn places(form: &DataForm) -> Result<WordPlaces, StanzaError> {
     Ok(WordPlaces {
         name: is_set(form, "sinname", true)?,
@@ -138,7 +139,7 @@ fn condition(name: &str) -> Element {
     Element::new(name, ns::CHANNEL_SEARCH_ERROR)
 }
 
-/// A room that was found (§6.2). What is not known of it is left out.
+/// One search result (§6.2). It omits the details that are unknown.
 pub(crate) fn item(room: &Listing) -> Element {
     let text = |name, text: &str| Element::new(name, ns::CHANNEL_SEARCH).with_text(text);
     let item = Element::new("item", ns::CHANNEL_SEARCH).with("address", room.jid.as_str()).with_child(text("name", &room.name));

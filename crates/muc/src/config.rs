@@ -43,31 +43,31 @@ pub struct RoomConfig {
     pub presence_broadcast: PresenceBroadcast,
     /// The roles that may read the list of members.
     pub member_list: Vec<Role>,
-    /// Occupants, at most; 0 means as many as the service allows.
+    /// The maximum number of occupants; 0 means the service's limit.
     pub max_users: u32,
-    /// Messages that the room keeps for newcomers, at most.
+    /// The maximum number of messages in the history.
     pub history_length: u32,
-    /// Messages that a newcomer is shown if it does not ask for a number.
+    /// The number of history messages that a newcomer gets if it requests no limit.
     pub default_history: u32,
     /// Whether messages may be archived.
     pub archiving: bool,
     /// Days for which the archive shows a message; 0 means as long as the service keeps it. Since feature level 4.
     pub archive_days: u32,
-    /// Messages that the archive shows, at most; 0 means all. Since feature level 4.
+    /// The maximum number of messages that the archive shows; 0 means no limit. Since feature level 4.
     pub archive_messages: u32,
-    /// Whether the archive stays with the grave when the room is destroyed. Since feature level 4.
+    /// Whether the room tombstone keeps the archive when the room is destroyed. Since feature level 4.
     pub keeps_archive: bool,
     /// Whether an account with a reserved nick must use it.
     pub enforce_nick: bool,
     /// Whether members who are not in the room get messages that mention them (XEP-0452). Since feature level 4.
     pub forward_mentions: bool,
-    /// Accounts that people may turn to. Discovery shows those that own the room.
+    /// The contact addresses of the room. Service discovery shows only those that are owners.
     pub contacts: Vec<BareJid>,
     /// The URL of the room's public logs; empty if it has none.
     pub logs: String,
-    /// Whether people outside may see who is in the room.
+    /// Whether non-occupants may list the occupants.
     pub shows_occupants: bool,
-    /// Seconds that everybody waits between two messages (XEP-0500); 0 for none. Since feature level 4.
+    /// The seconds that a user must wait between two messages (XEP-0500); 0 disables slow mode. Since feature level 4.
     pub slow_mode_seconds: u32,
 }
 
@@ -111,7 +111,7 @@ impl PresenceBroadcast {
     }
 }
 
-/// Messages that a room keeps if its owner does not choose a number.
+/// The default number of messages in a room's history.
 const HISTORY_DEFAULT: u32 = 20;
 
 impl Default for RoomConfig {
@@ -150,7 +150,7 @@ impl Default for RoomConfig {
 
 /// One field of the form: how to show it, and how to apply a submitted value.
 pub struct ConfigField {
-    /// Its name.
+    /// The field's name in the data form.
     pub var: &'static str,
     /// The feature level that introduced the field. Below that level some nodes cannot read it, so the form leaves it out.
     pub since: u32,
@@ -192,8 +192,8 @@ pub const FIELDS: &[ConfigField] = &[
     room_info::LOGS,
 ];
 
-/// Fields that the room accepts but never shows. One is another name of a field that the form has: if a submission held both,
-/// nobody could say which one counts. The other has a single choice.
+/// Fields that the room accepts but omits from its form. The first is an alias of a field in the form, and a submission with both
+/// would be ambiguous. The second allows only one value.
 const NOT_SHOWN: &[ConfigField] = &[members_only::ALLOW_MEMBER_INVITES, configure::LOGGING];
 
 /// The fields that all nodes of the service can read.
@@ -202,13 +202,13 @@ fn known(fields: &'static [ConfigField], service: &Service) -> impl Iterator<Ite
     fields.iter().filter(move |field| field.since <= level)
 }
 
-/// The name of a field as people type it.
+/// The name of a field without `muc#roomconfig_`, as operators type it.
 pub fn short_name(var: &str) -> &str {
     var.strip_prefix("muc#roomconfig_").unwrap_or(var)
 }
 
-/// The form of the service itself, with the full names of its fields. A client may send fields that the room does not know, but
-/// people who run the service mean what they type.
+/// Expands the short field names in an operator's form to full names. Unknown fields are an error here, unlike in a client's
+/// form, because an operator expects every field to take effect.
 pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataForm, FormError> {
     for field in &mut form.fields {
         let mut all = known(FIELDS, service).chain(known(NOT_SHOWN, service)).map(|known| known.var);
@@ -220,7 +220,7 @@ pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataF
             ));
         };
         field.var = var.to_owned();
-        // An empty value stands for none: no item of a list is empty.
+        // An empty string means "no value": no list has an empty item.
         field.values.retain(|value| !value.is_empty());
     }
     Ok(form)
@@ -241,12 +241,12 @@ impl RoomConfig {
         form
     }
 
-    /// All fields with their current values, even those that the service no longer allows.
+    /// All fields with their current values, including values that the service no longer allows.
     pub fn fields(&self) -> impl Iterator<Item = Field> {
         FIELDS.iter().map(|field| (field.show)(self))
     }
 
-    /// A field with its current choice and all other choices that the service accepts now.
+    /// The field as the form offers it. Its options are limited to the current value and those that the service accepts now.
     fn offered(&self, field: &ConfigField, service: &Service) -> Field {
         let mut shown = (field.show)(self);
         let is_accepted = |value: &String| {
@@ -264,8 +264,8 @@ impl RoomConfig {
         let mut config = self.clone();
         for field in known(FIELDS, service).chain(known(NOT_SHOWN, service)) {
             let Some(submitted) = form.get(field.var)? else { continue };
-            // A value that comes back unchanged is no wish of the owner, and it may exceed a limit that the service has lowered
-            // since.
+            // Skip unchanged values: the owner did not choose them, and they may exceed a limit that the service has since
+            // lowered.
             if (field.show)(self).values != submitted.values {
                 (field.set)(&mut config, submitted, service)?;
             }
@@ -275,12 +275,12 @@ impl RoomConfig {
     }
 }
 
-/// Shows a yes-or-no field.
+/// Builds a boolean field.
 pub(crate) fn show_boolean(var: &'static str, label: &str, value: bool) -> Field {
     Field::new(FieldKind::Boolean, var, if value { "1" } else { "0" }).label(label)
 }
 
-/// Reads a text with a limited length.
+/// Reads a string of at most `chars_max` characters.
 pub(crate) fn text_of(field: &Field, chars_max: usize) -> Result<String, FormError> {
     let text = field.value()?;
     if text.chars().count() > chars_max {

@@ -1,4 +1,4 @@
-//! The public rooms of one shard in each order in which clients list them, so that a page reads only the rooms on it.
+//! The public rooms of one shard, kept sorted in each order that clients can request, so that a page reads only its own rooms.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::listing::{Listing, RoomOrder, RoomPage, RoomQuery};
 /// The public rooms of one shard.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// In vectors, because a page says how many rooms come before it.
+    /// Both lists are vectors, because a page reports its index in the whole list.
     by_address: Vec<Arc<Listing>>,
     by_occupants: Vec<Arc<Listing>>,
 }
@@ -26,7 +26,7 @@ impl Directory {
         Directory { by_address: sorted(RoomOrder::Address), by_occupants: sorted(RoomOrder::Occupants) }
     }
 
-    /// Notes how a room is listed now, if at all.
+    /// Updates a room's listing. `None` removes the room from the directory.
     pub fn note(&mut self, room: &BareJid, listing: Option<Listing>) {
         let found = self.by_address.binary_search_by(|listed| listed.jid.as_str().cmp(room.as_str()));
         let before = found.ok().map(|at| self.by_address[at].clone());
@@ -45,7 +45,7 @@ impl Directory {
         }
     }
 
-    /// The page that a query finds. Only a search by words reads all rooms.
+    /// The page of rooms that `query` asks for. Only a keyword search scans all rooms.
     pub fn page(&self, query: &RoomQuery) -> RoomPage {
         let all = match query.order {
             RoomOrder::Address => &self.by_address,

@@ -1,17 +1,17 @@
-//! Letters: messages of a room to accounts that need not be in it.
+//! Letters: messages from a room to accounts that need not be occupants, such as invitations.
 
 use conclave_xmpp::{BareJid, Message};
 
-/// Letters that follow from one stanza, at most: each is a request to the home of another account.
+/// The maximum number of letters that one stanza causes, because each is a request to the home of another account.
 pub(crate) const LETTERS_MAX: usize = 20;
 
-/// A message from the room to an account. The account's own shard delivers it, so it has no place in the order of the room.
+/// A message from the room to an account. The account's shard delivers it, so it is not ordered with the room's other stanzas.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Letter {
     /// The room, which is the sender.
     pub room: BareJid,
     /// The message. Its `to` is the receiver.
     pub message: Message,
-    /// The message that follows if nobody receives the first one. Its `to` is the person who has to know.
+    /// The error to send if `message` reaches no session. Its `to` is the user to notify.
     pub undelivered: Option<Message>,
 }

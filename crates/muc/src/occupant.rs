@@ -13,7 +13,7 @@ use crate::role::Role;
 pub struct Seat {
     /// The session.
     pub session: Session,
-    /// The life of a node that has its connection, or had it.
+    /// The node incarnation that holds the session's connection, or held it last.
     pub attachment: Attachment,
     /// The index of the entry that detached the session; `None` while it has its connection.
     pub detached: Option<u64>,
@@ -21,7 +21,7 @@ pub struct Seat {
     pub presence: Fragment,
     /// `xml:lang` of that presence.
     pub lang: Option<CompactString>,
-    /// The versions that it asked for when it entered. Since feature level 4.
+    /// The lists for which the session requested versioning when it joined. Since feature level 4.
     pub follows: Follows,
 }
 
@@ -30,7 +30,7 @@ pub struct Seat {
 pub struct Detached {
     /// The session.
     pub session: Session,
-    /// The life of a node that had its connection.
+    /// The node incarnation that held the session's connection.
     pub attachment: Attachment,
     /// The index of the entry that detached it.
     pub since: u64,
@@ -52,7 +52,7 @@ pub struct Occupant {
 }
 
 impl Occupant {
-    /// The presence that others see, and its language. It is that of the session that last changed its presence.
+    /// The presence that others see, and its language. It comes from the session that last changed its presence.
     pub fn presence(&self) -> (Fragment, Option<CompactString>) {
         self.seats.last().map(|seat| (seat.presence.clone(), seat.lang.clone())).unwrap_or_default()
     }
@@ -74,8 +74,8 @@ impl Occupant {
         occupant
     }
 
-    /// This occupant with a new session in the seat of the session that it replaces. The seat keeps its place in the order if the
-    /// presence is the same; otherwise it moves to the end, like any session that changes its presence.
+    /// A copy of this occupant in which `seat` takes over the seat of `replaced`. The seat keeps its position if the presence is
+    /// unchanged. Otherwise it moves to the end, like any seat whose presence changes.
     pub fn with_return(&self, replaced: &FullJid, seat: Seat) -> Occupant {
         let mut occupant = self.clone();
         occupant.seats.retain(|other| other.session.jid == *replaced || other.session.jid != seat.session.jid);
@@ -93,7 +93,7 @@ impl Occupant {
         occupant
     }
 
-    /// This occupant without a session. It may have no session left.
+    /// A copy of this occupant without the session `jid`. The copy may have no seats left.
     pub fn without(&self, jid: &FullJid) -> Occupant {
         let mut occupant = self.clone();
         occupant.seats.retain(|seat| seat.session.jid != *jid);

@@ -1,4 +1,4 @@
-//! Who sat in a room at one moment. A replica needs that to say later what one session was sent.
+//! Snapshots of a room's seating. A replica uses them to reconstruct later which stanzas a session was sent.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::effect::{Effect, SeatChange};
 use crate::occupant::Occupant;
 use crate::room::Room;
 
-/// The occupants of a room. They share their memory with the room.
+/// A snapshot of a room's occupants. It shares its memory with the room.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Seated {
     occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
@@ -27,7 +27,7 @@ impl Room {
 }
 
 impl Seated {
-    /// The effects that give one session its seat in an empty seating; none if it does not sit here.
+    /// The effects that add this session's seat to an empty seating. Empty if the session has no seat in the snapshot.
     pub fn seat_of(&self, session: &Session) -> Vec<Effect> {
         let occupant = self.sessions.get(&session.jid).and_then(|nick| self.occupants.get(nick));
         let seat = occupant.and_then(|occupant| occupant.seat(&session.jid)).filter(|seat| seat.session == *session);

@@ -1,6 +1,6 @@
-//! Texts as parts of addresses (RFC 3986 §2.1).
+//! Percent-encoding for URIs (RFC 3986 §2.1).
 
-/// The text with percent signs for all bytes but letters, digits, `-._~` and those that are allowed besides.
+/// Percent-encodes every byte except ASCII letters, digits, `-._~` and the bytes in `allowed`.
 pub(crate) fn encoded(text: &str, allowed: &[u8]) -> String {
     let encoded = |byte: u8| match byte {
         b'-' | b'.' | b'_' | b'~' => char::from(byte).to_string(),

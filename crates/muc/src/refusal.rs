@@ -15,7 +15,7 @@ pub enum By {
     Service,
 }
 
-/// The rejection of a request by a rule. Its text may name the paragraph of the standard.
+/// The rejection of a request by a rule. Its text may start with a section number of the standard.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Refusal {
     condition: Condition,
@@ -23,12 +23,12 @@ pub struct Refusal {
     by: By,
     /// The numeric error code that clients from before RFC 3920 look at.
     code: Option<u16>,
-    /// The condition that another standard adds, and its namespace (RFC 6120 §8.3.4).
+    /// An application-specific condition and its namespace (RFC 6120 §8.3.4).
     specific: Option<(&'static str, &'static str)>,
     text: Cow<'static, str>,
     /// The new address of a room that is gone, a URI.
     address: Option<String>,
-    /// The part of the request that the error repeats.
+    /// The part of the request that the error echoes.
     repeated: Option<Box<Element>>,
 }
 
@@ -48,12 +48,12 @@ impl Refusal {
         Refusal::new(Condition::Forbidden, text)
     }
 
-    /// Nobody of the sender's rank may do this.
+    /// No user with the sender's rank may do this.
     pub fn not_allowed(text: &'static str) -> Refusal {
         Refusal::new(Condition::NotAllowed, text)
     }
 
-    /// The stanza makes no sense.
+    /// The stanza is malformed or contradictory.
     pub fn bad_request(text: impl Into<Cow<'static, str>>) -> Refusal {
         Refusal::new(Condition::BadRequest, text)
     }
@@ -63,7 +63,7 @@ impl Refusal {
         Refusal::new(Condition::ItemNotFound, text)
     }
 
-    /// Another account already has it.
+    /// The request conflicts with the room's state, for example with another account's nick.
     pub fn conflict(text: &'static str) -> Refusal {
         Refusal::new(Condition::Conflict, text)
     }
@@ -111,7 +111,7 @@ impl Refusal {
         self
     }
 
-    /// The same refusal with a condition that another standard adds. The first one stays.
+    /// Adds an application-specific condition, unless the refusal already has one.
     #[must_use]
     pub fn specifically(mut self, name: &'static str, namespace: &'static str) -> Refusal {
         self.specific.get_or_insert((name, namespace));
@@ -125,21 +125,21 @@ impl Refusal {
         self
     }
 
-    /// The same refusal, with the address where the sender finds what it looks for.
+    /// Adds the URI of the room that replaces this one.
     #[must_use]
     pub fn moved_to(mut self, uri: String) -> Refusal {
         self.address = Some(uri);
         self
     }
 
-    /// The same refusal, with the part of the request that is at fault.
+    /// Makes the error echo the offending part of the request.
     #[must_use]
     pub fn repeating(mut self, part: Element) -> Refusal {
         self.repeated = Some(part.into());
         self
     }
 
-    /// The same refusal for a session that tried to enter: the room reports it, with the numeric code that old clients look at.
+    /// Turns this into the refusal of a join: `by` names the room, and the error has the legacy numeric code for old clients.
     #[must_use]
     pub fn at_the_door(self) -> Refusal {
         let code = match self.condition {
@@ -159,7 +159,7 @@ impl Refusal {
 
     /// The stanza error that the sender gets.
     pub fn to_error(&self, room: &BareJid) -> StanzaError {
-        // The number of the paragraph is for readers of the code and the log. Users do not see it.
+        // Strip the section number: it is for readers of the code and the log, not for users.
         let text = match self.text.split_once(": ") {
             Some((paragraph, text)) if paragraph.starts_with('§') => text,
             _ => self.text.as_ref(),
@@ -177,7 +177,7 @@ impl Refusal {
 }
 
 impl From<FormError> for Refusal {
-    /// §10.1.3: a form that asks for something forbidden is not acceptable. A form that cannot be read is a bad request.
+    /// §10.1.3: a form with a forbidden value gets `not-acceptable`. A malformed form gets `bad-request`.
     fn from(error: FormError) -> Refusal {
         let condition = if error.is_malformed() { Condition::BadRequest } else { Condition::NotAcceptable };
         Refusal::of(condition, ErrorKind::Modify, error.to_string())

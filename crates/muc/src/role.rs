@@ -21,7 +21,7 @@ impl Role {
         }
     }
 
-    /// Reads the attribute.
+    /// Parses the value of the attribute `role`.
     pub fn parse(text: &str) -> Option<Role> {
         [Role::None, Role::Visitor, Role::Participant, Role::Moderator].into_iter().find(|role| role.as_str() == text)
     }

@@ -1,8 +1,8 @@
-//! The limits on events in a room. They keep a flooded room from starving the others of its shard.
+//! Per-room rate limits. They keep a flooded room from starving the other rooms of its shard.
 //!
-//! Each kind of event has a budget of its own, so that a flood of one kind does not keep people from talking. A budget is a number
-//! of units per second, and at first as many at once. Entering and leaving are free, because all clients of a dead node come back
-//! at once. Moderating is free, too.
+//! Each kind of event has its own budget, so that a flood of one kind does not block the conversation. A budget is a rate in
+//! units per second, and allows a burst of one second's worth. Joins and leaves are free, because all clients of a crashed node
+//! rejoin at once. Moderation is free, too.
 
 use std::collections::BTreeMap;
 
@@ -15,42 +15,43 @@ use crate::letter::LETTERS_MAX;
 use crate::request::Service;
 use crate::room::{Existing, Outcome, Room};
 
-/// Bytes of XML that a short line has at most, with the ids and requests that clients add to it.
+/// The bytes of XML that count as one short line, the unit of cost. They include the ids and requests that clients add.
 const SHORT_BYTES_MAX: usize = 1024;
 
-/// Short lines that one message counts as, at most. The budget belongs to all occupants, and one message must not use it up for
-/// long.
+/// The maximum cost of one message, in short lines. All occupants share the budget, so one message must not exhaust it for long.
 const LINES_MAX: usize = 10;
 
-/// Signals or presences that cost as much as one short line. A busy room has more of them than of talk: every reader sends some.
+/// How many signals or presences a room allows for each short line. Every reader sends them, so they outnumber the messages in a
+/// busy room.
 const SIGNALS_PER_LINE: u64 = 4;
 
-/// Short lines that cost as much as one decline. Declines are rare, and people outside the room can send them.
+/// A room allows one decline for this many short lines. Declines are rare, and non-occupants can send them.
 const LINES_PER_DECLINE: u64 = 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Budget {
     Talk,
-    /// Markers, reactions and other messages without a text. Clients send them unasked.
+    /// Chat markers, reactions and other messages without text. Clients send such messages automatically.
     Signals,
     /// Changes of presence and of nick.
     Presences,
-    /// Lookups in the archive before a retraction. They are paid for even if the room then refuses the retraction.
+    /// Archive lookups before a retraction. They are charged even if the room then refuses the retraction.
     Lookups,
     Declines,
-    /// Affiliates pay, too: all rooms share the node's queue of letters, and
-    /// anybody can own a room. But nobody else can use up their budget.
+    /// Affiliates are charged for invitations too, because all rooms share the node's queue of letters and any user can own a
+    /// room. They have a separate budget, which other users cannot exhaust.
     Invitations {
         of_affiliates: bool,
     },
-    /// The same for mentions, in rooms that send copies to absent members.
+    /// Mentions, in rooms that forward them to absent members. Affiliates have a separate budget, as for invitations.
     Mentions {
         of_affiliates: bool,
     },
 }
 
 impl Budget {
-    /// The units per second in a room that allows `lines` short messages per second, and their name in an error.
+    /// This budget's units per second in a room that allows `lines` short messages per second, and the units' name for error
+    /// messages.
     fn rate(self, lines: u64) -> (u64, &'static str) {
         match self {
             Budget::Talk => (lines, "messages"),
@@ -63,17 +64,17 @@ impl Budget {
         }
     }
 
-    /// Units that one stanza costs, at most.
+    /// The maximum cost of one stanza.
     fn units_max(self) -> u64 {
         if matches!(self, Budget::Invitations { .. } | Budget::Mentions { .. }) { LETTERS_MAX as u64 } else { LINES_MAX as u64 }
     }
 }
 
-/// What a stanza takes from one budget.
+/// What a stanza charges to one budget.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cost {
     budget: Budget,
-    /// The number of letters, or of short lines that the stanza is as long as.
+    /// The number of letters, or the stanza's length in short lines.
     units: u64,
 }
 
@@ -90,8 +91,9 @@ impl Cost {
 }
 
 impl Room {
-    /// The costs of a stanza of `sender`: that of the stanza itself, and that of its letters. Members, admins and owners pay only
-    /// for letters; the pace of their sessions limits the rest. The membership of a whole domain exempts nobody.
+    /// The two costs of a stanza from `sender`: for the stanza itself, and for the letters that it causes. Members, admins and
+    /// owners pay only for letters; their sessions' rate limits cover the rest. A membership through a whole domain gives no
+    /// exemption.
     pub fn costs(&self, outcome: &Outcome, stanza: &Stanza, sender: &BareJid, service: &Service) -> [Option<Cost>; 2] {
         let Some(existing) = self.existing.as_deref() else { return [None, None] };
         let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
@@ -104,7 +106,7 @@ impl Room {
 fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
     let seat = match outcome {
         Outcome::Log(Change::Presence(seat) | Change::Rename(Rename { seat, .. })) => Some(seat),
-        // Everybody may enter, or come back. But an occupant that enters again changes its presence by that.
+        // Joins and reconnects are free. But a repeated join by an occupant changes its presence, so it is charged.
         Outcome::Log(Change::Join(join)) if join.replaces.is_none() && room.nick_of(&join.seat.session).is_some() => {
             Some(&join.seat)
         }
@@ -118,7 +120,8 @@ fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
         Outcome::Log(Change::Message(said) | Change::Subject { said, .. }) => Some(Cost::of(message, &said.content)),
         Outcome::LookUp(_) => Some(Cost { budget: Budget::Lookups, units: 1 }),
         Outcome::Log(Change::Private(private)) => Some(Cost::of(message, &private.content)),
-        // A decline that reaches nobody costs the same. Otherwise a refusal would tell strangers who is in the room.
+        // A decline is charged even if it is not delivered. Otherwise the rate limit would reveal to outsiders who is in the
+        // room.
         Outcome::Send(_) | Outcome::Nothing => {
             to_room::said(message, "decline").next().map(|_| Cost { budget: Budget::Declines, units: 1 })
         }
@@ -134,7 +137,8 @@ fn letters(existing: &Existing, outcome: &Outcome, stanza: &Stanza, of_affiliate
         (Outcome::Log(Change::Message(_) | Change::Subject { .. }), Stanza::Message(message))
             if existing.config.forward_mentions =>
         {
-            // Every mention costs the same. Otherwise a refusal would tell whether an account is in the room.
+            // Every mention is charged, forwarded or not. Otherwise the rate limit would reveal whether an account is in the
+            // room.
             let mentions = message.payloads.iter().filter(|payload| mention::is_mention(payload)).take(LETTERS_MAX);
             Some(Cost { budget: Budget::Mentions { of_affiliates }, units: mentions.count() as u64 })
         }
@@ -142,12 +146,12 @@ fn letters(existing: &Existing, outcome: &Outcome, stanza: &Stanza, of_affiliate
     }
 }
 
-/// The limits for all rooms of a shard.
+/// The rate limiter for all rooms of a shard.
 #[derive(Debug, Default)]
 pub struct RoomPace(BTreeMap<Budget, Levels>);
 
 impl RoomPace {
-    /// Counts a stanza, or refuses it and says when to try again. A rate of 0 accepts any number.
+    /// Charges `cost` to the room, or returns an error that says when to retry. A `per_second` of 0 means no limit.
     pub fn count(&mut self, room: &BareJid, cost: Cost, per_second: u32, now: Timestamp) -> Result<(), StanzaError> {
         let (per_second, what) = cost.budget.rate(u64::from(per_second));
         let levels = self.0.entry(cost.budget).or_default();
@@ -157,10 +161,10 @@ impl RoomPace {
     }
 }
 
-/// How much of one budget each room has used. It stores nothing for a room that has no messages left to work off.
+/// One leaky bucket per room, for one budget. Rooms whose bucket has drained are swept out.
 #[derive(Debug, Default)]
 struct Levels {
-    /// For each room, the time in microseconds at which it will have worked off all messages that it accepted.
+    /// For each room, the time in microseconds at which its bucket will be empty.
     levels: BTreeMap<BareJid, u64>,
     /// The number of stored rooms at which the next sweep takes place.
     sweep_at: usize,
@@ -172,12 +176,12 @@ const SWEEP_MIN: usize = 64;
 const SECOND: u64 = 1_000_000;
 
 impl Levels {
-    /// Counts a stanza, or returns after how many milliseconds the room takes another.
+    /// Charges `cost`, or returns the milliseconds until the room accepts another stanza.
     fn count(&mut self, room: &BareJid, cost: Cost, per_second: u64, now: Timestamp) -> Result<(), u64> {
         let Some(unit) = SECOND.checked_div(per_second) else { return Ok(()) };
         let now = now.0.saturating_mul(1000);
         self.sweep(now);
-        // A level is never further in the future than this. A level that is comes from a clock that was set back since.
+        // A level can exceed this upper bound only if the clock was set back.
         let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + cost.budget.units_max() * unit);
         let ahead = level - now;
         let refused = ahead > SECOND;
@@ -185,8 +189,8 @@ impl Levels {
         if refused { Err((ahead - SECOND).div_ceil(1000)) } else { Ok(()) }
     }
 
-    /// Forgets rooms that have worked off all their messages. This crate has no timer, so `count` does it, and rarely enough to
-    /// cost almost nothing.
+    /// Removes the rooms whose bucket is empty. This crate has no timer, so `count` calls this. It sweeps rarely enough to cost
+    /// almost nothing.
     fn sweep(&mut self, now: u64) {
         if self.levels.len() >= self.sweep_at {
             self.levels.retain(|_, level| *level > now);
@@ -206,7 +210,7 @@ mod tests {
         BareJid::parse(text).unwrap()
     }
 
-    /// How many of a hundred such messages a room accepts that takes ten short lines a second.
+    /// Sends 100 stanzas of this cost to a room that allows ten short lines per second. Returns how many it accepts.
     fn taken(pace: &mut RoomPace, room: &BareJid, cost: Cost, now: u64) -> usize {
         (0..100).filter(|_| pace.count(room, cost, 10, Timestamp(now)).is_ok()).count()
     }

@@ -1,12 +1,12 @@
-//! XEP-0359 §3: the room's id of a message is unique, and nobody can guess it.
+//! Stanza ids (XEP-0359 §3): the room gives each message a unique, unguessable id.
 //!
-//! | level | hexadecimal digits |
+//! | feature level | hexadecimal digits |
 //! |---|---|
-//! | 1 | 16: the place in the log. It leads to the message without a table, and puts the ids of a room in order |
-//! | 2, 3 | the place, and 8 of a keyed hash of place and time |
-//! | 4 | the place, 4 of that hash, 6 that stand for the sender, and 6 that seal the rest |
+//! | 1 | 16: the log index. It locates the message without a lookup table, and makes a room's ids sortable |
+//! | 2, 3 | the index, and 8 of a keyed hash of index and time |
+//! | 4 | the index, 4 of that hash, 6 of a keyed hash of the sender, and a seal: 6 of a keyed hash of the rest |
 //!
-//! By the last form the room knows its own ids and their senders, however old they are, and reads no archive for that.
+//! With the last format, the room can verify its own ids and their senders, however old, without reading the archive.
 
 use compact_str::CompactString;
 use conclave_xmpp::keyed_hash;
@@ -18,19 +18,20 @@ const PLACE_DIGITS: usize = 16;
 const SENDER_AT: usize = 20;
 const SEAL_AT: usize = 26;
 
-/// The place in the log that a stanza id names. An id of another room names one, too, so the message there has to be compared.
+/// The log index in a stanza id. An id from another room also yields an index, so the caller must compare the id of the message
+/// that it finds there.
 pub fn place_of(id: &str) -> Option<u64> {
     let digits = id.get(..PLACE_DIGITS).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
     u64::from_str_radix(digits, 16).ok()
 }
 
-/// Whether an id has one of the forms from before level 4.
+/// Whether an id has one of the formats from before feature level 4.
 pub(crate) fn is_unsealed(id: &str) -> bool {
     matches!(id.len(), 16 | 24) && id.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
 impl Existing {
-    /// The id of the message of an entry. `sender` is an occupant id, or `None` for the room itself.
+    /// The stanza id for the message in `entry`. `sender` is an occupant id, or `None` for the room itself.
     pub(crate) fn stanza_id(&self, entry: &Entry, is_keyed: bool, sender: Option<&str>) -> CompactString {
         let place = format!("{:016x}", entry.index);
         if !is_keyed {
@@ -43,12 +44,12 @@ impl Existing {
         self.sealed(&self.signed(&salted, sender.unwrap_or_default())).into()
     }
 
-    /// Whether this room has given a message this id, at level 4 or later.
+    /// Whether this room issued this id at feature level 4 or later, as its seal proves.
     pub(crate) fn has_sealed(&self, id: &str) -> bool {
         id.get(..SEAL_AT).is_some_and(|signed| self.sealed(signed) == id)
     }
 
-    /// Whether a sealed id is that of a message of the occupant with this occupant id.
+    /// Whether the message with this sealed id was sent by `sender`, an occupant id.
     pub(crate) fn is_sent_by(&self, id: &str, sender: &str) -> bool {
         id.get(..SENDER_AT).is_some_and(|salted| id.starts_with(&self.signed(salted, sender)))
     }
@@ -61,7 +62,7 @@ impl Existing {
         self.extended(signed, "", 6)
     }
 
-    /// Appends up to eight digits of a hash of the id so far and of `with`.
+    /// Appends to `id` the first `digits` hexadecimal digits (at most eight) of a keyed hash of `id` and `with`.
     fn extended(&self, id: &str, with: &str, digits: usize) -> String {
         let [a, b, c, d, ..] = keyed_hash(&self.occupant_key, &format!("{id} {with}"));
         format!("{id}{:0digits$x}", u32::from_be_bytes([a, b, c, d]) >> (32 - 4 * digits))

@@ -9,20 +9,20 @@ use crate::change::Change;
 use crate::role::Role;
 use crate::room::Room;
 
-/// Milliseconds between two requests of one person in one room.
+/// The minimum time between two requests from one user in one room, in milliseconds.
 const INTERVAL_MS: u64 = 30 * 60_000;
 
-/// Requests that are remembered, at most. If there are more, all are forgotten, and some people may ask again too early.
+/// The maximum number of remembered requests. At the limit all are forgotten, so some users can ask again early.
 const REMEMBERED_MAX: usize = 1000;
 
-/// The last requests in all rooms of a shard, by occupant id.
+/// The time of each user's last voice request, by occupant id, for all rooms of a shard.
 #[derive(Debug, Default)]
 pub struct VoicePace(BTreeMap<Arc<str>, Timestamp>);
 
 impl VoicePace {
     /// Counts a request, or refuses it and says when to ask again.
     pub fn count(&mut self, by: &Arc<str>, now: Timestamp) -> Result<(), StanzaError> {
-        // A time in the future comes from a clock that was set back since.
+        // A time in the future means that the clock was set back.
         self.0.retain(|_, asked| *asked <= now && asked.plus(INTERVAL_MS) > now);
         if let Some(asked) = self.0.get(by) {
             let minutes = (asked.plus(INTERVAL_MS).0 - now.0).div_ceil(60_000);
@@ -36,7 +36,8 @@ impl VoicePace {
         Ok(())
     }
 
-    /// Forgets the requests that a change has granted. Their senders may ask again if they lose their voice. `room` has the change.
+    /// Forgets the requests of occupants who now have voice, so that they may ask again if they lose it. `change` must already be
+    /// applied to `room`.
     pub fn settle(&mut self, room: &Room, change: &Change) {
         let may_give_voice =
             matches!(change, Change::Moderate(_) | Change::Configure(_) | Change::Unmute(_) | Change::Register { .. });

@@ -8,12 +8,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::{TcpListener, TcpSocket};
 use tracing::info;
 
-/// Connections that may wait to be accepted. When a node fails, all its clients come to the others at once, and one that finds the
-/// queue full retries only after a second. The system lowers this to its own limit, `net.core.somaxconn`.
+/// The length of the accept queue. When a node fails, all its clients reconnect to the others at once, and a client that finds
+/// the queue full retries only after a second. The kernel caps this at `net.core.somaxconn`.
 const BACKLOG: u32 = 65_535;
 
-/// Listens. The default addresses are `[::]`, which is IPv4, too. Where IPv6 is switched off, a default address falls back to
-/// `0.0.0.0`; an address that was set by hand does not.
+/// Listens on `address`. The default addresses are `[::]`, which includes IPv4. Where IPv6 is disabled, a default address falls
+/// back to `0.0.0.0`; a configured address does not.
 pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpListener> {
     let listening = bind(address);
     let cause = match listening {
@@ -25,7 +25,7 @@ pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpList
     }
     let everywhere = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port());
     info!("this machine has no IPv6 ({cause}); listening on {everywhere}");
-    // The first error says more about the machine.
+    // Report the IPv6 error, which is the more informative one.
     bind(everywhere).map_err(|_| cause)
 }
 

@@ -1,4 +1,4 @@
-//! Loopback addresses, for clusters that are tried on one machine.
+//! Loopback addresses for trial clusters that run on one machine.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
@@ -6,22 +6,20 @@ use std::ops::Range;
 
 use crate::seed;
 
-/// A free port is looked for in this range. Linux gives the ports from 32768 on to outgoing connections.
+/// The range to search for a free port. Linux's ephemeral ports begin at 32768.
 const PORTS: Range<u16> = 12_000..32_000;
 
-/// How many ports are tried.
 const PORT_TRIES: usize = 100;
 
-/// A loopback address for one cluster alone, so that no other program takes the port of a node while that node does not run. On
-/// Linux all of 127.0.0.0/8 is loopback; other systems have one address.
+/// A random loopback address for one cluster, so that no other program takes a node's port while the node is down. On Linux all
+/// of 127.0.0.0/8 is loopback; other systems have only 127.0.0.1.
 pub fn own_host() -> Ipv4Addr {
     let [high, middle, low, ..] = seed::fresh();
     // The second half of 127.0.0.0/8 is left to other programs.
     if cfg!(target_os = "linux") { Ipv4Addr::new(127, high & 0x7f, middle, low | 1) } else { Ipv4Addr::LOCALHOST }
 }
 
-/// A free port that the system does not give to outgoing connections. A node that was killed must find its own port free when it
-/// comes back.
+/// Binds a free port outside the ephemeral range, so that a killed node finds its port still free when it restarts.
 pub fn free_port(host: Ipv4Addr) -> io::Result<TcpListener> {
     let mut last = io::Error::from(io::ErrorKind::AddrInUse);
     for _ in 0..PORT_TRIES {

@@ -1,9 +1,9 @@
 //! Randomness, from the operating system only.
 
-/// 32 bytes that nobody can guess.
+/// 32 cryptographically secure random bytes.
 pub fn fresh() -> [u8; 32] {
     let mut seed = [0; 32];
-    // Without randomness no nonce is safe, so no login may happen.
+    // Panic on failure: without randomness, no nonce and so no login is safe.
     getrandom::fill(&mut seed).expect("the operating system gives random bytes");
     seed
 }

@@ -1,4 +1,4 @@
-//! One clock for the tasks of this process, and ticks that fall together.
+//! One clock for the tasks of this process, and aligned ticks.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -8,53 +8,55 @@ use conclave_cluster::clocks;
 use conclave_xmpp::Timestamp;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
-/// A process that runs no node uses the system's wall clock as it is.
+/// The value of `CHOSEN_OFFSET` until a node chooses a time. `wall_clock` then uses the system clock unchanged.
 const NOT_CHOSEN: i64 = i64::MIN;
 
 static CHOSEN_OFFSET: AtomicI64 = AtomicI64::new(NOT_CHOSEN);
 
-/// Ticks that fall together with all others of this process that have the same period, or a multiple of it. A node has many tasks
-/// with ticks: so it wakes once for all of them, and not once for each. A missed tick is left out.
+/// An interval whose ticks coincide with those of all other intervals of the same period, or a multiple of it. The node thus
+/// wakes once for all its periodic tasks. A missed tick is skipped.
 pub fn every(period: Duration) -> Interval {
     let mut ticks = interval_at(next(period), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks
 }
 
-/// The next of these ticks.
+/// The next aligned tick of this period.
 pub fn next(period: Duration) -> Instant {
     let period = u64::try_from(period.as_millis()).unwrap_or(u64::MAX).max(1);
     at((now() + 1).next_multiple_of(period))
 }
 
-/// Milliseconds since this process first looked at its clock.
+/// Monotonic milliseconds since this process first read this clock.
 pub fn now() -> u64 {
     u64::try_from(began().elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The moment at which [`now`] returns this.
+/// Converts a value of [`now`] to an `Instant`.
 pub fn at(now: u64) -> Instant {
     began() + Duration::from_millis(now)
 }
 
-/// The time for timestamps: the system's wall clock, unless that disagrees with the time that the node has chosen.
+/// The time for timestamps: the system's wall clock, unless it disagrees with the time that the node has chosen from its peers'
+/// clocks. Then it is the chosen time.
 pub fn wall_clock() -> Timestamp {
     let (system, chosen) = (system_ms(), CHOSEN_OFFSET.load(Ordering::Relaxed));
     let chosen = if chosen == NOT_CHOSEN { system } else { chosen.saturating_add(monotonic_ms()) };
     Timestamp(u64::try_from(if clocks::agree(system, chosen) { system } else { chosen }).unwrap_or(0))
 }
 
-/// The system's wall clock, as an offset in the sense of [`clocks`].
+/// The system's wall clock minus the monotonic clock, in milliseconds: an offset as [`clocks`] uses it.
 pub(crate) fn system_offset() -> i64 {
     system_ms() - monotonic_ms()
 }
 
-/// Makes [`wall_clock`] count on from this offset, whatever the system's wall clock does.
+/// Sets the chosen time, as an offset from the monotonic clock. [`wall_clock`] returns that time whenever the system clock
+/// disagrees.
 pub(crate) fn choose_offset(offset: i64) {
     CHOSEN_OFFSET.store(offset, Ordering::Relaxed);
 }
 
-/// The base of offsets. Unlike [`now`], it is not paused in tests.
+/// The monotonic clock to which offsets are added. Unlike [`now`], it is not paused in tests.
 pub(crate) fn monotonic_ms() -> i64 {
     static BEGAN: OnceLock<std::time::Instant> = OnceLock::new();
     i64::try_from(BEGAN.get_or_init(std::time::Instant::now).elapsed().as_millis()).unwrap_or(i64::MAX)

@@ -21,7 +21,7 @@ mod tests {
 
     use super::*;
 
-    /// Set for the child process, which is to end.
+    /// An environment variable that marks the child process, which is expected to abort.
     const CHILD: &str = "CONCLAVE_TEST_OF_A_VITAL_TASK";
 
     #[test]

@@ -1,4 +1,4 @@
-//! The data directory: whose it is, how often it was started, and that only one process uses it.
+//! The data directory: the identity file that names its node and counts its starts, and the lock that excludes other processes.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -9,24 +9,24 @@ use rustix::fs::{FlockOperation, flock};
 use crate::open_error::advice;
 use crate::{NodeId, OpenError, directory};
 
-/// Name of the file that says whose the directory is.
+/// The name of the file that says which node owns the directory.
 const IDENTITY: &str = "identity";
 
-/// First line of that file, in front of the number of its format. It and the last line, the checksum, are the same in all formats.
+/// The identity file starts with this text and the format version. Every format keeps this line and the final checksum line.
 const FIRST_LINE: &str = "conclave data directory, format ";
 
-/// Of this format.
+/// The format version that this code writes.
 const FORMAT: u32 = 1;
 
-/// A directory that this process has for itself.
+/// A data directory that this process has locked.
 pub(crate) struct DataDir {
     pub path: PathBuf,
     pub record: Record,
-    /// Holds the lock for as long as it is open; none when the directory was given back.
+    /// The open file holds the lock. `None` after the directory was released.
     lock: Option<File>,
 }
 
-/// What stands in the file.
+/// The contents of the identity file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Record {
     pub cluster: String,
@@ -42,7 +42,7 @@ pub(crate) struct Record {
 }
 
 impl DataDir {
-    /// Takes the directory and counts the start. Makes it when there is nothing in it.
+    /// Locks the directory and increments the incarnation. Initialises the directory if it is missing or empty.
     pub fn open(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Self, OpenError> {
         let io = |what: &'static str| move |source| OpenError::Io { what, path: path.to_owned(), source };
         directory::make(path).map_err(io("create the directory"))?;
@@ -58,7 +58,7 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }
 
-    /// Takes a directory as it is, for repair; the start is not counted.
+    /// Locks an existing directory for inspection or repair, without incrementing the incarnation.
     pub fn inspect(path: &Path) -> Result<Self, OpenError> {
         let lock = lock(path)?;
         let missing = || OpenError::Damaged {
@@ -70,7 +70,7 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), record: read(path, "")?.ok_or_else(missing)?, lock: Some(lock) })
     }
 
-    /// Makes a directory for data that are put together before anybody knows whose they are.
+    /// Creates a directory for a restore. It has no identity file yet, because the cluster and node id are not known.
     pub fn begin(path: &Path) -> Result<Self, OpenError> {
         let io = |what: &'static str| move |source| OpenError::Io { what, path: path.to_owned(), source };
         directory::make(path).map_err(io("create the directory"))?;
@@ -79,30 +79,30 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }
 
-    /// Gives a directory that was put together to its node, which has yet to start.
+    /// Writes the identity of a restored directory, so that the node can start on it.
     pub fn give_to(&mut self, cluster: &str, node: NodeId) -> Result<(), OpenError> {
         self.record = Record { cluster: cluster.to_owned(), node, complete: true, ..self.record.clone() };
         self.write()
     }
 
-    /// Notes that log and state are there: from now on it is damage if they are not.
+    /// Records that the log and the state exist. From now on, their absence counts as corruption.
     pub fn set_complete(&mut self) -> Result<(), OpenError> {
         self.record.complete = true;
         self.write()
     }
 
-    /// Notes that there are peers.
+    /// Records that the node has had a peer.
     pub fn set_not_alone(&mut self) -> Result<(), OpenError> {
         self.record.alone = false;
         self.write()
     }
 
-    /// Lets others open the directory: everything in it is closed, and nothing is written any more.
+    /// Releases the lock. The caller must have closed all files in the directory.
     pub fn give_back(&mut self) {
         self.lock = None;
     }
 
-    /// A directory that was released may belong to another process by now.
+    /// Does nothing after the lock was released, because another process may own the directory by then.
     fn write(&self) -> Result<(), OpenError> {
         if self.lock.is_some() { write(&self.path, &self.record) } else { Ok(()) }
     }
@@ -123,7 +123,7 @@ fn lock(path: &Path) -> Result<File, OpenError> {
     }
 }
 
-/// A directory without identity must have nothing else of ours either.
+/// Creates a new identity. Fails if a log or a state exists, because then the identity file was lost.
 fn fresh(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Record, OpenError> {
     if path.join("log").exists() || path.join("state").exists() {
         let reason = "the file is missing, but the directory contains a log or a state database".to_owned();
@@ -148,7 +148,7 @@ fn render(record: &Record) -> String {
     format!("{body}checksum = {checksum:08x}\n")
 }
 
-/// The format, and all lines behind it but the checksum. None if it is not what was written.
+/// Returns the format version and the lines between it and the checksum. `None` if the text is corrupt.
 fn open_text(text: &str) -> Option<(u32, std::str::Lines<'_>)> {
     let (body, checksum) = text.strip_suffix('\n')?.rsplit_once("checksum = ")?;
     if format!("{:08x}", crc32fast::hash(body.as_bytes())) != checksum {
@@ -189,7 +189,7 @@ fn read(dir: &Path, accept_loss: &str) -> Result<Option<Record>, OpenError> {
     }
 }
 
-/// Replaces the file in one step.
+/// Replaces the identity file atomically.
 fn write(dir: &Path, record: &Record) -> Result<(), OpenError> {
     let temporary = dir.join("identity.new");
     let failed = |what, path: &Path| {

@@ -1,18 +1,18 @@
-//! Directories whose names outlive a power loss: what is synced inside one is gone with it if its own name never reached the disk.
-//! And the space that their disk has.
+//! Creates directories durably, and measures free disk space.
+//!
+//! A power loss can remove a directory, including its synced files, unless its parent directory was synced too.
 
 use std::fs::{DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-/// Makes a directory, readable by its owner alone, and those above it that are missing; one that is there stays as it is. When this returns, the disk
-/// has their names.
+/// Creates a directory and its missing parents with mode 0700, and syncs their names to disk. An existing directory is unchanged.
 pub fn make(path: &Path) -> io::Result<()> {
     let parents: Vec<PathBuf> = path.ancestors().skip(1).map(named).collect();
     let missing = parents.iter().take_while(|parent| !parent.is_dir()).count();
     DirBuilder::new().recursive(true).mode(0o700).create(path)?;
-    // Also if it is there already: whoever made it may not have come so far.
+    // Sync even if the directory existed: its creator may have crashed before the sync.
     parents.iter().take(missing + 1).try_for_each(|parent| File::open(parent)?.sync_all())
 }
 
@@ -20,33 +20,33 @@ fn named(path: &Path) -> PathBuf {
     if path.as_os_str().is_empty() { PathBuf::from(".") } else { path.to_owned() }
 }
 
-/// The file system of a directory, in bytes.
+/// The size and free space of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Volume {
-    /// All of it.
+    /// The total size in bytes.
     pub size: u64,
-    /// What a process without privileges can still use.
+    /// The bytes that an unprivileged process can still use.
     pub free: u64,
 }
 
 impl Volume {
-    /// Asks the system. A file system that names no size is an error.
+    /// Measures the file system that holds `dir`. Fails if it reports a size of zero.
     pub fn of(dir: &Path) -> io::Result<Volume> {
         let found = rustix::fs::statvfs(dir)?;
         let [size, free] = [found.f_blocks, found.f_bavail].map(|blocks| blocks.saturating_mul(found.f_frsize));
         if size == 0 { Err(io::Error::other("the file system does not report its size")) } else { Ok(Volume { size, free }) }
     }
 
-    /// The free bytes, or `u64::MAX` if the system does not tell.
+    /// The free bytes, or `u64::MAX` if they cannot be measured.
     pub fn free_at(dir: &Path) -> u64 {
         Volume::of(dir).map_or(u64::MAX, |volume| volume.free)
     }
 }
 
-/// In bytes: a checkpoint and a small segment of the log. If those cannot be written, the process ends.
+/// The bytes kept free for a checkpoint and a small log segment. The process exits if it cannot write those.
 const FREE_MIN: u64 = 2 * 1024 * 1024;
 
-/// Refuses to let a file that the node can do without take the last space of the disk.
+/// Fails if writing `bytes` would leave too little space for the log and checkpoints. Call it before writing an optional file.
 pub fn check_room(dir: &Path, bytes: u64) -> io::Result<()> {
     let (free, needed) = (Volume::free_at(dir), bytes.saturating_add(FREE_MIN));
     if free < needed {

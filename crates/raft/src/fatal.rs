@@ -18,12 +18,12 @@ pub const EXIT_IO: i32 = 74;
 /// A directory that this process is building, and that is of no use before it is complete.
 static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
-/// Has this directory removed if the process has to end because of its disk; `None`: it is complete, or gone.
+/// Registers a directory to remove if a disk failure ends the process. Pass `None` once it is complete or removed.
 pub(crate) fn set_unfinished(dir: Option<PathBuf>) {
     *held(&UNFINISHED) = dir;
 }
 
-/// Why a call on a file has failed, as far as that matters to the operator.
+/// The cause of a failed file operation. It selects the advice for the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     /// The disk or the quota is full.
@@ -68,16 +68,16 @@ impl Cause {
     }
 }
 
-/// Ends the process. `what` is the call that failed, in the infinitive.
+/// Logs the failure and exits the process. `what` is a verb that completes "could not ...".
 ///
-/// Nothing is unwound and no destructor runs, so no caller is told anything that could be taken for success.
+/// Nothing unwinds and no destructor runs, so no caller can mistake the failed operation for a success.
 pub fn stop(file: &Path, what: &str, error: &dyn Display) -> ! {
     let cause = Cause::of(error);
     match cause {
         Cause::OpenFiles => tracing::error!(name: "open_files_exhausted", file = %file.display(), %error, "could not {what}"),
         Cause::Full | Cause::Disk => tracing::error!(name: "disk_failed", file = %file.display(), %error, "could not {what}"),
     }
-    // Straight to the descriptor: a subscriber may buffer, or there may be none. In one write, so that no other process's line comes between.
+    // Write to stderr directly: a tracing subscriber may buffer or be absent. One write keeps the line in one piece.
     let unfinished = held(&UNFINISHED).take();
     let end = match &unfinished {
         Some(dir) => format!("Removing the incomplete directory {}.", dir.display()),

@@ -1,4 +1,4 @@
-//! Which of a node's groups.
+//! The id of a Raft group.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use std::fmt;
 pub struct GroupId(pub u32);
 
 impl GroupId {
-    /// Numbers from here on are for the node's own records and cannot be groups.
+    /// Ids from this one up are reserved for the node's own records in the log.
     pub(crate) const RESERVED: u32 = u32::MAX - 15;
 }
 

@@ -1,4 +1,4 @@
-//! What is on the disk of a node that does not run, for whoever has to find out what happened.
+//! Reads the logs and checkpoints of a stopped node, for debugging.
 
 use std::path::Path;
 
@@ -13,12 +13,12 @@ use crate::settings::Sizes;
 use crate::state::StateHash;
 use crate::{GroupId, NodeId, OpenError, formats};
 
-/// What a node's disk has of one group.
+/// The data that a node stores for one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inspected {
-    /// Which.
+    /// The id of the group.
     pub group: GroupId,
-    /// Of the last checkpoint: the index of its last entry, and the hash of the state.
+    /// The index and state hash of the last checkpoint.
     pub checkpoint: Option<(u64, StateHash)>,
     /// The entries that the log still has, in order. The last ones may not be committed.
     pub entries: Vec<InspectedEntry>,
@@ -27,18 +27,18 @@ pub struct Inspected {
 /// One entry of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InspectedEntry {
-    /// Its place.
+    /// The log index.
     pub index: u64,
-    /// In whose term it was written.
+    /// The term of the leader that wrote the entry.
     pub term: u64,
-    /// What was proposed; nothing where consensus wrote for itself.
+    /// The proposed bytes; `None` for Raft's own blank and membership entries.
     pub proposal: Option<Bytes>,
 }
 
-/// Reads the directory of a node that does not run. Whatever a start would repair, such as a torn last frame, is repaired; the start is not counted.
+/// Reads the directory of a stopped node. Repairs what a start would, such as a torn last frame, but keeps the incarnation.
 ///
 /// # Errors
-/// As [`crate::Node::open`], if the directory is in use, damaged, or none of a node.
+/// As [`crate::RaftNode::open`], if the directory is in use, is corrupt, or is not a data directory.
 pub fn inspect(dir: &Path) -> Result<(NodeId, Vec<Inspected>), OpenError> {
     let data_dir = DataDir::inspect(dir)?;
     formats::refuse_newer(dir)?;

@@ -1,10 +1,10 @@
-//! Who leads a group, as far as this node may say so.
+//! The leader of a group, as this node knows it.
 
 use std::fmt;
 
 use crate::NodeId;
 
-/// One leader's time in office. Whoever proposes says in whose: a proposal that was meant for another one is refused.
+/// One node's period as leader. A proposal names the leadership that it expects, and any other leadership refuses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Leadership {
     pub(crate) term: u64,
@@ -12,7 +12,7 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// Raft's term. Grows with every leader, but two leaders in succession can share one.
+    /// Raft's term. It never decreases, but openraft lets two successive leaders share a term.
     pub fn term(&self) -> u64 {
         self.term
     }
@@ -32,7 +32,7 @@ impl fmt::Display for Leadership {
 impl std::str::FromStr for Leadership {
     type Err = NotALeadership;
 
-    /// What [`fmt::Display`] writes.
+    /// Parses `TERM.NODE`, as [`fmt::Display`] writes it.
     fn from_str(text: &str) -> Result<Self, NotALeadership> {
         let (term, node) = text.split_once('.').ok_or(NotALeadership)?;
         let node = NodeId(node.parse().map_err(|_| NotALeadership)?);
@@ -40,18 +40,18 @@ impl std::str::FromStr for Leadership {
     }
 }
 
-/// The text is not a leadership's: expected two numbers with a full stop between.
+/// A string could not be parsed as a leadership, because it is not of the form `TERM.NODE`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected TERM.NODE")]
 pub struct NotALeadership;
 
-/// Who leads.
+/// The leader of a group, from this node's point of view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leader {
-    /// This node: a majority has confirmed it so recently that no other can have been elected.
+    /// This node leads. A majority confirmed that so recently that no other node can have been elected since.
     Us(Leadership),
-    /// That node, by what was heard last. It may have been replaced already.
+    /// Another node is the last known leader. It may have been replaced already.
     Other(NodeId),
-    /// Nobody that is known of, or this node but without a fresh confirmation.
+    /// No leader is known, or this node leads without a recent confirmation by a majority.
     Nobody,
 }

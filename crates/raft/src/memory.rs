@@ -1,4 +1,4 @@
-//! What this node remembers of its peers, in its own log: so that none of them comes back with less than it had.
+//! Stores what this node knows of its peers in its own log, to detect a peer that restarts with lost data.
 
 use std::pin::Pin;
 
@@ -10,10 +10,10 @@ use crate::log::Log;
 use crate::transport::{Memory, Remembered};
 use crate::{GroupId, NodeId, wire};
 
-/// Where in the log: no group has this number. The slot is the peer's id.
+/// The reserved group id under which the log stores the peers. Each peer's id is its slot number.
 pub(crate) const PEERS: u32 = GroupId::RESERVED;
 
-/// The memory of a node.
+/// Keeps the transport's records of peers in slots of the log.
 pub(crate) struct PeerMemory(pub Log);
 
 impl Memory for PeerMemory {
@@ -30,7 +30,7 @@ impl Memory for PeerMemory {
             });
             match self.0.set(PEERS, node.0, encode(&peer), Some(then)) {
                 Ok(()) => drop(done.await),
-                // Too long for a slot, which it cannot be.
+                // The record is far smaller than a slot's limit, so this happens only if the log is closed.
                 Err(error) => tracing::error!(%node, %error, "could not store a peer's identity"),
             }
         })

@@ -1,4 +1,4 @@
-//! Which node.
+//! The id of a node.
 
 use std::fmt;
 

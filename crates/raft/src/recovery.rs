@@ -1,4 +1,4 @@
-//! A replica whose state is lost gets it from a peer: its log is whole, but begins behind entries that only the state had.
+//! Fetches a lost state from a peer. The replica's own log cannot rebuild the state, because its first entries are purged.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Transport;
 use crate::{GroupId, NodeId, wire};
 
-/// Between two rounds over all peers.
+/// The pause after every peer has failed to supply the state.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// Rounds in which all peers said that they do not run the group, after which none of them ever will: half a minute, for peers that are just starting.
+/// Give up after this many consecutive rounds in which no peer runs the group. That leaves starting peers half a minute.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
-/// What a peer says that does not run the group.
+/// The error with which a peer answers if it does not run the group.
 pub(crate) const NOT_HERE: &str = "this node does not run the group";
 
-/// Asks the peers in turn until one gives a state that holds everything up to `at_least`. Waits for them as long as it takes: without the state
-/// the replica could not go on in any other way. Any replica's state will do, since it holds only what is committed. `None` when no peer runs the group.
+/// Asks the peers in turn for a state that includes the entry `at_least`. There is no timeout, because the replica cannot run
+/// without it. Any replica's state will do, since it holds only committed entries. `None` if no peer runs the group.
 pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_least: u64) -> Option<SnapshotFile> {
     let (mut rounds, mut strange) = (0_u32, 0);
     while strange < STRANGE_ROUNDS_MAX {
@@ -48,7 +48,7 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
     None
 }
 
-/// Fetches the state of a peer that holds everything up to `at_least`; `None`: everything that was acknowledged before this call.
+/// Fetches from `node` a state that includes the entry `at_least`, or with `None`, every entry acknowledged before this call.
 pub(crate) async fn fetch_from(
     transport: &Transport,
     dir: &Path,

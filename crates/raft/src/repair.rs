@@ -16,7 +16,7 @@ use crate::{GroupId, OpenError, formats};
 /// A report of the discarded data, for the operator.
 #[derive(Debug)]
 pub struct Loss {
-    /// One sentence each; none when nothing was damaged.
+    /// One sentence for each loss; empty if nothing was corrupt.
     pub lost: Vec<String>,
     /// Where the damaged files are kept.
     pub copy: Option<PathBuf>,
@@ -36,10 +36,10 @@ impl fmt::Display for Loss {
     }
 }
 
-/// Makes the directory of a node that is alone usable again, without what the damage hides. The damaged files are copied first. The node must not run.
+/// Discards the corrupt data of a stopped node without peers, so that it can start again. Keeps a copy of the corrupt files.
 ///
 /// # Errors
-/// A node that has had peers is refused: they have everything, and it must not vote with less than it acknowledged.
+/// Refuses a node that has had peers: they have all the data, and a node must not vote after losing entries that it acknowledged.
 pub fn accept_loss(dir: &Path) -> Result<Loss, OpenError> {
     let data_dir = DataDir::inspect(dir)?;
     formats::refuse_newer(dir)?;
@@ -68,8 +68,8 @@ fn repair_log(data_dir: &DataDir, loss: &mut Loss) -> Result<Log, OpenError> {
     }
 }
 
-/// Groups whose state is lost, and whose log does not reach back to the beginning, begin empty where it begins. Nothing is saved of a damaged
-/// database: tried with flipped bits all over it, sled gives either everything or nothing.
+/// Gives an empty state to each group whose state is lost and whose log is partly purged. Nothing is salvaged from a corrupt
+/// database: in tests with flipped bits, sled returned either everything or nothing.
 fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), OpenError> {
     let dir = &data_dir.path;
     let failed = |error: StateError| disk::state_error(dir, error);
@@ -84,7 +84,7 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
     };
     for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
         let extent = log.extent(group);
-        // The first entry names the voters. Without it the group would never elect a leader, and its vote forbids to create it anew.
+        // The lost first entry named the voters. Without it the group elects no leader, and its vote prevents a new `create`.
         if extent.purged.is_none() && extent.last.is_none() && !stored.contains_key(&group) {
             log.purge(group, 0, consensus::beginning_at(0), None).map_err(|error| disk::log_error(error, ""))?;
         }

@@ -1,7 +1,6 @@
 //! One file of frames.
 //!
-//! The file has its full size from the beginning, because syncing a file that grows costs a third more. The header stands before
-//! the frames:
+//! The file is preallocated to its full size, because syncing a growing file costs a third more. It starts with this header:
 //!
 //! ```text
 //! magic 8 | version u32 | checksum u32 | number u64 | first frame's number u64 | size u64 | storage id 16 | zeros 8
@@ -18,20 +17,18 @@ use rustix::io::Errno;
 use crate::error::SegmentError;
 use crate::planted::{self, Bug};
 
-/// Bytes before the first frame.
 pub const HEADER_BYTES: usize = 64;
 
 const MAGIC: &[u8; 8] = b"conclave";
 
-/// The number of this format. A later format has another number at the same place, and the same checksum over the header.
+/// The format version. Later formats must keep this field's offset and the header's checksum.
 const VERSION: u32 = 1;
 
-/// The name of a segment that is being made. The segment counts only after it is renamed.
+/// The name of a segment while it is being created. Readers ignore the file until it is renamed.
 const TEMPORARY: &str = "next.temporary";
 
 const EXTENSION: &str = "segment";
 
-/// A segment file that is open.
 #[derive(Debug)]
 pub struct Segment {
     pub number: u64,
@@ -40,7 +37,6 @@ pub struct Segment {
     pub file: File,
 }
 
-/// The beginning of a segment file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Header {
     pub number: u64,
@@ -49,13 +45,12 @@ pub struct Header {
     pub storage: [u8; 16],
 }
 
-/// Why a header is not accepted.
 #[derive(Debug, PartialEq, Eq)]
 pub enum BadHeader {
     Damaged(&'static str),
     /// The header is intact, and belongs to another data directory.
     Foreign,
-    /// The header is intact, and has this later format.
+    /// The header is intact, but has this newer format version.
     Newer(u32),
 }
 
@@ -75,7 +70,7 @@ impl BadHeader {
 }
 
 impl Segment {
-    /// Makes a segment with its first frames. When this returns, the segment is on disk under its name.
+    /// Creates a segment with its first frames. When this returns, the segment is on disk under its final name.
     pub fn create(dir: &Path, header: &Header, frames: &[u8]) -> Result<Self, SegmentError> {
         let temporary = dir.join(TEMPORARY);
         let file = open_new(&temporary).map_err(SegmentError::io(&temporary, "create"))?;
@@ -121,7 +116,7 @@ impl Header {
         bytes
     }
 
-    /// Reads the header of a segment. `file` is the whole content, `number` stands in the file's name.
+    /// Parses and verifies a segment's header. `file` is the whole content, and `number` comes from the file name.
     pub fn read(file: &[u8], number: u64, storage: &[u8; 16]) -> Result<Self, BadHeader> {
         let bytes = file.first_chunk::<HEADER_BYTES>().ok_or(BadHeader::Damaged("the file is shorter than a header"))?;
         check_version(bytes)?;
@@ -166,7 +161,7 @@ pub fn path(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{number:016}.{EXTENSION}"))
 }
 
-/// The numbers of the segments in a directory, ascending. Files with another extension are passed over.
+/// The numbers of the segments in a directory, ascending. Ignores files with other extensions.
 pub fn list(dir: &Path) -> Result<Vec<u64>, SegmentError> {
     let failed = || SegmentError::io(dir, "list");
     let mut numbers = Vec::new();
@@ -181,14 +176,14 @@ pub fn list(dir: &Path) -> Result<Vec<u64>, SegmentError> {
     Ok(numbers)
 }
 
-/// Removes a segment and waits until the removal is on disk. So no segment is ever missing between two others.
+/// Removes a segment and syncs the directory, so that a crash cannot reorder removals and leave a gap between segments.
 pub fn remove(dir: &Path, number: u64) -> Result<(), SegmentError> {
     let path = path(dir, number);
     fs::remove_file(&path).map_err(SegmentError::io(&path, "remove"))?;
     sync_dir(dir)
 }
 
-/// Removes the rest of a segment that was not finished.
+/// Removes the temporary file that an interrupted `Segment::create` left behind.
 pub fn remove_temporary(dir: &Path) -> Result<(), SegmentError> {
     let path = dir.join(TEMPORARY);
     match fs::remove_file(&path) {
@@ -205,7 +200,7 @@ fn open_new(path: &Path) -> io::Result<File> {
     File::options().read(true).write(true).create(true).truncate(true).open(path)
 }
 
-/// If the file system cannot allocate space, the file gets its full length all the same.
+/// Preallocates the file. If the file system does not support that, only sets its length.
 fn allocate(file: &File, size: u64) -> io::Result<()> {
     match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, size) {
         Err(Errno::OPNOTSUPP | Errno::NOSYS) => file.set_len(size),

@@ -9,9 +9,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 pub enum Io {
-    /// In the clear.
     Plain(TcpStream),
-    /// Over TLS. Boxed, so that an idle connection in the clear does not take the memory for it.
+    /// Boxed, so that an idle plaintext connection does not take the memory of a TLS stream.
     Tls(Box<TlsStream<TcpStream>>),
 }
 

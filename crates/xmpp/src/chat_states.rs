@@ -3,15 +3,15 @@
 use crate::ns;
 use crate::{Element, Message};
 
-/// §5.1.
+/// The five states of §5.1.
 const CHAT_STATES: [&str; 5] = ["active", "composing", "gone", "inactive", "paused"];
 
-/// Bytes of a thread's id or an origin id that may go with a chat state, at most (RFC 6121 §5.2.5 recommends a UUID).
+/// The maximum length of a thread id or origin id beside a chat state. RFC 6121 §5.2.5 recommends a UUID.
 const ID_BYTES_MAX: usize = 128;
 
 impl Message {
-    /// Whether it says who is typing and nothing else: that is no part of the talk, and may be passed on and forgotten. Anything that could carry
-    /// more is a message.
+    /// Whether the message is only a chat state, which can be relayed without being stored. False if any payload could carry
+    /// other content.
     pub fn is_only_chat_state(&self) -> bool {
         let states = self.payloads.iter().filter(|payload| payload.namespace() == ns::CHAT_STATES).count();
         states == 1 && self.payloads.iter().all(is_harmless)

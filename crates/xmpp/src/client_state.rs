@@ -1,9 +1,9 @@
-//! Client state indication (XEP-0352): presences and chat states do not wake a phone that sleeps.
+//! Client state indication (XEP-0352): holds back presences and drops chat states, so that they do not wake an inactive client.
 
 use crate::encoded::{Encoded, StanzaName};
 use crate::{Stanza, Timestamp, ns};
 
-/// Presences that are held back, at most, and their bytes. With more, the client gets them all.
+/// Limits on the number and size of held-back presences. When one is exceeded, the client gets them all.
 const HELD_MAX: usize = 1000;
 const HELD_BYTES_MAX: usize = 512 * 1024;
 
@@ -13,7 +13,7 @@ const CHAT_STATE_BYTES_MAX: usize = 1024;
 /// A presence that is held back, and when it was sent.
 pub type Held = (Encoded, Timestamp);
 
-/// The presences that an inactive client has yet to get: the newest of each occupant, in the order in which they came.
+/// The presences held back for an inactive client: the newest one of each occupant, in order of arrival.
 #[derive(Debug, Default)]
 pub struct HeldBack {
     presences: Vec<Held>,
@@ -21,7 +21,8 @@ pub struct HeldBack {
 }
 
 impl HeldBack {
-    /// Holds a stanza back, or drops it. False if the client has to get it now, after all that [`HeldBack::release`] gives.
+    /// Holds a presence back, or drops a chat state. Returns false if the client must get the stanza now, after the presences
+    /// from [`HeldBack::release`].
     pub fn takes(&mut self, stanza: &Encoded, time: Timestamp) -> bool {
         match stanza.name {
             StanzaName::Presence => self.takes_presence(stanza, time),
@@ -32,7 +33,7 @@ impl HeldBack {
 
     fn takes_presence(&mut self, presence: &Encoded, time: Timestamp) -> bool {
         let text = str::from_utf8(&presence.rest).unwrap_or_default();
-        // Errors and status codes tell of events, such as a kick or the client's own entrance. No later presence repeats them.
+        // Errors and status codes report events, such as a kick or the client's own join. No later presence repeats them.
         let is_event = text.contains(" type='error'") || text.contains("<status code=");
         let Some(from) = from_occupant(text).filter(|_| !is_event) else { return false };
         if let Some(at) = self.presences.iter().position(|(held, _)| held.rest.starts_with(from.as_bytes())) {
@@ -51,13 +52,13 @@ impl HeldBack {
         &self.presences
     }
 
-    /// Gives up all presences.
+    /// Removes and returns all presences.
     pub fn release(&mut self) -> Vec<Held> {
         std::mem::take(self).presences
     }
 }
 
-/// Adds a stanza that [`HeldBack`] has taken to a copy of its presences. A chat state is dropped.
+/// Updates a copy of [`HeldBack`]'s presences with a stanza that it has accepted. Ignores chat states.
 pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     let text = str::from_utf8(&stanza.rest).unwrap_or_default();
     let Some(from) = from_occupant(text).filter(|_| stanza.name == StanzaName::Presence) else { return };
@@ -65,13 +66,14 @@ pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     presences.push((stanza, time));
 }
 
-/// The beginning of an [`Encoded`] up to the end of its `from`, if that has a nick. Rooms write this attribute first.
+/// The prefix of an [`Encoded`] stanza through its `from` attribute, which rooms write first. `None` if `from` has no nick.
 fn from_occupant(rest: &str) -> Option<&str> {
     let (from, after) = rest.strip_prefix("' from='")?.split_once('\'')?;
     from.contains('/').then(|| &rest[..rest.len() - after.len()])
 }
 
-/// A user's available or unavailable presence, in the form in which it can be held back. Such a stanza never bounces.
+/// Converts a complete available or unavailable presence to the form that can be held back; `None` for other stanzas. Such a
+/// presence never bounces.
 pub(crate) fn as_availability(whole: &[u8]) -> Option<Encoded> {
     let name = StanzaName::Presence;
     let after_head = str::from_utf8(whole.strip_prefix(name.head())?).ok()?;
@@ -86,7 +88,7 @@ fn may_be_chat_state(bytes: &[u8]) -> bool {
         && str::from_utf8(bytes).is_ok_and(|text| text.contains(ns::CHAT_STATES) && !text.contains("<body"))
 }
 
-/// Whether a whole stanza says who is typing, and nothing else.
+/// Whether a serialized stanza is only a chat state, apart from the empty elements that a room adds.
 pub fn is_chat_state(stanza: &[u8]) -> bool {
     let Some(Ok(Stanza::Message(mut message))) = may_be_chat_state(stanza).then(|| Stanza::from_text(stanza)) else {
         return false;

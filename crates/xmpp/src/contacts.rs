@@ -1,18 +1,18 @@
-//! The addresses of the people who run a service (XEP-0157).
+//! The contact addresses of a service's operators (XEP-0157).
 
 use std::collections::BTreeMap;
 
 use crate::{DataForm, Element, Field, FieldKind, FormKind, ns};
 
-/// What people may want. The form has a field for each.
+/// The purposes of a contact. Each has its own field in the form.
 const PURPOSES: [&str; 7] = ["abuse", "admin", "feedback", "sales", "security", "status", "support"];
 
-/// URIs, by what people may want there.
+/// Contact URIs by purpose.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Contacts(BTreeMap<&'static str, Vec<String>>);
 
 impl Contacts {
-    /// Reads texts such as `abuse=mailto:abuse@example.org`. An error names the text that is wrong.
+    /// Parses strings such as `abuse=mailto:abuse@example.org`. The error quotes the invalid part.
     pub fn parse(texts: &[String]) -> Result<Contacts, String> {
         let mut contacts = BTreeMap::<_, Vec<String>>::new();
         for text in texts {
@@ -27,7 +27,7 @@ impl Contacts {
         Ok(Contacts(contacts))
     }
 
-    /// The texts from which [`Contacts::parse`] makes the same.
+    /// The inverse of [`Contacts::parse`].
     pub fn texts(&self) -> Vec<String> {
         let of = |(purpose, uris): (&&str, &Vec<String>)| -> Vec<String> {
             uris.iter().map(|uri| format!("{purpose}={uri}")).collect()
@@ -35,7 +35,7 @@ impl Contacts {
         self.0.iter().flat_map(of).collect()
     }
 
-    /// The form that goes into the answer to `disco#info` (§3), if there is any address.
+    /// The form for a `disco#info` result (§3); `None` if there are no addresses.
     pub fn to_element(&self) -> Option<Element> {
         let field = |(purpose, uris): (&&str, &Vec<String>)| {
             Field::multi(FieldKind::ListMulti, &format!("{purpose}-addresses"), uris.iter().cloned())
@@ -46,7 +46,7 @@ impl Contacts {
     }
 }
 
-/// Whether a text is a scheme, a colon and something without blanks (RFC 3986 §3).
+/// Whether a string is a scheme, a colon, and printable ASCII without spaces (RFC 3986 §3).
 fn is_uri(text: &str) -> bool {
     text.split_once(':').is_some_and(|(scheme, rest)| {
         scheme.starts_with(|first: char| first.is_ascii_alphabetic())

@@ -5,7 +5,7 @@ use std::fmt;
 use crate::element::Element;
 use crate::ns;
 
-/// Fields of a submitted form, at most. The longest form here has about thirty, and clients add those of other servers.
+/// The most fields in a submitted form. Our longest form has about thirty, and clients add fields of other servers.
 const FIELDS_MAX: usize = 200;
 
 /// `type` of a form (XEP-0004 §3.1).
@@ -62,22 +62,22 @@ impl FieldKind {
     }
 }
 
-/// One field. A submitted one needs only `var` and `values`.
+/// A field of a form. A submitted field needs only `var` and `values`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Field {
-    /// The field's name; only `fixed` ones may lack it.
+    /// The field's name. Only a `fixed` field may have none.
     pub var: String,
-    /// How it is shown; a submission may leave it out.
+    /// The field's type; a submission may omit it.
     pub kind: Option<FieldKind>,
-    /// What people read beside it.
+    /// The human-readable label.
     pub label: Option<String>,
     /// The choices of a list: label and value.
     pub options: Vec<(String, String)>,
-    /// Whether an answer is needed.
+    /// Whether a submission must fill in the field.
     pub required: bool,
-    /// The lowest and the highest whole number that the field takes (XEP-0122 §3.1.3). Fields without it take any text.
+    /// The lowest and the highest integer that the field accepts (XEP-0122 §3.1.3). With `None`, it accepts any string.
     pub range: Option<(u32, u32)>,
-    /// One value, or several, or none.
+    /// The content of each `<value/>`.
     pub values: Vec<String>,
 }
 
@@ -92,35 +92,35 @@ impl Field {
         Field { var: var.to_owned(), kind: Some(kind), values: values.into_iter().collect(), ..Field::default() }
     }
 
-    /// With what people read beside it.
+    /// Sets the human-readable label.
     #[must_use]
     pub fn label(mut self, label: &str) -> Field {
         self.label = Some(label.to_owned());
         self
     }
 
-    /// With one more choice.
+    /// Adds a choice to a list field.
     #[must_use]
     pub fn option(mut self, label: &str, value: &str) -> Field {
         self.options.push((label.to_owned(), value.to_owned()));
         self
     }
 
-    /// With an answer needed.
+    /// Marks the field as required.
     #[must_use]
     pub fn required(mut self) -> Field {
         self.required = true;
         self
     }
 
-    /// With whole numbers from `min` to `max` as the only answers.
+    /// Restricts the field to integers from `min` to `max`.
     #[must_use]
     pub fn range(mut self, min: u32, max: u32) -> Field {
         self.range = Some((min, max));
         self
     }
 
-    /// The only value; a field without any counts as empty.
+    /// The field's single value, or `""` if it has none. Several values are an error.
     pub fn value(&self) -> Result<&str, FormError> {
         match self.values.as_slice() {
             [] => Ok(""),
@@ -129,7 +129,7 @@ impl Field {
         }
     }
 
-    /// A boolean (XEP-0004 §3.3: 0, 1, false, true); one without a value is false.
+    /// The value as a boolean: `0`, `1`, `false` or `true` (XEP-0004 §3.3). An empty field is false.
     pub fn boolean(&self) -> Result<bool, FormError> {
         match self.value()? {
             "1" | "true" => Ok(true),
@@ -162,11 +162,11 @@ fn validation((min, max): (u32, u32)) -> Element {
 /// A form, a submission, a cancellation or a result.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DataForm {
-    /// Which of the four.
+    /// The form's `type`.
     pub kind: FormKind,
-    /// A heading.
+    /// The content of `<title/>`.
     pub title: Option<String>,
-    /// What to do.
+    /// Instructions for the user who fills in the form.
     pub instructions: Option<String>,
     /// The fields without FORM_TYPE.
     pub fields: Vec<Field>,
@@ -175,19 +175,19 @@ pub struct DataForm {
 }
 
 impl DataForm {
-    /// An empty form of a FORM_TYPE.
+    /// An empty form with this FORM_TYPE.
     pub fn new(kind: FormKind, form_type: &str) -> DataForm {
         DataForm { kind, title: None, instructions: None, fields: Vec::new(), form_type: Some(form_type.to_owned()) }
     }
 
-    /// With one more field.
+    /// Appends a field.
     #[must_use]
     pub fn field(mut self, field: Field) -> DataForm {
         self.fields.push(field);
         self
     }
 
-    /// The field called `var`, if the form has it. XEP-0004 §3.2: a form has it once.
+    /// The field named `var`, if any. A duplicate field is an error (XEP-0004 §3.2).
     pub fn get(&self, var: &str) -> Result<Option<&Field>, FormError> {
         let mut found = self.fields.iter().filter(|field| field.var == var);
         match (found.next(), found.next()) {
@@ -196,7 +196,7 @@ impl DataForm {
         }
     }
 
-    /// Reads a submission or a cancellation of `form_type`. Clients leave FORM_TYPE out, and XEP-0068 lets them.
+    /// Parses a submission or a cancellation of `form_type`. FORM_TYPE may be missing, as XEP-0068 allows.
     pub fn submitted(x: &Element, form_type: &str) -> Result<DataForm, FormError> {
         let form = DataForm::parse(x)?;
         match form.kind {
@@ -232,7 +232,7 @@ impl DataForm {
         Ok(form)
     }
 
-    /// XEP-0004 §3.1: a field that means nothing is ignored, and one without a name means nothing.
+    /// Ignores a field without `var`, since XEP-0004 §3.1 says to ignore fields that are not understood.
     fn take_field(&mut self, element: &Element) -> Result<(), FormError> {
         let Some(var) = element.attribute("var") else { return Ok(()) };
         let values = element.children().filter(|child| child.is("value", ns::DATA)).map(Element::text).collect();
@@ -245,7 +245,7 @@ impl DataForm {
         Ok(())
     }
 
-    /// `<x xmlns='jabber:x:data'/>`, FORM_TYPE first.
+    /// Builds `<x xmlns='jabber:x:data'/>`, with FORM_TYPE as the first field.
     pub fn to_element(&self) -> Element {
         let text = |name, value: &String| Element::new(name, ns::DATA).with_text(value);
         let form_type = self.form_type.as_ref().map(|value| Field::new(FieldKind::Hidden, "FORM_TYPE", value).to_element());
@@ -258,7 +258,7 @@ impl DataForm {
     }
 }
 
-/// What is wrong with a form, naming the field.
+/// An error in a form. It names the field at fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FormError {
     field: String,
@@ -267,17 +267,17 @@ pub struct FormError {
 }
 
 impl FormError {
-    /// `field` cannot be read; `reason` says what it must be.
+    /// An error for a malformed field. `reason` says what the field must be.
     pub fn new(field: &str, reason: impl Into<String>) -> FormError {
         FormError { field: field.to_owned(), reason: reason.into(), is_malformed: true }
     }
 
-    /// `field` can be read, and a rule forbids its value; `reason` says what is allowed.
+    /// An error for a well-formed field whose value a rule forbids. `reason` says what is allowed.
     pub fn forbidden(field: &str, reason: impl Into<String>) -> FormError {
         FormError { is_malformed: false, ..FormError::new(field, reason) }
     }
 
-    /// Whether the form cannot be read, rather than asks for what a rule forbids.
+    /// True if the field is malformed; false if a rule forbids its value.
     pub fn is_malformed(&self) -> bool {
         self.is_malformed
     }

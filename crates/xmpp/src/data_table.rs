@@ -3,9 +3,9 @@
 use crate::element::Element;
 use crate::ns;
 
-/// A table. Its columns are known by the names of fields.
+/// A table whose columns are identified by field names.
 pub struct DataTable<'a> {
-    /// A heading.
+    /// The content of `<title/>`.
     pub title: &'a str,
     /// The name of each column.
     pub columns: &'a [&'a str],
@@ -14,7 +14,7 @@ pub struct DataTable<'a> {
 }
 
 impl DataTable<'_> {
-    /// `<x xmlns='jabber:x:data' type='result'>`.
+    /// Builds `<x xmlns='jabber:x:data' type='result'/>`.
     pub fn to_element(&self) -> Element {
         let text = |name, text: &str| Element::new(name, ns::DATA).with_text(text);
         let column = |var: &&str| Element::new("field", ns::DATA).with("var", var);

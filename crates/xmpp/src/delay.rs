@@ -5,13 +5,13 @@ use crate::encoded::StanzaName;
 use crate::timestamp::Timestamp;
 use crate::{ns, start_tags};
 
-/// The stamp that `from` puts on what it sends later than it came.
+/// The `<delay/>` by which `from` marks a stanza as originally sent at `stamp`.
 pub fn delay(from: &str, stamp: Timestamp) -> Element {
     Element::new("delay", ns::DELAY).with("from", from).with("stamp", &stamp.to_string())
 }
 
-/// The text of a stanza with that stamp as its last child. The text may begin anywhere in the start tag. Returns `None` for an
-/// IQ, for a stanza that has a time already, and if the time is not known.
+/// Appends a `<delay/>` as the last child of a serialized stanza. `text` may begin anywhere in the start tag. Returns `None` for
+/// an IQ, for a stanza that already has a timestamp, and if `stamp` is zero (unknown).
 pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestamp) -> Option<Vec<u8>> {
     let text = str::from_utf8(text).ok().filter(|_| name != StanzaName::Iq && stamp != Timestamp::default())?;
     let end = format!("</{}>", name.as_str());
@@ -25,7 +25,7 @@ pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestam
     Some(out.into_bytes())
 }
 
-/// Whether a child is a delay, or a message of an archive, which has its time inside (XEP-0313 §4.2).
+/// Whether the stanza has a `<delay/>`, or an archive result, which contains its own timestamp (XEP-0313 §4.2).
 fn has_time(text: &str) -> bool {
     let content = text.split_once('>').map_or("", |(_, content)| content);
     [("delay", ns::DELAY), ("result", ns::MAM)]

@@ -1,4 +1,4 @@
-//! Stanzas as bytes, made once and sent to many.
+//! Serialized stanzas, which are encoded once and sent to many receivers.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,14 +8,14 @@ use bytes::Bytes;
 use crate::element::{Element, escape_attribute};
 use crate::ns;
 
-/// What stands inside a stanza, as text: well-formed, escaped, and complete where `jabber:client` is in force.
+/// Serialized content of a stanza: well-formed XML that assumes `jabber:client` as the default namespace.
 ///
-/// A fragment is made from elements and never from what a client wrote, so it may be spliced into any stanza.
+/// A fragment is written from parsed elements, never copied from a client's bytes, so it is safe to insert into any stanza.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Fragment(Arc<str>);
 
 impl Fragment {
-    /// Writes elements one behind the other.
+    /// Serializes the elements in order.
     pub fn of<'a>(elements: impl IntoIterator<Item = &'a Element>) -> Fragment {
         let mut out = String::new();
         for element in elements {
@@ -24,7 +24,7 @@ impl Fragment {
         Fragment(Arc::from(out))
     }
 
-    /// A fragment that was written by [`Fragment::of`] and stored since.
+    /// Restores a stored fragment that [`Fragment::of`] wrote. Does not validate it.
     pub fn from_stored(text: &str) -> Fragment {
         Fragment(Arc::from(text))
     }
@@ -34,7 +34,7 @@ impl Fragment {
         &self.0
     }
 
-    /// Whether nothing stands in it.
+    /// Whether the fragment has no content.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -52,7 +52,7 @@ impl fmt::Debug for Fragment {
     }
 }
 
-/// The three stanzas (RFC 6120 §4.1.3).
+/// The three kinds of stanza (RFC 6120 §4.1.3).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StanzaName {
     /// `<message/>`
@@ -78,7 +78,7 @@ impl StanzaName {
         }
     }
 
-    /// The stanza's first bytes, up to and with the opening quote of `to`.
+    /// The stanza's first bytes, up to and including the opening quote of `to`.
     pub fn head(self) -> &'static [u8] {
         match self {
             StanzaName::Message => b"<message to='",
@@ -88,12 +88,12 @@ impl StanzaName {
     }
 }
 
-/// A stanza ready for any number of receivers: head, then the receiver's escaped JID, then `rest`.
+/// A stanza serialized for any number of receivers. Each gets `name.head()`, then its own escaped JID, then `rest`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Encoded {
-    /// Which stanza.
+    /// The kind of stanza.
     pub name: StanzaName,
-    /// From the closing quote of `to` to the end.
+    /// The bytes from the closing quote of `to` to the end of the stanza.
     pub rest: Bytes,
 }
 
@@ -133,7 +133,7 @@ pub struct StanzaWriter {
 }
 
 impl StanzaWriter {
-    /// Begins a stanza whose `to` comes later.
+    /// Begins a stanza. Its `to` is inserted later, for each receiver.
     pub fn new(name: StanzaName) -> StanzaWriter {
         StanzaWriter { name, out: String::from("'"), open: true }
     }
@@ -159,7 +159,7 @@ impl StanzaWriter {
         }
     }
 
-    /// Adds content that is XML already.
+    /// Adds content that is already serialized.
     #[must_use]
     pub fn fragment(mut self, fragment: &Fragment) -> StanzaWriter {
         if !fragment.is_empty() {

@@ -1,7 +1,7 @@
-//! Addresses (RFC 7622): parsed and prepared once, then trusted.
+//! JIDs (RFC 7622). Each is parsed and normalised ("prepared") once, and trusted from then on.
 //!
-//! Preparation is the `jid` crate's (stringprep of Unicode 3.2); here the prepared text becomes a shared string, since
-//! rooms copy addresses far more often than they parse them.
+//! The `jid` crate does the preparation (stringprep, Unicode 3.2). The result is kept as a shared string, because rooms clone
+//! JIDs far more often than they parse them.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::nick::Nick;
 
-/// Why a text is no address.
+/// Why a string is not a valid JID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JidError {
     reason: String,
@@ -21,7 +21,7 @@ impl JidError {
         JidError { reason: format!("\"{}\" is not a JID: {cause}", text.escape_debug()) }
     }
 
-    /// What is wrong with a text that preparation refuses, in words for those who typed it.
+    /// Explains a stringprep failure to the user who typed the JID.
     fn unprepared(text: &str, error: jid::Error) -> JidError {
         let local = text.split('@').next().unwrap_or_default();
         let resource = text.split_once('/').map_or(text, |(_, resource)| resource);
@@ -36,7 +36,7 @@ impl JidError {
     }
 }
 
-/// Names the first character that preparation refuses in a part of an address.
+/// Describes the first character of a JID's part that stringprep rejects.
 fn refused(part: &str, place: &str, is_allowed: impl Fn(&str) -> bool) -> String {
     match part.chars().find(|c| !is_allowed(c.encode_utf8(&mut [0; 4]))) {
         Some(c) if stringprep::tables::unassigned_code_point(c) => {
@@ -58,13 +58,13 @@ impl fmt::Display for JidError {
 
 impl std::error::Error for JidError {}
 
-/// Any address: `domain`, `local@domain`, either with a `/resource`.
+/// Any JID: `domain` or `local@domain`, with or without a `/resource`.
 #[derive(Clone)]
 pub struct Jid {
     text: Arc<str>,
-    /// Where `@` stands; 0 without a localpart, which is never empty.
+    /// The offset of `@`; 0 if there is no localpart. That is unambiguous, because a localpart is never empty.
     at: u16,
-    /// Where the first `/` stands; 0 without a resource.
+    /// The offset of the first `/`; 0 if there is no resource.
     slash: u16,
 }
 
@@ -95,7 +95,7 @@ impl Jid {
         &self.text[start..self.bare_end()]
     }
 
-    /// The part behind the first `/`.
+    /// The part after the first `/`.
     pub fn resource(&self) -> Option<&str> {
         (self.slash != 0).then(|| &self.text[usize::from(self.slash) + 1..])
     }
@@ -108,12 +108,12 @@ impl Jid {
         BareJid(Jid { text: Arc::from(&self.text[..self.bare_end()]), at: self.at, slash: 0 })
     }
 
-    /// The same address, if it has a resource.
+    /// This JID as a full JID; `None` if it has no resource.
     pub fn to_full(&self) -> Option<FullJid> {
         (self.slash != 0).then(|| FullJid(self.clone()))
     }
 
-    /// The prepared text.
+    /// The JID as a normalised string.
     pub fn as_str(&self) -> &str {
         &self.text
     }
@@ -123,25 +123,25 @@ impl Jid {
     }
 }
 
-/// RFC 7622 §3.4.
+/// Normalises and validates a resource (RFC 7622 §3.4).
 pub(crate) fn prepared_resource(text: &str) -> Result<String, JidError> {
     let prepared = jid::ResourcePart::new(text).map_err(|error| JidError::unprepared(text, error))?;
     Ok(prepared.as_str().to_owned())
 }
 
-/// RFC 7622 §3.2: a final dot of the domain is stripped before anything else is done.
+/// Strips the domain's trailing dot, which RFC 7622 §3.2 requires before any other step. `None` if there is no such dot.
 fn without_root_dot(text: &str) -> Option<String> {
     let bare_end = text.find('/').unwrap_or(text.len());
     let bare = text[..bare_end].strip_suffix('.')?;
     Some(format!("{bare}{}", &text[bare_end..]))
 }
 
-/// An address without a resource: an account, a room, a domain.
+/// A JID without a resource: an account, a room or a domain.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BareJid(Jid);
 
 impl BareJid {
-    /// Prepares and checks; a resource is an error.
+    /// Parses and normalises a JID. Fails if it has a resource.
     pub fn parse(text: &str) -> Result<BareJid, JidError> {
         let jid = Jid::parse(text)?;
         match jid.resource() {
@@ -150,18 +150,18 @@ impl BareJid {
         }
     }
 
-    /// An address that [`BareJid::parse`] prepared before it was stored.
+    /// Restores a stored JID that [`BareJid::parse`] has normalised. Does not validate it.
     pub fn from_stored(text: &str) -> BareJid {
         Jid::from_prepared(text).to_bare()
     }
 
-    /// This address with a resource, which is prepared and checked.
+    /// Appends a resource, after normalising and validating it.
     pub fn with_resource(&self, resource: &str) -> Result<FullJid, JidError> {
         let prepared = prepared_resource(resource)?;
         Ok(self.joined(prepared.as_str()))
     }
 
-    /// The occupant JID of `nick` in this room. A nick is prepared already.
+    /// The occupant JID of `nick` in this room. This cannot fail, because a nick is already normalised.
     pub fn with_nick(&self, nick: &Nick) -> FullJid {
         self.joined(nick.as_str())
     }
@@ -172,17 +172,17 @@ impl BareJid {
     }
 }
 
-/// An address with a resource: a session, an occupant.
+/// A JID with a resource: a session or an occupant.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FullJid(Jid);
 
 impl FullJid {
-    /// Prepares and checks; a missing resource is an error.
+    /// Parses and normalises a JID. Fails if it has no resource.
     pub fn parse(text: &str) -> Result<FullJid, JidError> {
         Jid::parse(text)?.to_full().ok_or_else(|| JidError::new(text, "the resource is missing"))
     }
 
-    /// An address that [`FullJid::parse`] prepared before it was stored; nothing if it has no resource.
+    /// Restores a stored JID that [`FullJid::parse`] has normalised. `None` if it has no resource.
     pub fn from_stored(text: &str) -> Option<FullJid> {
         Jid::from_prepared(text).to_full()
     }

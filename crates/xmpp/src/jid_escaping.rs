@@ -1,4 +1,4 @@
-//! JID escaping (XEP-0106): how a localpart says characters that it may not have.
+//! JID escaping (XEP-0106), which encodes characters that a localpart must not contain.
 
 /// The escapes, and what they stand for (§3).
 const ESCAPES: [(&str, char); 10] = [
@@ -14,7 +14,7 @@ const ESCAPES: [(&str, char); 10] = [
     ("\\5c", '\\'),
 ];
 
-/// A localpart as people should read it. It is no address any more.
+/// Unescapes a localpart for display. The result must not be used in a JID.
 pub fn unescaped(local: &str) -> String {
     let mut text = String::with_capacity(local.len());
     let mut rest = local;

@@ -1,9 +1,9 @@
-//! HMAC-SHA-256, for ids that nobody can trace back or make up.
+//! HMAC-SHA-256, for ids that cannot be reversed or forged.
 
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-/// The hash of a text under a secret key.
+/// The HMAC of a string under a secret key.
 pub fn keyed_hash(key: &[u8; 32], text: &str) -> [u8; 32] {
     // HMAC takes a key of any length, so this cannot fail.
     let mut mac = <Hmac<Sha256> as KeyInit>::new_from_slice(key).expect("HMAC takes any key");

@@ -8,7 +8,7 @@ use crate::stanza_error::{Condition, StanzaError};
 /// The maximum length of a string or a list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limit {
-    /// The value, as the error names it.
+    /// The name of the limited value, for the error message.
     what: &'static str,
     max: usize,
     unit: Unit,
@@ -22,27 +22,27 @@ enum Unit {
     Items(&'static str),
 }
 
-/// A value exceeds this limit. The text names the value and the limit, and does not repeat the value.
+/// The error for a value that exceeds a limit. Its message names the value and the limit, but does not quote the value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TooLong(Limit);
 
 impl Limit {
-    /// For texts that people write, so that every script gets the same length.
+    /// A limit in characters, for human text, so that all writing systems get the same length.
     pub const fn chars(what: &'static str, max: usize) -> Limit {
         Limit { what, max, unit: Unit::Chars }
     }
 
-    /// For ids, in UTF-8.
+    /// A limit in UTF-8 bytes, for ids.
     pub const fn bytes(what: &'static str, max: usize) -> Limit {
         Limit { what, max, unit: Unit::Bytes }
     }
 
-    /// For values that count as the server writes them. Escaping makes a character up to six times as long.
+    /// A limit in bytes after XML escaping, which makes a character up to six times as long.
     pub const fn xml_bytes(what: &'static str, max: usize) -> Limit {
         Limit { what, max, unit: Unit::XmlBytes }
     }
 
-    /// For lists. `items` is the plural of what they hold.
+    /// A limit on a list's length. `items` is the plural noun for the error message.
     pub const fn items(what: &'static str, max: usize, items: &'static str) -> Limit {
         Limit { what, max, unit: Unit::Items(items) }
     }
@@ -52,7 +52,7 @@ impl Limit {
         self.max
     }
 
-    /// Checks a text that is not escaped.
+    /// Checks an unescaped string.
     pub fn check(self, text: &str) -> Result<(), TooLong> {
         self.check_len(match self.unit {
             Unit::Chars => text.chars().count(),
@@ -61,7 +61,7 @@ impl Limit {
         })
     }
 
-    /// Checks the length of a list, or of XML that is written already.
+    /// Checks the length of a list, or of serialized XML.
     pub fn check_len(self, len: usize) -> Result<(), TooLong> {
         if len > self.max { Err(TooLong(self)) } else { Ok(()) }
     }
@@ -83,7 +83,7 @@ impl fmt::Display for TooLong {
 impl std::error::Error for TooLong {}
 
 impl TooLong {
-    /// The stanza error with this condition.
+    /// Converts the error to a stanza error with this condition.
     pub fn to_error(self, condition: Condition) -> StanzaError {
         StanzaError::new(condition).text(self.to_string())
     }

@@ -1,4 +1,4 @@
-//! Stream management (XEP-0198): both sides count stanzas, so that a client can go on where its connection broke.
+//! Stream management (XEP-0198): both sides count stanzas, so that a client can resume after its connection breaks.
 
 use subtle::ConstantTimeEq;
 
@@ -6,15 +6,15 @@ use crate::element::Element;
 use crate::jid::BareJid;
 use crate::{keyed_hash, ns};
 
-/// The server asks how many stanzas the client has (§4).
+/// Asks the client to acknowledge the stanzas that it has received (§4).
 pub const REQUEST: &[u8] = b"<r xmlns='urn:xmpp:sm:3'/>";
 
-/// The server says how many stanzas it has handled (§4).
+/// The `<a/>` that reports how many of the client's stanzas the server has handled (§4).
 pub fn acknowledgement(handled: u64) -> Element {
     Element::new("a", ns::SM).with("h", &h(handled))
 }
 
-/// §3, §5: counting begins. A session that can be resumed has a token, and waits so many seconds for its client.
+/// The `<enabled/>` reply (§3, §5). For a resumable session, `resumption` is its token and its timeout in seconds.
 pub fn enabled(resumption: Option<(&str, u32)>) -> Element {
     let enabled = Element::new("enabled", ns::SM);
     match resumption {
@@ -28,28 +28,28 @@ pub(crate) fn h(count: u64) -> String {
     (count as u32).to_string()
 }
 
-/// The token by which a client names its session. Nobody can guess it, and it is worth nothing without a login as the account.
+/// A session's resumption token. It cannot be guessed, and is useless without a login to the account.
 pub fn token(secret: &[u8; 32], account: &BareJid, session: u64) -> String {
     let proof = keyed_hash(secret, &format!("{session} {account}"));
     session.to_be_bytes().iter().chain(&proof[..16]).map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The session of this account that a token names.
+/// The session id in a token; `None` if the token was not issued for this account.
 pub fn session_of(secret: &[u8; 32], account: &BareJid, given: &str) -> Option<u64> {
     let session = u64::from_str_radix(given.get(..16)?, 16).ok()?;
     bool::from(token(secret, account, session).as_bytes().ct_eq(given.as_bytes())).then_some(session)
 }
 
-/// A count of the client that does not fit.
+/// Why a client's count of received stanzas is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Miscount {
-    /// The stanzas after it are no longer kept.
+    /// The count is too low: stanzas after it have already been discarded.
     Low,
-    /// The client was sent only so many.
+    /// The count is too high: only this many stanzas were sent.
     High(u64),
 }
 
-/// The whole count that `h` stands for, if that is between the stanzas that are no longer kept and those that were `sent`.
+/// Expands the 32-bit count `h` to 64 bits. It must lie between `before`, the number of discarded stanzas, and `sent`.
 pub(crate) fn counted(h: u32, before: u64, sent: u64) -> Result<u64, Miscount> {
     let more = i64::from(h.wrapping_sub(before as u32) as i32);
     match before.checked_add_signed(more) {

@@ -1,30 +1,30 @@
-//! Nicks (XEP-0045 §17.1): resources that can be seen, and that people can tell apart.
+//! Nicks (XEP-0045 §17.1). A nick must be visible, and must not look the same as another one.
 
 use std::fmt;
 use std::sync::Arc;
 
 use crate::jid::{Jid, JidError, prepared_resource};
 
-/// A nick: a resource that was prepared (RFC 7622 §3.4) and can be seen.
+/// A normalised resource (RFC 7622 §3.4) with at least one visible character.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Nick(Arc<str>);
 
-/// Why a text is no nick.
+/// Why a string is not a valid nick.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NickError {
-    /// Strict preparation refuses it.
+    /// The string is not a valid resource.
     Malformed(JidError),
-    /// Nothing of it can be seen, so nobody could tell or address its bearer.
+    /// The string has no visible character, so users could not recognise or address the occupant.
     Invisible,
 }
 
 impl Nick {
-    /// Prepares and checks.
+    /// Normalises and validates a nick.
     pub fn parse(text: &str) -> Result<Nick, NickError> {
         Nick::from_prepared(prepared_resource(text).map_err(NickError::Malformed)?.as_str())
     }
 
-    /// The nick that the resource of a prepared address names, if it has one.
+    /// The JID's resource as a nick; `None` if the JID has no resource.
     pub fn of(jid: &Jid) -> Option<Result<Nick, NickError>> {
         jid.resource().map(Nick::from_prepared)
     }
@@ -36,18 +36,18 @@ impl Nick {
         Ok(Nick(Arc::from(text)))
     }
 
-    /// A nick that [`Nick::parse`] prepared before it was stored.
+    /// Restores a stored nick that [`Nick::parse`] has normalised. Does not validate it.
     pub fn from_stored(text: &str) -> Nick {
         Nick(Arc::from(text))
     }
 
-    /// The prepared text.
+    /// The nick as a normalised string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The nick as people read it (RFC 8266 §2.3): whatever is drawn as a blank is one space between words and none at the ends, and what is not
-    /// drawn at all is gone.
+    /// The nick as it looks to users (RFC 8266 §2.3). Removes zero-width characters, trims blanks at both ends, and collapses
+    /// other runs of blanks to one space.
     #[must_use]
     pub fn as_read(&self) -> Nick {
         if self.is_as_read() {
@@ -55,11 +55,11 @@ impl Nick {
         }
         let drawn = self.0.chars().filter(|c| !is_without_width(*c)).collect::<String>();
         let words: Vec<&str> = drawn.split(is_blank).filter(|word| !word.is_empty()).collect();
-        // What stands side by side now may combine, so it is prepared again.
+        // Characters that have become adjacent may combine, so normalise again.
         Nick::parse(&words.join(" ")).unwrap_or_else(|_| self.clone())
     }
 
-    /// Whether people cannot tell the two apart.
+    /// Whether the two nicks look the same to users.
     pub fn reads_like(&self, other: &Nick) -> bool {
         self == other || (!(self.is_as_read() && other.is_as_read()) && self.as_read() == other.as_read())
     }
@@ -87,7 +87,7 @@ impl fmt::Debug for Nick {
     }
 }
 
-/// White space, and the fillers that fonts draw as such.
+/// White space, and filler characters that fonts render as white space.
 fn is_blank(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{115f}' | '\u{1160}' | '\u{2800}' | '\u{3164}' | '\u{ffa0}')
 }

@@ -1,4 +1,4 @@
-//! Every namespace, once.
+//! The XML namespaces that Conclave uses.
 
 use std::borrow::Cow;
 
@@ -6,7 +6,7 @@ macro_rules! namespaces {
     ($($(#[$doc:meta])* $name:ident = $value:literal;)*) => {
         $($(#[$doc])* pub const $name: &str = $value;)*
 
-        /// The namespace as a string that costs nothing to copy, when it is one we know.
+        /// Returns a known namespace as a static string, which is free to clone. Copies any other.
         pub fn intern(namespace: &str) -> Cow<'static, str> {
             match namespace {
                 $($value => Cow::Borrowed($value),)*
@@ -45,15 +45,15 @@ namespaces! {
     XMLNS = "http://www.w3.org/2000/xmlns/";
     /// XEP-0004 data forms.
     DATA = "jabber:x:data";
-    /// XEP-0122 the values that a field takes.
+    /// XEP-0122 validation of form fields.
     DATA_VALIDATE = "http://jabber.org/protocol/xdata-validate";
-    /// XEP-0030 discovery of what an entity is.
+    /// XEP-0030 discovery of an entity's identity and features.
     DISCO_INFO = "http://jabber.org/protocol/disco#info";
-    /// XEP-0030 discovery of what an entity has.
+    /// XEP-0030 discovery of an entity's items.
     DISCO_ITEMS = "http://jabber.org/protocol/disco#items";
     /// XEP-0045 joining.
     MUC = "http://jabber.org/protocol/muc";
-    /// XEP-0045 what a room says to its users.
+    /// XEP-0045 occupant details, status codes and invitations.
     MUC_USER = "http://jabber.org/protocol/muc#user";
     /// XEP-0045 roles and affiliations.
     MUC_ADMIN = "http://jabber.org/protocol/muc#admin";
@@ -67,7 +67,7 @@ namespaces! {
     MUC_REGISTER = "http://jabber.org/protocol/muc#register";
     /// XEP-0045 FORM_TYPE of a request for voice.
     MUC_REQUEST = "http://jabber.org/protocol/muc#request";
-    /// XEP-0045 §6.4 feature: message ids are kept by the room.
+    /// XEP-0045 §6.4 feature: the room preserves the sender's message id.
     MUC_STABLE_ID = "http://jabber.org/protocol/muc#stable_id";
     /// XEP-0410 feature: the room itself answers self-pings.
     MUC_SELF_PING = "http://jabber.org/protocol/muc#self-ping-optimization";
@@ -75,15 +75,15 @@ namespaces! {
     MUC_TRAFFIC = "http://jabber.org/protocol/muc#traffic";
     /// XEP-0307 names for new rooms.
     MUC_UNIQUE = "http://jabber.org/protocol/muc#unique";
-    /// XEP-0157 FORM_TYPE of the addresses of the people who run a service.
+    /// XEP-0157 FORM_TYPE of a service's contact addresses.
     SERVER_INFO = "http://jabber.org/network/serverinfo";
     /// XEP-0433 search for public rooms.
     CHANNEL_SEARCH = "urn:xmpp:channel-search:0:search";
     /// XEP-0433 FORM_TYPE of a search.
     CHANNEL_SEARCH_PARAMS = "urn:xmpp:channel-search:0:search-params";
-    /// XEP-0433 conditions of errors.
+    /// XEP-0433 error conditions.
     CHANNEL_SEARCH_ERROR = "urn:xmpp:channel-search:0:error";
-    /// XEP-0249 and the legacy form of mediated invitations.
+    /// XEP-0249 direct invitations, and the legacy form of mediated invitations.
     CONFERENCE = "jabber:x:conference";
     /// XEP-0059 result set management.
     RSM = "http://jabber.org/protocol/rsm";
@@ -107,7 +107,7 @@ namespaces! {
     TIME = "urn:xmpp:time";
     /// XEP-0203 delayed delivery.
     DELAY = "urn:xmpp:delay";
-    /// XEP-0091 delayed delivery, as it was before XEP-0203.
+    /// XEP-0091 legacy delayed delivery, replaced by XEP-0203.
     DELAY_OLD = "jabber:x:delay";
     /// XEP-0317 hats.
     HATS = "urn:xmpp:hats:0";
@@ -137,7 +137,7 @@ namespaces! {
     STANZA_ID = "urn:xmpp:sid:0";
     /// XEP-0372 references, among them mentions.
     REFERENCE = "urn:xmpp:reference:0";
-    /// XEP-0452 copies of messages for people whom they mention.
+    /// XEP-0452 notifications for mentioned users.
     MENTIONS = "urn:xmpp:mmn:0";
     /// XEP-0488 invite tokens.
     INVITE_TOKENS = "urn:xmpp:muc-token-invite:0";
@@ -165,16 +165,16 @@ namespaces! {
     ADDRESS = "http://jabber.org/protocol/address";
     /// XEP-0191 blocking.
     BLOCKING = "urn:xmpp:blocking";
-    /// Conclave's own: bans and losses of voice that end by themselves, and the list of who moderated what.
+    /// Conclave's own extension: timed bans and mutes, and the moderation audit log.
     MODERATION = "urn:conclave:moderation:1";
-    /// RFC 7395: the beginning and the end of a stream over WebSocket.
+    /// RFC 7395: `<open/>` and `<close/>` of a stream over WebSocket.
     FRAMING = "urn:ietf:params:xml:ns:xmpp-framing";
     /// XEP-0352 client state indication.
     CSI = "urn:xmpp:csi:0";
     /// XEP-0198 stream management.
     SM = "urn:xmpp:sm:3";
-    /// XEP-0388: a login that does more in the same step.
+    /// XEP-0388: SASL2, a login with inline steps.
     SASL2 = "urn:xmpp:sasl:2";
-    /// XEP-0386: binding a resource in that step.
+    /// XEP-0386: resource binding inside a SASL2 login.
     BIND2 = "urn:xmpp:bind:0";
 }

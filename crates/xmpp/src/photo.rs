@@ -1,4 +1,4 @@
-//! Pictures in vCards (XEP-0054 `PHOTO`), and the hashes by which others know them (XEP-0153 §3.1).
+//! Pictures in vCards (XEP-0054 `PHOTO`), and the hashes that identify them (XEP-0153 §3.1).
 
 use std::fmt;
 
@@ -9,14 +9,14 @@ use sha1::{Digest, Sha1};
 use crate::element::Element;
 use crate::ns;
 
-/// A picture that stands in a vCard.
+/// A picture embedded in a vCard.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Photo {
     format: Format,
     bytes: Vec<u8>,
 }
 
-/// The formats that every client can show and that carry no scripts. SVG does.
+/// The formats that every client can show. SVG is excluded, because it can contain scripts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Format {
     Png,
@@ -26,7 +26,7 @@ enum Format {
 }
 
 impl Format {
-    /// The format that the first bytes tell.
+    /// Detects the format from its magic bytes.
     fn of(bytes: &[u8]) -> Option<Format> {
         match bytes {
             [0x89, b'P', b'N', b'G', b'\r', b'\n', 0x1a, b'\n', ..] => Some(Format::Png),
@@ -48,8 +48,8 @@ impl Format {
 }
 
 impl Photo {
-    /// Reads a `PHOTO`. Clients send an empty one when a user takes the picture away, so that is no picture. TYPE is
-    /// only a hint: the data tells the format (XEP-0153 §5).
+    /// Parses a `PHOTO`. Returns `None` for an empty one, which clients send to remove the picture. The format is detected from
+    /// the data, because TYPE is only a hint (XEP-0153 §5).
     pub fn read(photo: &Element) -> Result<Option<Photo>, PhotoError> {
         let text = |name| photo.child(name, ns::VCARD).map(Element::text).unwrap_or_default();
         if !text("EXTVAL").trim().is_empty() {
@@ -64,7 +64,7 @@ impl Photo {
         Ok(Some(Photo { format, bytes }))
     }
 
-    /// The size of the picture itself, in bytes.
+    /// The size of the decoded picture, in bytes.
     pub fn size(&self) -> usize {
         self.bytes.len()
     }
@@ -74,7 +74,7 @@ impl Photo {
         Sha1::digest(&self.bytes).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// The `PHOTO`, with the right TYPE and without white space in the data.
+    /// Builds the `PHOTO`, with the detected TYPE and without white space in the data.
     pub fn to_element(&self) -> Element {
         let part = |name, text: &str| Element::new(name, ns::VCARD).with_text(text);
         Element::new("PHOTO", ns::VCARD)
@@ -83,14 +83,14 @@ impl Photo {
     }
 }
 
-/// A `PHOTO` that is no picture which others could show.
+/// Why a `PHOTO` is rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PhotoError {
-    /// It has the address of a picture.
+    /// It links to the picture (EXTVAL) instead of embedding it.
     Elsewhere,
     /// BINVAL cannot be decoded.
     NotBase64,
-    /// The first bytes are of no format that we know.
+    /// The data is not PNG, JPEG, GIF or WebP.
     UnknownFormat,
 }
 

@@ -1,9 +1,9 @@
-//! A connection that has bound a resource, as rooms and accounts know it.
+//! The identity of a bound session, as rooms and accounts store it.
 
 use crate::FullJid;
 
-/// The way to the connections of one life of a node. All sessions of that life have the same. The upper half is the node, the lower half is the number of the
-/// life. Rooms only keep it.
+/// Identifies the node incarnation that has a session's connection. The upper 32 bits are the node, and the lower 32 bits are the
+/// incarnation's number. Rooms store it without interpreting it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Hash)]
 pub struct Attachment(pub u64);
 
@@ -15,11 +15,11 @@ impl Attachment {
     }
 }
 
-/// One bound life of a full JID. A JID that is bound again is another session, told apart by `id`.
+/// One binding of a full JID. Binding the same JID again creates a new session with a different `id`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Session {
     /// The full JID.
     pub jid: FullJid,
-    /// Unique among all sessions there ever were.
+    /// Unique among all sessions, past and present.
     pub id: u64,
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use crate::element::Element;
 use crate::ns;
 
-/// Characters of an error's text, at most. Many texts quote a value of the request. The longest reason of a user fits.
+/// The most characters in an error's text, which often quotes the request. The longest reason that a user may give fits.
 const TEXT_CHARS_MAX: usize = 2000;
 
 macro_rules! conditions {
@@ -24,7 +24,7 @@ macro_rules! conditions {
                 }
             }
 
-            /// The condition that an element's name stands for.
+            /// The condition with this element name.
             pub fn parse(name: &str) -> Option<Condition> {
                 match name {
                     $($element => Some(Condition::$name),)*
@@ -32,7 +32,7 @@ macro_rules! conditions {
                 }
             }
 
-            /// The type that RFC 6120 recommends for it.
+            /// The error type that RFC 6120 recommends for the condition.
             pub fn usual_kind(self) -> ErrorKind {
                 match self {
                     $(Condition::$name => ErrorKind::$kind,)*
@@ -45,60 +45,60 @@ macro_rules! conditions {
 conditions! {
     /// The stanza is malformed.
     BadRequest = "bad-request", Modify;
-    /// Somebody else has it.
+    /// The name or resource is already in use.
     Conflict = "conflict", Cancel;
-    /// Nobody here can do that.
+    /// The recipient does not implement the feature.
     FeatureNotImplemented = "feature-not-implemented", Cancel;
-    /// The sender lacks the rights.
+    /// The sender lacks the permission.
     Forbidden = "forbidden", Auth;
-    /// The addressee is gone for good.
+    /// The recipient is permanently unavailable at this address.
     Gone = "gone", Cancel;
     /// The server is at fault.
     InternalServerError = "internal-server-error", Cancel;
-    /// There is no such thing.
+    /// The addressed entity or item does not exist.
     ItemNotFound = "item-not-found", Cancel;
-    /// An address cannot be prepared.
+    /// A JID is invalid.
     JidMalformed = "jid-malformed", Modify;
-    /// Understood, and against the local rules.
+    /// The request is well-formed, but does not meet the recipient's criteria.
     NotAcceptable = "not-acceptable", Modify;
-    /// Nobody may do that to this target.
+    /// No entity may perform this action.
     NotAllowed = "not-allowed", Cancel;
     /// Credentials are wrong or missing.
     NotAuthorized = "not-authorized", Auth;
-    /// Against the local policy.
+    /// The stanza violates a local policy.
     PolicyViolation = "policy-violation", Modify;
-    /// The addressee is away.
+    /// The recipient is temporarily unavailable.
     RecipientUnavailable = "recipient-unavailable", Wait;
-    /// The addressee is elsewhere for now.
+    /// The recipient is temporarily at another address.
     Redirect = "redirect", Modify;
-    /// Membership is needed.
+    /// The sender must register, or be a member, first.
     RegistrationRequired = "registration-required", Auth;
-    /// There is no such server.
+    /// The remote server does not exist.
     RemoteServerNotFound = "remote-server-not-found", Cancel;
-    /// That server does not answer.
+    /// The remote server did not answer in time.
     RemoteServerTimeout = "remote-server-timeout", Wait;
-    /// Too much, or not right now.
+    /// The server is overloaded, or the sender has reached a limit.
     ResourceConstraint = "resource-constraint", Wait;
-    /// Not offered here.
+    /// The recipient does not offer the service.
     ServiceUnavailable = "service-unavailable", Cancel;
     /// A subscription is needed.
     SubscriptionRequired = "subscription-required", Auth;
-    /// None of the others.
+    /// No other condition applies.
     UndefinedCondition = "undefined-condition", Cancel;
-    /// It came at the wrong moment.
+    /// The request is out of order.
     UnexpectedRequest = "unexpected-request", Wait;
 }
 
-/// What the sender can do about it (RFC 6120 §8.3.2).
+/// An error's `type`, which tells the sender whether to retry (RFC 6120 §8.3.2).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ErrorKind {
     /// Retry with credentials.
     Auth,
     /// Do not retry.
     Cancel,
-    /// Nothing: it was only a warning.
+    /// Proceed: the error is only a warning.
     Continue,
-    /// Retry after a change.
+    /// Retry with a changed request.
     Modify,
     /// Retry later.
     Wait,
@@ -122,19 +122,19 @@ impl ErrorKind {
 pub struct StanzaError {
     /// What went wrong.
     pub condition: Condition,
-    /// What the sender can do about it.
+    /// Whether and how the sender may retry.
     pub kind: ErrorKind,
-    /// A sentence for people.
+    /// A human-readable explanation.
     pub text: Option<String>,
-    /// The entity that says so, where it is not the addressee itself.
+    /// The entity that generated the error, if it is not the stanza's recipient.
     pub by: Option<String>,
-    /// The number that clients of the time before RFC 3920 look at (XEP-0086).
+    /// The legacy error code, for clients that predate RFC 3920 (XEP-0086).
     pub code: Option<u16>,
     /// For `gone` and `redirect`: the new address, a URI.
     pub address: Option<String>,
-    /// The part of the stanza that is at fault. The reply repeats it before the error (RFC 6120 §8.3.1).
+    /// The offending part of the stanza. The reply echoes it before the `<error/>` (RFC 6120 §8.3.1).
     pub repeated: Option<Box<Element>>,
-    /// The condition of the standard that the stanza belongs to (RFC 6120 §8.3.4).
+    /// An application-specific condition (RFC 6120 §8.3.4).
     pub detail: Option<Box<Element>>,
 }
 
@@ -145,35 +145,35 @@ impl StanzaError {
         StanzaError { condition, kind, text: None, by: None, code: None, address: None, repeated: None, detail: None }
     }
 
-    /// With a type of its own.
+    /// Overrides the condition's usual type.
     #[must_use]
     pub fn kind(mut self, kind: ErrorKind) -> StanzaError {
         self.kind = kind;
         self
     }
 
-    /// With a sentence for people.
+    /// Sets the human-readable explanation.
     #[must_use]
     pub fn text(mut self, text: impl Into<String>) -> StanzaError {
         self.text = Some(text.into());
         self
     }
 
-    /// With the condition of the standard that the stanza belongs to.
+    /// Sets the application-specific condition.
     #[must_use]
     pub fn detail(mut self, detail: Element) -> StanzaError {
         self.detail = Some(Box::new(detail));
         self
     }
 
-    /// Said by this entity.
+    /// Sets the entity that generated the error.
     #[must_use]
     pub fn by(mut self, by: impl Into<String>) -> StanzaError {
         self.by = Some(by.into());
         self
     }
 
-    /// The one answer to everything that only has to wait: a shard without a home, a queue that is full.
+    /// The error for any temporary failure, such as a shard without a home or a full queue: `resource-constraint` of type `wait`.
     pub fn wait(text: impl Into<String>) -> StanzaError {
         StanzaError::new(Condition::ResourceConstraint).kind(ErrorKind::Wait).text(text)
     }
@@ -205,7 +205,7 @@ impl StanzaError {
     }
 }
 
-/// Cuts out the middle of a long text, because the words around a quoted value say what is wrong with it.
+/// Shortens a long text in the middle. That is where a quoted value is, and the explanation around it must survive.
 fn shortened(text: &str) -> Cow<'_, str> {
     let starts = || text.char_indices().map(|(at, _)| at);
     match (starts().nth(TEXT_CHARS_MAX / 2), starts().nth_back(TEXT_CHARS_MAX / 2 - 1)) {

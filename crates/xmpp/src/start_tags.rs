@@ -1,9 +1,10 @@
-//! Finds children in XML that [`Element::write`] has written, without parsing the others. That writer escapes angle brackets, and
-//! writes the namespace first.
+//! Finds child elements in the output of [`Element::write`] without parsing it. This works because that writer escapes angle
+//! brackets, and writes `xmlns` as the first attribute.
 
 use crate::{Element, Fragment, stanza_text};
 
-/// The start tag of the first element at the top of `content` that has this name and declares this namespace, without its brackets.
+/// Finds the first top-level element in `content` that has this name and declares this namespace. Returns its start tag without
+/// the angle brackets.
 pub(crate) fn find<'a>(content: &'a str, name: &str, namespace: &str) -> Option<&'a str> {
     if !content.contains(namespace) {
         return None;

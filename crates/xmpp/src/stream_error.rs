@@ -1,4 +1,4 @@
-//! Stream errors (RFC 6120 §4.9): the last thing that is said on a stream.
+//! Stream errors (RFC 6120 §4.9), which end a stream.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ macro_rules! conditions {
         }
 
         impl StreamCondition {
-            /// Every one, in the order of the standard.
+            /// All conditions, in the order of the standard.
             pub const ALL: &[StreamCondition] = &[$(StreamCondition::$name,)*];
 
             /// The element's name.
@@ -24,7 +24,7 @@ macro_rules! conditions {
                 }
             }
 
-            /// The condition that an element's name stands for.
+            /// The condition with this element name.
             pub fn parse(name: &str) -> Option<StreamCondition> {
                 match name {
                     $($element => Some(StreamCondition::$name),)*
@@ -36,19 +36,19 @@ macro_rules! conditions {
 }
 
 conditions! {
-    /// XML that cannot be processed here, though nothing more exact can be said.
+    /// The XML cannot be processed, and no more specific condition applies.
     BadFormat = "bad-format";
-    /// A prefix that is missing or not supported, such as a stream element without one.
+    /// A namespace prefix is missing or unsupported, for example on the stream element.
     BadNamespacePrefix = "bad-namespace-prefix";
-    /// Another stream took the place of this one.
+    /// Another stream has replaced this one.
     Conflict = "conflict";
-    /// Nothing came for too long.
+    /// The peer was silent for too long.
     ConnectionTimeout = "connection-timeout";
-    /// The host was served here once.
+    /// The host in `to` is no longer served here.
     HostGone = "host-gone";
     /// The host in `to` is not served here.
     HostUnknown = "host-unknown";
-    /// A `to` or `from` that servers need is missing or is no address.
+    /// A required `to` or `from` is missing, or is not a valid JID.
     ImproperAddressing = "improper-addressing";
     /// The server is at fault.
     InternalServerError = "internal-server-error";
@@ -56,63 +56,63 @@ conditions! {
     InvalidFrom = "invalid-from";
     /// The stream's or the content's namespace is not supported.
     InvalidNamespace = "invalid-namespace";
-    /// XML that a validating server refuses.
+    /// The XML fails schema validation.
     InvalidXml = "invalid-xml";
-    /// Something was sent that needs authentication first.
+    /// The client sent data that requires authentication first.
     NotAuthorized = "not-authorized";
-    /// The XML is not well-formed, or not well-formed by the rules of namespaces.
+    /// The XML is not well-formed, or breaks the rules for namespaces.
     NotWellFormed = "not-well-formed";
-    /// Against the local policy: a limit was passed, for example.
+    /// The peer violated a local policy, such as a limit.
     PolicyViolation = "policy-violation";
-    /// Another server that is needed cannot be reached.
+    /// A required remote server is unreachable.
     RemoteConnectionFailed = "remote-connection-failed";
-    /// The server ends the stream to offer others.
+    /// The server closes the stream so that the client negotiates new features.
     Reset = "reset";
-    /// The server lacks the means.
+    /// The server lacks the resources to serve the stream.
     ResourceConstraint = "resource-constraint";
-    /// XML that is not allowed on a stream: a DTD, a comment, a processing instruction, a foreign entity.
+    /// The stream contains forbidden XML: a DTD, a comment, a processing instruction, or an entity that is not predefined.
     RestrictedXml = "restricted-xml";
-    /// Go elsewhere. Understood when it comes; not sent, since it would need an address.
+    /// Redirects the client to another host. This server parses it but never sends it, because that needs an address.
     SeeOtherHost = "see-other-host";
-    /// The server goes down.
+    /// The server is shutting down.
     SystemShutdown = "system-shutdown";
-    /// None of the others.
+    /// No other condition applies.
     UndefinedCondition = "undefined-condition";
     /// The encoding is not UTF-8.
     UnsupportedEncoding = "unsupported-encoding";
-    /// A stream feature that is required cannot be had.
+    /// A mandatory stream feature is not supported.
     UnsupportedFeature = "unsupported-feature";
-    /// A child of the stream that is no stanza.
+    /// A child of the stream is not supported.
     UnsupportedStanzaType = "unsupported-stanza-type";
-    /// The `version` is not one that is spoken here.
+    /// The stream's `version` is not supported.
     UnsupportedVersion = "unsupported-version";
 }
 
-/// Why a stream ends. Displayed as XML for a stream whose prefix is `stream`; the closing tag is not part of it.
+/// Why a stream ends. `Display` writes it as XML with the prefix `stream`, without the stream's closing tag.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StreamError {
     /// What went wrong.
     pub condition: StreamCondition,
-    /// A sentence for people.
+    /// A human-readable explanation.
     pub text: Option<String>,
-    /// The condition that another standard adds (RFC 6120 §4.9.4).
+    /// An application-specific condition (RFC 6120 §4.9.4).
     pub specific: Option<Box<crate::Element>>,
 }
 
 impl StreamError {
-    /// An error without a sentence.
+    /// An error without an explanation.
     pub fn new(condition: StreamCondition) -> StreamError {
         StreamError { condition, text: None, specific: None }
     }
 
-    /// With a sentence for people.
+    /// Sets the human-readable explanation.
     #[must_use]
     pub fn text(mut self, text: impl Into<String>) -> StreamError {
         self.text = Some(text.into());
         self
     }
 
-    /// With the condition by which a client tells an oversized stanza from other violations (RFC 6120 §4.9.3.14).
+    /// Adds `<stanza-too-big/>`, which distinguishes an oversized stanza from other policy violations (RFC 6120 §4.9.3.14).
     #[must_use]
     pub(crate) fn stanza_too_big(mut self) -> StreamError {
         self.specific = Some(Box::new(crate::Element::new("stanza-too-big", ns::ERRORS)));

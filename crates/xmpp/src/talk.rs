@@ -1,10 +1,10 @@
-//! Which messages people read, and which only accompany the talk.
+//! Distinguishes messages that users read from those that only carry metadata.
 
 use crate::{Message, ns};
 
 impl Message {
-    /// Whether it has a text for people: a body, encrypted or not, or a subject. Chat states, markers, receipts and reactions have
-    /// none. Clients send them unasked, and often more of them than of talk.
+    /// Whether the message has a subject or a body, encrypted or not. False for chat states, markers, receipts and reactions,
+    /// which clients send unprompted and often in greater numbers.
     pub fn is_talk(&self) -> bool {
         self.payloads.iter().any(|payload| match payload.namespace() {
             ns::CLIENT => matches!(payload.name(), "body" | "subject"),

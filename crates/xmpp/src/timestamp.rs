@@ -1,4 +1,4 @@
-//! Moments, as values: nothing here asks for the time.
+//! Timestamps as plain values. This module never reads a clock.
 
 use std::fmt;
 
@@ -11,12 +11,12 @@ const NANOSECONDS_PER_MS: i128 = 1_000_000;
 pub struct Timestamp(pub u64);
 
 impl Timestamp {
-    /// The profile of XEP-0082 §3.2, rounded down to a millisecond. A time before 1970 counts as the start of 1970.
+    /// Parses a date and time (XEP-0082 §3.2), rounded down to a millisecond. A time before 1970 becomes the start of 1970.
     pub fn parse(text: &str) -> Option<Timestamp> {
         Timestamp::of_nanoseconds(nanoseconds(text)?)
     }
 
-    /// The same, rounded up: for a lower bound, which nothing earlier may pass.
+    /// Like `parse`, but rounds up, so that a lower bound admits nothing earlier.
     pub fn parse_lower_bound(text: &str) -> Option<Timestamp> {
         Timestamp::of_nanoseconds(nanoseconds(text)? + NANOSECONDS_PER_MS - 1)
     }
@@ -25,25 +25,26 @@ impl Timestamp {
         u64::try_from(nanoseconds.max(0) / NANOSECONDS_PER_MS).ok().map(Timestamp)
     }
 
-    /// Some milliseconds after this moment.
+    /// Adds milliseconds, saturating on overflow.
     pub fn plus(self, milliseconds: u64) -> Timestamp {
         Timestamp(self.0.saturating_add(milliseconds))
     }
 
-    /// This moment less some milliseconds; never before 1970.
+    /// Subtracts milliseconds, saturating at the start of 1970.
     pub fn minus(self, milliseconds: u64) -> Timestamp {
         Timestamp(self.0.saturating_sub(milliseconds))
     }
 }
 
-/// Nanoseconds since 1970. `jiff::Timestamp` ends a day before the year 9999 does, and clients send its last second for "for ever".
+/// Parses to nanoseconds since 1970. Avoids `jiff::Timestamp`, whose range ends a day before the end of the year 9999: clients
+/// send that year's last second to mean "forever".
 fn nanoseconds(text: &str) -> Option<i128> {
     let pieces = Pieces::parse(text).ok()?;
     let local = pieces.date().to_datetime(pieces.time()?).duration_since(jiff::civil::date(1970, 1, 1).into());
     Some(local.as_nanos() - i128::from(pieces.to_numeric_offset()?.seconds()) * 1000 * NANOSECONDS_PER_MS)
 }
 
-/// As XEP-0082 §3.2 wants it, in UTC.
+/// Formats the time in UTC, as in XEP-0082 §3.2.
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let milliseconds = i64::try_from(self.0).unwrap_or(i64::MAX);

@@ -1,6 +1,7 @@
-//! WebSocket (RFC 6455) as a framing of a client's stream (RFC 7395): each element travels in a text message of its own.
+//! WebSocket (RFC 6455) framing for a client's stream (RFC 7395). Each element is sent as one text message.
 //!
-//! A library would copy each stanza into a buffer of its own. Here a stanza gets a small head, and is encoded once for all receivers.
+//! A library would copy each stanza into its own buffer. Here a stanza is encoded once for all receivers, and only gets a small
+//! frame header.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,7 +18,7 @@ const CLOSE: u8 = 8;
 const PING: u8 = 9;
 const PONG: u8 = 10;
 
-/// Bytes of a control frame, at most (RFC 6455 §5.5). It is also the longest length that the second byte of a frame holds.
+/// The maximum payload of a control frame (RFC 6455 §5.5). It is also the largest length that fits in a frame's second byte.
 const SHORT_BYTES_MAX: u8 = 125;
 
 /// Why the server closes a connection (RFC 6455 §7.4.1; 1013 is from the IANA registry).
@@ -34,17 +35,17 @@ enum Status {
     TryAgainLater = 1013,
 }
 
-/// How the elements of a stream are told apart.
+/// How the elements of a stream are delimited.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Framing {
-    /// They are the children of one long element (RFC 6120).
+    /// The elements are children of one long stream element (RFC 6120).
     Stream,
-    /// Each is a message (RFC 7395).
+    /// Each element is a WebSocket message (RFC 7395).
     Web,
 }
 
 impl Framing {
-    /// One element as the client gets it.
+    /// Frames one serialized element for the client.
     pub fn element(self, element: Vec<u8>) -> Vec<u8> {
         match self {
             Framing::Stream => element,
@@ -53,8 +54,8 @@ impl Framing {
     }
 }
 
-/// The bytes that stand for `start`, the beginning of an element of `length` bytes with its whole name. RFC 7395 §3.3.3: a message
-/// declares the namespaces that the header of a stream would.
+/// Begins the message for an element of `length` bytes: returns the frame header, followed by `start`. `start` is a prefix of the
+/// element that includes its whole name. Inserts the namespace declaration that a stream header would supply (RFC 7395 §3.3.3).
 pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
     let (name, rest) = start.split_at(start.iter().position(|byte| b" />".contains(byte)).unwrap_or(start.len()));
     let declaration: &[u8] = match name {
@@ -65,7 +66,7 @@ pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
     frame(TEXT, length + declaration.len(), &[name, declaration, rest])
 }
 
-/// A frame of the server with `length` bytes, of which these come first.
+/// The header of a server frame with `length` bytes of payload, followed by `first`, the start of that payload.
 fn frame(opcode: u8, length: usize, first: &[&[u8]]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(10 + first.iter().map(|part| part.len()).sum::<usize>());
     frame.push(FINAL | opcode);
@@ -78,7 +79,7 @@ fn frame(opcode: u8, length: usize, first: &[&[u8]]) -> Vec<u8> {
     frame
 }
 
-/// RFC 7395 §3.8: this takes the place of a blank.
+/// A ping frame, which replaces the white space keepalive (RFC 7395 §3.8).
 pub fn ping() -> Vec<u8> {
     frame(PING, 0, &[])
 }
@@ -93,7 +94,7 @@ pub fn accept(key: &str) -> Option<String> {
     Some(STANDARD.encode(Sha1::digest(format!("{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))))
 }
 
-/// A whole message or control frame of the client.
+/// A complete message or control frame from the client.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Received {
     Text(Vec<u8>),
@@ -101,7 +102,7 @@ pub(crate) enum Received {
     Close,
 }
 
-/// Reads the frames of a client from bytes in any pieces.
+/// Parses a client's frames from input that arrives in chunks of any size.
 #[derive(Default)]
 pub(crate) struct Frames {
     buffer: Vec<u8>,
@@ -109,9 +110,9 @@ pub(crate) struct Frames {
     at: usize,
     /// The fragments of a message that is not finished.
     message: Option<Vec<u8>>,
-    /// Bytes so far that were no XML, so that the parser has not counted them.
+    /// How many received bytes were not XML, and so do not count towards the parser's limits.
     pub overhead: usize,
-    /// The first fault.
+    /// The status code for the close frame, set by the first error.
     status: Option<Status>,
 }
 
@@ -125,7 +126,7 @@ impl Frames {
         self.buffer.len() - self.at
     }
 
-    /// The stream ends with this error.
+    /// Chooses the close frame's status code for this stream error, unless an earlier error has set one.
     pub fn note_error(&mut self, error: &StreamError) {
         self.status.get_or_insert(match error.condition {
             // The client has done nothing wrong.
@@ -139,12 +140,13 @@ impl Frames {
         });
     }
 
-    /// The server's last frame.
+    /// The close frame, which is the last frame that the server sends.
     pub fn close(&self) -> Vec<u8> {
         frame(CLOSE, 2, &[&(self.status.unwrap_or(Status::Normal) as u16).to_be_bytes()])
     }
 
-    /// `None` if more bytes are needed. A message that is too long is refused by its head, before its bytes are kept.
+    /// The next message or control frame; `None` if more bytes are needed. Rejects an oversized message by its frame header,
+    /// before buffering its payload.
     pub fn next(&mut self, bytes_max: usize) -> Result<Option<Received>, StreamError> {
         while let Some((first, payload)) = self.next_frame(bytes_max)? {
             match first & !FINAL {
@@ -195,7 +197,7 @@ impl Frames {
         Ok(Some((first, payload)))
     }
 
-    /// RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2.
+    /// Validates the first two bytes of a frame (RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2).
     fn check(&self, first: u8, second: u8) -> Result<(), &'static str> {
         match (first & !FINAL, self.message.is_some()) {
             _ if second & MASKED == 0 => Err("client frames must be masked"),

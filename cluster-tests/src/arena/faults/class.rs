@@ -189,7 +189,7 @@ impl Class {
         TRAITS.iter().find(|traits| traits.name == name).map(|traits| traits.class)
     }
 
-    /// The promises that this class puts to the test if no other class of faults comes in the same run.
+    /// The invariants that this class puts to the test if no other class of faults comes in the same run.
     pub fn promises(self) -> &'static [&'static str] {
         match self {
             Class::KillHome | Class::KillFollower | Class::Sigterm | Class::Drain => &["I20"],

@@ -85,7 +85,7 @@ impl Order {
         self.upgrades == 0
     }
 
-    /// The promises that the run must put to the test. The traffic tests some of them under all faults, and a class of faults
+    /// The invariants that the run must put to the test. The traffic tests some of them under all faults, and a class of faults
     /// tests some if it comes alone.
     pub fn promises(&self) -> Vec<&'static str> {
         let of_fault = if let [only] = self.faults[..] { only.promises() } else { &[] };

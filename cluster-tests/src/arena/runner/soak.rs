@@ -15,7 +15,7 @@ const ROWS: &str = "soak.jsonl";
 
 /// Runs the orders of all seeds from `first` on, `abreast` of them at a time, until the time is over. Runs that are under way
 /// then come to their end. Each run's line is printed, and added to `dir/soak.jsonl`. At the end the table of all runs is
-/// printed, and written to `dir/soak.html`. Returns whether all runs passed, and together put every promise to the test.
+/// printed, and written to `dir/soak.html`. Returns whether all runs passed, and together put every invariant to the test.
 pub fn soak(long: Duration, first: u64, abreast: usize, programs: &Programs, dir: &Path) -> bool {
     let (start, next) = (Instant::now(), AtomicU64::new(first));
     let rows = Mutex::new(Vec::new());

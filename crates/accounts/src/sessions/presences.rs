@@ -1,6 +1,6 @@
-//! The presences that the server writes in the name of a session, for the other sessions of its account (RFC 6121 §4).
+//! Presences that the server sends on a session's behalf to the other sessions of its account (RFC 6121 §4).
 //!
-//! Of a session's last presence, only the priority is stored. So these presences have no `show`, `status` or capabilities.
+//! The server stores only the priority of a session's last presence, so these presences have no `show`, `status` or capabilities.
 
 use conclave_xmpp::{Element, Encoded, FullJid, Session, StanzaName, StanzaWriter, ns};
 
@@ -11,13 +11,13 @@ use super::{BoundSession, BoundSessions, SessionChange};
 pub struct Unannounced {
     /// The session.
     pub session: Session,
-    /// False if it has ended. True if it is bound again, because its node was wrongly declared dead.
+    /// False if the session has ended. True if it was rebound after its node was wrongly declared dead.
     pub is_available: bool,
 }
 
 impl BoundSessions {
-    /// The sessions whose availability has changed without a presence of their own, when `change` made this state of `before`.
-    /// A detached session stays available, because its client may resume it.
+    /// The sessions that `change` made available or unavailable without a presence of their own. `before` is the state before the
+    /// change. A detached session stays available, because its client may resume it.
     pub fn unannounced(&self, before: &BoundSessions, change: &SessionChange) -> Vec<Unannounced> {
         let sessions = match change {
             SessionChange::Bound { session, .. } | SessionChange::Unbound { session } => vec![session.clone()],
@@ -32,8 +32,8 @@ impl BoundSessions {
         sessions.iter().filter_map(changed).collect()
     }
 
-    /// The unavailable presence on a session's behalf (§4.5.2), and its receivers. There is none if the account has no other
-    /// available session, or if the availability of the full JID has changed again.
+    /// The receivers and the presence that announce the change on the session's behalf (§4.5.2). `None` if the account has no
+    /// other available session, or if the full JID's availability has changed again.
     pub fn announcement(&self, unannounced: &Unannounced) -> Option<(Vec<Session>, Encoded)> {
         let jid = &unannounced.session.jid;
         let priority = self.holder(jid).and_then(|bound| bound.priority);
@@ -41,8 +41,8 @@ impl BoundSessions {
         (priority.is_some() == unannounced.is_available && !to.is_empty()).then(|| (to, presence(jid, priority)))
     }
 
-    /// If `change` is the initial presence of a session: that session, and the presences of its account's other available
-    /// sessions (§4.2.2: an account is subscribed to its own presence).
+    /// If `change` is a session's initial presence, returns that session and the presences of the account's other available
+    /// sessions. An account is subscribed to its own presence (§4.2.2).
     pub fn introductions(&self, before: &BoundSessions, change: &SessionChange) -> Option<(&BoundSession, Vec<Encoded>)> {
         let SessionChange::Priority { session, .. } = change else { return None };
         let newcomer = self.available(&session.jid).filter(|_| before.available(&session.jid).is_none())?;

@@ -1,4 +1,4 @@
-//! The sessions that receive a stanza to an account or to one of its sessions (RFC 6121 §8.5), and the form in which they get it.
+//! Chooses the sessions that receive a stanza to an account or session (RFC 6121 §8.5), and prepares the stanza for delivery.
 
 use conclave_xmpp::{
     Condition, Encoded, FullJid, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError,
@@ -7,8 +7,8 @@ use conclave_xmpp::{
 use super::{BoundSession, BoundSessions};
 
 impl BoundSessions {
-    /// The sessions that receive a stanza. A full JID means the session that holds it, available or not. If no session holds it,
-    /// or `to` is a bare JID, these are the sessions of the account that take this kind of stanza. If there are none, see
+    /// The sessions that receive a stanza. A stanza to a bound full JID reaches that session, even if it is unavailable.
+    /// Otherwise the receivers are the account's sessions that accept this kind of stanza. If the result is empty, see
     /// [`BoundSessions::unreachable`].
     pub fn receivers(&self, from: &Session, to: &Jid, stanza: &Stanza) -> Vec<BoundSession> {
         if let Some(holder) = to.to_full().and_then(|full| self.holder(&full)) {
@@ -17,8 +17,8 @@ impl BoundSessions {
         let account = to.to_bare();
         let is_for: fn(&BoundSession) -> bool = match stanza {
             Stanza::Message(message) if goes_to_account(message, &from.jid, to) => BoundSession::takes_messages,
-            // §8.5.2.1.2: a presence to an account goes to all its available sessions, also to those with a negative priority.
-            // §8.5.3.2.2: a presence to a session that is gone goes to nobody.
+            // §8.5.2.1.2: all available sessions get a presence to the account, even those with a negative priority. §8.5.3.2.2:
+            // a presence to an unbound full JID is dropped.
             Stanza::Presence(Presence { kind: PresenceKind::Available | PresenceKind::Unavailable, .. })
                 if to.resource().is_none() =>
             {
@@ -33,8 +33,8 @@ impl BoundSessions {
         self.of(&account).filter(|bound| is_for(bound)).cloned().collect()
     }
 
-    /// §4.5.2: a session that has just become unavailable still gets the presence that says so. The presence of a session that
-    /// has lost its full JID goes to nobody, because it would follow the news of that session's end.
+    /// §4.5.2: a session that has just become unavailable still gets its own unavailable presence. A presence from a session that
+    /// has lost its full JID is dropped, because it would arrive after the announcement of that session's end.
     fn receivers_of_own_presence(&self, from: &Session, stanza: &Stanza) -> Vec<BoundSession> {
         if self.get(from).is_none() {
             return Vec::new();
@@ -44,7 +44,7 @@ impl BoundSessions {
         self.of(&from.jid.to_bare()).filter(is_for).cloned().collect()
     }
 
-    /// The error that a sender gets if nobody receives its stanza (RFC 6121 §8.5.2.2, §8.5.3.2). There is none for presences,
+    /// The error for the sender of a stanza that no session receives (RFC 6121 §8.5.2.2, §8.5.3.2). `None` for presences,
     /// headlines, results and errors.
     pub fn unreachable(stanza: &Stanza) -> Option<Encoded> {
         match stanza {
@@ -55,7 +55,7 @@ impl BoundSessions {
 }
 
 impl BoundSession {
-    /// Whether the node of the session has ended, and its client may still resume it.
+    /// Whether the session's node is down, and its client may still resume it.
     pub fn is_detached(&self) -> bool {
         self.resumption.is_some_and(|resumption| resumption.is_detached)
     }
@@ -65,17 +65,17 @@ impl BoundSession {
         self.priority.is_some()
     }
 
-    /// Whether the session takes messages to the account (RFC 6121 §8.5.2.1.1).
+    /// Whether the session receives messages to the bare JID (RFC 6121 §8.5.2.1.1).
     pub fn takes_messages(&self) -> bool {
         self.priority.is_some_and(|priority| priority >= 0)
     }
 }
 
-/// Whether the account's sessions get a message that is for the account itself, or for a session that is gone (§8.5.3.2.1).
+/// Whether a message to the bare JID, or to an unbound full JID, is delivered to the account's sessions (§8.5.3.2.1).
 fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
     match message.kind {
         MessageKind::Chat => true,
-        // A sender at another domain is a room. It invites a person, whichever of its sessions the inviter has named.
+        // A sender at another domain is a room. Its invitation is meant for the user, whichever resource the inviter named.
         MessageKind::Normal => to.resource().is_none() || from.domain() != to.domain(),
         MessageKind::Headline => to.resource().is_none(),
         MessageKind::Groupchat | MessageKind::Error => false,
@@ -85,7 +85,7 @@ fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
 /// The stanza as the service relays it: from the sender's full JID, and without elements that only servers may send. `to` stays
 /// as the sender wrote it (§8.5.2.1).
 ///
-/// All clients are at the domain of the accounts. A sender at another domain is a room, and speaks as its bare JID.
+/// All clients are at the accounts' domain, so a sender at another domain is a room. Its `from` is its bare JID.
 pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
     let stanza = without_servers_words(stanza);
     let sender = from.to_bare();
@@ -95,8 +95,8 @@ pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
     }
 }
 
-/// Only servers may send carbon copies (XEP-0280) and pages of an archive (XEP-0313). If the service relayed them from clients,
-/// any client could forge messages from anybody.
+/// Strips carbon copies (XEP-0280) and archive results (XEP-0313), which only servers may send. Otherwise a client could forge
+/// messages from any sender.
 fn without_servers_words(stanza: &Stanza) -> Stanza {
     let mut stanza = stanza.clone();
     if let Stanza::Message(message) = &mut stanza {

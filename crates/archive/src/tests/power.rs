@@ -160,7 +160,7 @@ fn goes_on(dir: &Path, repeated: &[Record], whole: &Archive, what: &str) {
 fn closing_segments_and_syncing() {
     let (dir, mut archive) = example(3);
     let before = Disk::new(dir.path());
-    // After so many steps, so many records were promised.
+    // Pairs of a step count and the number of records that were synced by then.
     let mut promised = vec![(0, 3)];
     let steps = steps_of(|| {
         for number in 3..22 {

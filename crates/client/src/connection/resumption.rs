@@ -1,4 +1,4 @@
-//! The client's side of stream management (XEP-0198). It believes no count that goes back.
+//! The client's side of stream management (XEP-0198). It treats a decreasing count as an error.
 
 use std::collections::VecDeque;
 
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::{Connection, ConnectionError};
 
-/// All that goes from one connection of a session to the next.
+/// The stream management state, which carries over to a resumed connection.
 #[derive(Clone, Debug)]
 pub(super) struct Counts {
     token: String,
@@ -18,7 +18,7 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    /// Counts a stanza. Returns it with a request for an acknowledgement. Other elements are not counted.
+    /// Returns the XML to send for an element. A stanza is also kept until it is acknowledged, and is followed by `<r/>`.
     pub fn sent(&mut self, element: &Element) -> String {
         if element.namespace() != ns::CLIENT {
             return element.to_string();
@@ -38,7 +38,7 @@ impl Counts {
 }
 
 impl Connection {
-    /// Asks the server to wait so many seconds for the client if its connection breaks. No stanza may be under way.
+    /// Enables stream management with resumption, and requests a resumption timeout of `seconds`. No stanza may be in flight.
     pub async fn enable(&mut self, seconds: u64, deadline: Instant) -> Result<(), ConnectionError> {
         self.send(&Element::new("enable", ns::SM).with("resume", "true").with("max", &seconds.to_string()), deadline).await?;
         let answer = self.awaited("enable resumption", deadline).await?;
@@ -49,8 +49,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Goes on with the session of this connection at an address, and sends its unacknowledged stanzas again. The caller must not
-    /// read this connection any more.
+    /// Resumes this connection's session at `address`, and resends its unacknowledged stanzas. The caller must not read from the
+    /// old connection afterwards.
     pub async fn resume(&self, address: &str, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
         let mut counts = self.counts.clone().ok_or(ConnectionError::NotResumed)?;
         let mut next = Connection::logged_in(address, self.jid.clone(), password, deadline).await?;
@@ -66,14 +66,14 @@ impl Connection {
         next.write("", deadline).await.map(|()| next)
     }
 
-    /// Counts stanzas that have never come, as a faulty client does.
+    /// Inflates the count of received stanzas by `more`, to imitate a faulty client.
     pub fn miscount(&mut self, more: usize) {
         self.counts.iter_mut().for_each(|counts| counts.received += more);
     }
 
     /// Ends the connection without ending the stream.
     pub async fn break_off(&mut self) {
-        // It may be broken already.
+        // The connection may already be broken.
         let _ = self.socket.shutdown().await;
     }
 
@@ -82,7 +82,7 @@ impl Connection {
         self.counts.as_ref().map_or(0, |counts| counts.unacknowledged.len())
     }
 
-    /// Takes the elements of stream management. Returns all others.
+    /// Handles `<a/>` and `<r/>`, and returns `None` for them. Returns any other element, and counts it if it is a stanza.
     pub(super) fn count(&mut self, element: Element) -> Result<Option<Element>, ConnectionError> {
         let Some(counts) = &mut self.counts else { return Ok(Some(element)) };
         match (element.name(), element.namespace()) {

@@ -1,4 +1,4 @@
-//! Answers to requests. The home answers every request once, in a frame, after everything that the request led to.
+//! Answers to requests. The home answers every request once, in a frame, after all effects of the request.
 
 use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
@@ -20,18 +20,18 @@ pub struct Answer {
 pub enum Verdict {
     /// The request is committed, or the stanzas in the frame answer it.
     Done,
-    /// The home has passed an IQ on to another session, which has yet to answer. The edge does not repeat the request. `Reply`
-    /// follows when there is an answer, or `Done` if there is nothing to tell the session that asked.
+    /// The home has relayed an IQ to another session, which has not replied yet. The edge stops retrying the request. A second
+    /// verdict follows: `Reply`, or `Done` if there is no stanza for the requester.
     Relayed,
-    /// The answer to an IQ that was passed on, for the session that asked.
+    /// The reply to a relayed IQ.
     Reply(Encoded),
-    /// The account has all the sessions that it may have.
+    /// The account has reached its session limit.
     TooManySessions,
-    /// The session that holds the full JID has this id. The session that asks must have a higher id.
+    /// The bind is refused: the session that holds the full JID has this id, and the requester needs a higher one.
     Behind(u64),
     /// A newer session holds the full JID (RFC 6120 §7.7.2.2).
     Replaced,
-    /// The home cannot read the request.
+    /// The home cannot decode the request.
     Unreadable,
     /// The public rooms of the shard.
     Listings(Vec<Listing>),
@@ -45,22 +45,23 @@ pub enum Verdict {
     Sessions(Vec<BoundAt>),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),
-    /// The session asks for the vCard of an occupant, who has this account. The node must not tell the client the account.
+    /// The request is for the vCard of an occupant, so the node must fetch it from this account. The node must not reveal the
+    /// account to the client.
     AskAccount(BareJid),
     /// The home has not changed the vCard. The client may try again.
     Declined,
-    /// The node of the session takes these letters of the room to their receivers.
+    /// Letters of the room, which the requester's node must deliver to their receivers.
     Letters(Vec<Letter>),
-    /// The session is at the node that asked to resume it.
+    /// The session has moved to the node that asked to resume it.
     CaughtUp {
         /// The edge has all its frames up to this index.
         upto: u64,
-        /// All that the session was sent since its parcel was made, up to that index.
+        /// The stanzas sent to the session after its snapshot was made, up to the index `upto`.
         stanzas: Vec<Outgoing>,
     },
-    /// The session is at the node that asked to resume it, but some of its stanzas are lost for good.
+    /// The session has moved to the node that asked to resume it, but some of its stanzas are permanently lost.
     Missed,
-    /// The session is at another node, or has ended there. Nothing was done.
+    /// The request was ignored, because the session has moved to another node. It may have ended there.
     Moved,
 }
 
@@ -69,14 +70,13 @@ pub enum Verdict {
 pub struct RoomLine {
     /// The room's bare JID.
     pub jid: String,
-    /// The number of taken nicks.
+    /// The number of nicks in use.
     pub occupants: u64,
-    /// The number of sessions whose connection is gone for the moment.
+    /// The number of detached seats, whose sessions may still come back.
     pub detached: u64,
-    /// Whether the room stays when everybody has left.
+    /// Whether the room persists when it is empty.
     pub persistent: bool,
-    /// Its other properties that are not usual, in words: `members-only`, `moderated`, `password`, `hidden`, `locked`,
-    /// `non-anonymous`.
+    /// Those of its other properties that apply: `members-only`, `moderated`, `password`, `hidden`, `locked`, `non-anonymous`.
     pub traits: Vec<String>,
 }
 
@@ -89,7 +89,7 @@ pub struct FoundRoom {
     pub affiliation: String,
     /// The nicks under which that account is in the room.
     pub nicks: Vec<String>,
-    /// When something last happened in an idle room.
+    /// When the room was last used; set only by a search for idle rooms.
     pub used: Option<Timestamp>,
 }
 
@@ -106,6 +106,6 @@ pub struct BoundAt {
     pub session: Session,
     /// The node.
     pub node: u32,
-    /// How often the session has gone to another node; `None` if it ends with its node.
+    /// How often the session has moved between nodes; `None` if it is not resumable at another node.
     pub moves: Option<u32>,
 }

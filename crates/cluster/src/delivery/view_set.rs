@@ -4,7 +4,7 @@ use conclave_muc::View;
 
 const ALL: [View; 3] = [View::Plain, View::RealJids, View::Own];
 
-/// A set of views.
+/// A set of views, as a bit mask.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ViewSet(u8);
 

@@ -1,27 +1,27 @@
-//! Nodes that are taken for dead and may live. As long as their sessions keep their seats, replicas keep frames for them.
+//! Nodes that were declared dead but may be alive. Replicas keep frames for them while their sessions keep their seats.
 
 use std::collections::BTreeMap;
 
-/// The nodes, and when the home gives each of them up. Times are in milliseconds of the home's own clock.
+/// The absent nodes, each with the time at which the home gives up on it, in the home's monotonic milliseconds.
 #[derive(Debug, Default)]
 pub(super) struct Absent {
-    /// `None` until the next tick.
+    /// The deadline is `None` until the next tick sets it.
     until: BTreeMap<u32, Option<u64>>,
 }
 
 impl Absent {
-    /// A node is taken for dead from now on.
+    /// Records that a node was declared dead, and restarts its grace period.
     pub fn gone(&mut self, node: u32) {
         self.until.insert(node, None);
     }
 
-    /// Gives up the nodes that were taken for dead `grace_ms` ago.
+    /// Forgets the nodes that were declared dead at least `grace_ms` ago.
     pub fn tick(&mut self, now: u64, grace_ms: u64) {
         self.until.values_mut().for_each(|until| *until = until.or(Some(now + grace_ms)));
         self.until.retain(|_, until| until.is_none_or(|until| until > now));
     }
 
-    /// The nodes that the home has not given up.
+    /// The nodes that the home still waits for.
     pub fn nodes(&self) -> impl Iterator<Item = u32> {
         self.until.keys().copied()
     }

@@ -1,4 +1,5 @@
-//! The shard as it will be when everything in flight is committed. The rules judge this state. It ends with the office.
+//! The shard as it will be once all entries in flight are committed. The home decides requests against this state, and discards
+//! it when the activation ends.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,10 +10,10 @@ use conclave_xmpp::{BareJid, Timestamp};
 use crate::ledger::Part;
 use crate::shard::Shard;
 
-/// The entries in flight, and the state that they will make.
+/// The entries in flight, and the state that they will produce.
 #[derive(Debug, Default)]
 pub struct Ahead {
-    /// The rooms that entries in flight change, each with the number of the last such entry.
+    /// The rooms that entries in flight change, each with the value of `proposed` after the last such entry.
     rooms: BTreeMap<BareJid, (Room, u64)>,
     sessions: Option<(BoundSessions, u64)>,
     in_flight: VecDeque<InFlight>,
@@ -25,27 +26,25 @@ struct InFlight {
     bytes: usize,
     /// The request that led to the entry: its session's id, and its number.
     request: Option<(u64, u64)>,
-    /// What the entry adds to the holdings of that session's account.
+    /// The budget that the entry has reserved for the requester's account.
     reserved: Option<Part>,
 }
 
 impl Ahead {
-    /// How many entries were proposed in this office.
+    /// How many entries were proposed in this activation.
     pub fn proposed(&self) -> u64 {
         self.proposed
     }
 
-    /// How many of them are committed.
+    /// How many proposals of this activation are committed.
     pub fn committed(&self) -> u64 {
         self.proposed - self.in_flight.len() as u64
     }
 
-    /// Bytes in flight.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Entries in flight.
     pub fn len(&self) -> usize {
         self.in_flight.len()
     }
@@ -60,7 +59,7 @@ impl Ahead {
         self.in_flight.iter().any(|entry| entry.request.is_some_and(|(of, later)| of == session && later > number))
     }
 
-    /// A room as it will be; `None` if no entry in flight changes it.
+    /// A room with the entries in flight applied; `None` if none of them changes it.
     pub fn room(&self, jid: &BareJid) -> Option<&Room> {
         self.rooms.get(jid).map(|(room, _)| room)
     }
@@ -82,7 +81,7 @@ impl Ahead {
         self.proposed += 1;
     }
 
-    /// Keeps a reservation until the last proposed entry is committed.
+    /// Holds a budget reservation until the last proposed entry is committed.
     pub fn keep(&mut self, reserved: Option<Part>) {
         if let Some(last) = self.in_flight.back_mut() {
             last.reserved = reserved;
@@ -93,9 +92,9 @@ impl Ahead {
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
-        // A busy room keeps its copy for long.
+        // Refresh the generations: in a busy room, this copy can live for a long time.
         room.learn(shard.sessions.generations());
-        // The entry gets a later index if Raft logs one of its own before it. So nothing that is logged or read may take an index
+        // This index is a guess, because Raft may insert an entry of its own first. So no log entry and no query may use an index
         // from this copy.
         let index = shard.applied + self.in_flight.len() as u64;
         let change = since_then(room, change);
@@ -109,8 +108,8 @@ impl Ahead {
         sessions.apply(change);
     }
 
-    /// The oldest entry in flight is committed. The rules judge the committed state of everything that no other entry in flight
-    /// changes.
+    /// Removes the oldest entry in flight, which is now committed. Drops the copies that no remaining entry changes, so that
+    /// requests are decided against the committed state again.
     pub fn land(&mut self) {
         let Some(entry) = self.in_flight.pop_front() else { return };
         self.bytes -= entry.bytes;
@@ -122,8 +121,8 @@ impl Ahead {
     }
 }
 
-/// Adapts a change to this copy of a room. If a session was detached by an entry in flight, its seat here may not have the index
-/// of that entry.
+/// Adapts an `Expire` to this copy of a room. If the seat was detached while the copy existed, the copy has only a guess of that
+/// entry's index, which `since` must match.
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {
         Change::Expire { session, .. } => {

@@ -1,4 +1,4 @@
-//! The home proposes only what the budgets of the asking account allow.
+//! Checks each proposal against the budgets of the requester's account.
 
 use conclave_muc::{Budgets, Holdings, Outcome, Room, Service};
 use conclave_xmpp::{BareJid, StanzaError};
@@ -6,7 +6,8 @@ use conclave_xmpp::{BareJid, StanzaError};
 use crate::ledger::Part;
 use crate::shard::Shard;
 
-/// Reserves what an outcome adds to the holdings of an account; `None` if it adds nothing, or if the account has no limits.
+/// Reserves the budget that an outcome uses for the requester's account. Returns `None` if it uses none, or if the account has no
+/// limits.
 pub(super) fn reserve(
     shard: &Shard,
     room: &Room,

@@ -1,4 +1,4 @@
-//! What a home refuses while the disk of a replica is full. People must still be able to enter, read, moderate and delete.
+//! The requests that a home refuses while a replica's disk is full. Users must still be able to join, read, moderate and delete.
 
 use conclave_muc::{Change, Outcome};
 use conclave_xmpp::{Condition, ErrorKind, MessageKind, Session, Stanza, StanzaError};
@@ -26,7 +26,7 @@ pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
     adds && sender.jid.to_bare().local().is_some()
 }
 
-/// Whether a stanza between users is a message that its sender can be asked to repeat.
+/// Whether a stanza between users is a message that can be refused with an error: neither an error itself nor a bare chat state.
 pub(super) fn is_message(stanza: &Stanza) -> bool {
     matches!(stanza, Stanza::Message(message) if message.kind != MessageKind::Error && !message.is_only_chat_state())
 }

@@ -1,21 +1,21 @@
-//! IQs between occupants that wait for an answer. They are not logged, so they end with the home. While the home serves, every IQ
-//! is answered: by the session that was asked, or by an error if that session leaves or has too many to answer.
+//! Relayed IQs between occupants that wait for a reply. They are not logged, so a failover loses them. While the home serves,
+//! every IQ gets a reply: from its addressee, or an error if the addressee leaves or has too many open IQs.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Session};
 
-/// Open questions to one session in one room, at most. The oldest is given up for the next.
+/// The maximum number of open IQs to one session in one room. Beyond it, the oldest fails with an error.
 const OPEN_MAX: usize = 64;
 
-/// The open questions, by room and by the session that was asked. Rooms and sessions without questions have no entry.
+/// The open IQs, by room and addressee. Rooms and addressees without open IQs have no entry.
 #[derive(Debug, Default)]
 pub struct RelayedIqs {
     open: BTreeMap<BareJid, BTreeMap<FullJid, VecDeque<Question>>>,
 }
 
-/// A question, and the request that brought it.
+/// An open IQ, with the number of the request that carried it.
 #[derive(Debug)]
 struct Question {
     iq: RelayedIq,
@@ -24,7 +24,7 @@ struct Question {
     at: Attachment,
 }
 
-/// A question that is over.
+/// A relayed IQ that was answered or has failed.
 #[derive(PartialEq, Debug)]
 pub struct Settled {
     /// The session that asked.
@@ -33,16 +33,16 @@ pub struct Settled {
     pub at: Attachment,
     /// The number of that session's request.
     pub number: u64,
-    /// The answer for that session, if there is one.
+    /// The reply to send to that session, if any.
     pub reply: Option<Encoded>,
 }
 
 impl RelayedIqs {
-    /// Notes a question. Returns whether it is new, because a repeat of an open question must not be asked again. Also returns
-    /// the oldest question, if that is given up for this one.
+    /// Records a relayed IQ. Returns whether it is new, because a retry of an open IQ must not be relayed again. Also returns the
+    /// oldest IQ, if it was evicted to make room.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
         let of_room = self.open.entry(room.clone()).or_default();
-        // The room may choose another session of the account for the repeat, and two sessions must not carry out one `set`.
+        // For a retry the room may choose another session of the account, but two sessions must not execute the same `set`.
         let of_account = of_room.iter_mut().filter(|(asked, _)| asked.local() == iq.asked.jid.local());
         let mut asked = of_account.flat_map(|(_, open)| open);
         if let Some(same) = asked.find(|question| question.number == number && question.iq.asker.id == iq.asker.id) {
@@ -56,9 +56,9 @@ impl RelayedIqs {
         (true, oldest.map(unanswered))
     }
 
-    /// Takes the answer of the session that was asked. Returns `None` if no question waits for it.
+    /// Completes the IQ with this `id`, to which `asked` has replied. Returns `None` if no such IQ is open.
     pub fn answered(&mut self, room: &BareJid, asked: &Session, id: &str) -> Option<Settled> {
-        // A client may use an id twice. Each answer is for the oldest of those questions.
+        // A client may reuse an id. Each reply completes the oldest IQ with that id.
         let mut is_first = true;
         let is_it =
             |question: &Question| question.iq.asked.id == asked.id && question.iq.id == id && std::mem::take(&mut is_first);
@@ -66,14 +66,14 @@ impl RelayedIqs {
         Some(Settled { asker: iq.asker, at, number, reply: None })
     }
 
-    /// Gives up the questions to all sessions for which `is_there` is true. Their edge has a new stream, and the questions may be
-    /// lost with the old one.
+    /// Fails the IQs to all sessions that match `is_there`. Their edge has a new stream, so the IQs may have been lost with the
+    /// old one.
     pub fn reconnected(&mut self, is_there: impl Fn(&BareJid, &Session) -> bool) -> Vec<Settled> {
         let rooms: Vec<BareJid> = self.open.keys().cloned().collect();
         rooms.iter().flat_map(|room| self.settle(room, |asked| is_there(room, asked))).collect()
     }
 
-    /// A room has changed. Gives up the questions to sessions that are not there any more, or have lost their connection.
+    /// After a room has changed, fails the IQs to sessions that have left it or are detached.
     pub fn changed(&mut self, room: &BareJid, is_there: impl Fn(&Session) -> bool) -> Vec<Settled> {
         self.settle(room, |asked| !is_there(asked))
     }
@@ -85,7 +85,7 @@ impl RelayedIqs {
         lost.map(unanswered).collect()
     }
 
-    /// Takes out the questions to a session for which `is_so` is true.
+    /// Removes and returns the IQs to `asked` that match `is_so`.
     fn take(&mut self, room: &BareJid, asked: &FullJid, is_so: impl FnMut(&Question) -> bool) -> Vec<Question> {
         let Some(of_room) = self.open.get_mut(room) else { return Vec::new() };
         let Some(open) = of_room.get_mut(asked) else { return Vec::new() };

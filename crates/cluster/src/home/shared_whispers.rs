@@ -1,7 +1,7 @@
-//! Private messages that several sessions of a nick have got. A session that ends bounces the messages that its client has not
-//! read, and knows nothing of the others. The home passes the error on only when every session has bounced the message.
+//! Private messages that were sent to several sessions of one nick. A session that ends bounces its unread messages, without
+//! knowing whether the other sessions read them. The home forwards the error only once every session has bounced the message.
 //!
-//! This is not logged. The next home passes on every such error, whose text says that the outcome is unknown.
+//! This state is not logged. After a failover the next home forwards every such error; its text says that the outcome is unknown.
 
 use std::collections::VecDeque;
 
@@ -11,11 +11,11 @@ use conclave_xmpp::{BareJid, Condition, Message, MessageKind, Nick, Stanza, Stan
 
 use crate::delivery::request::Request;
 
-/// Messages that a home remembers, at most: about a megabyte. That covers ten a second for the five minutes in which a
-/// parked session bounces them. If one account sends more, other senders may get needless errors, and lose nothing.
+/// The maximum number of remembered messages: about a megabyte. That allows ten a second over the five minutes after which a
+/// parked session bounces them. If one account sends more, other senders may get needless errors, but lose no message.
 const REMEMBERED_MAX: usize = 4096;
 
-/// The newest of these messages in all rooms of the shard, the oldest first.
+/// The most recent private messages to shared nicks in all rooms of the shard, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct SharedWhispers(VecDeque<Whisper>);
 
@@ -49,10 +49,12 @@ impl SharedWhispers {
         self.0.push_back(Whisper { room: room.jid().clone(), from: private.from.clone(), id, receivers });
     }
 
-    /// Notes it if a stanza bounces a private message. Returns whether it does, and another session still has that message.
+    /// Records the bounce, if `stanza` bounces a private message. Returns true if another session has not bounced that message,
+    /// so that the error should be dropped.
     pub fn bounces_in_vain(&mut self, room: &BareJid, stanza: &Stanza, request: &Request) -> bool {
         let Some((sender, id)) = bounced(stanza) else { return false };
-        // Clients may omit ids, or use one twice. A session bounces its newest messages, each by a request of its own.
+        // Clients may omit or reuse ids, so search from the newest message. A session bounces its newest messages, each with a
+        // separate request.
         let is_open = |receiver: &Receiver| {
             receiver.session == request.session.id && receiver.bounced_by.is_none_or(|number| number == request.number)
         };
@@ -67,8 +69,8 @@ impl SharedWhispers {
     }
 }
 
-/// The sender and the id of the private message that a session has not taken. Any other error is the answer of a client that
-/// has the message.
+/// The sender and id of the private message that `stanza` bounces. Only `service-unavailable` is a bounce; any other error comes
+/// from a client that received the message.
 fn bounced(stanza: &Stanza) -> Option<(Nick, Option<&str>)> {
     let Stanza::Message(Message { kind: MessageKind::Error, head, payloads }) = stanza else { return None };
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT))?;

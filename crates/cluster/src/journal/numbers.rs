@@ -1,34 +1,34 @@
-//! The numbers of the requests of a session that can go on at another node. A stanza that the client sends again there has the same
-//! number as before, so homes recognise the repeat.
+//! Request numbers for sessions that can be resumed on another node. A stanza that the client resends there gets the same number
+//! as before, so homes recognise the duplicate.
 //!
 //! | from | requests |
 //! |---|---|
-//! | 1 | Those that a node makes by itself, and all of other sessions. They overtake no stanza |
-//! | 2^62 | Stanzas, by their count (XEP-0198) |
-//! | 2^63 | The end of the session, which no stanza overtakes |
+//! | 1 | The node's own requests, and all requests of non-resumable sessions. They sort before the next row |
+//! | 2^62 | The client's stanzas, numbered by their XEP-0198 count |
+//! | 2^63 | The requests that end the session. They sort after every stanza |
 
 use conclave_xmpp::Stanza;
 use sha2::{Digest, Sha256};
 
 const STANZAS: u64 = 1 << 62;
 
-/// The first number at the end of a session.
+/// The first number for the requests that end a session.
 pub const ENDING: u64 = 1 << 63;
 
-/// The first number of a node's own requests, after the session has moved so often. No two nodes use the same one.
+/// The first number for a node's own requests after `moves` moves of the session. No two holders use the same range.
 pub fn of_node(moves: u32) -> u64 {
     (u64::from(moves) << 32) % STANZAS + 1
 }
 
-/// The lowest number of a stanza that has so many before it.
+/// The lowest possible number of a stanza that follows `before` earlier stanzas.
 pub fn floor(before: u64) -> u64 {
     STANZAS + (before << 16)
 }
 
-/// The number of a stanza that has so many before it. The next number is free for a second request to the same shard.
+/// The number of a stanza that follows `before` earlier stanzas. The next number is free for a second request to the same shard.
 ///
-/// Some clients do not send their unacknowledged stanzas again. The address and the id go into the number, so that their next
-/// stanza is not taken for a repeat.
+/// Some clients do not resend their unacknowledged stanzas. The number includes a hash of `to` and `id`, so that their next
+/// stanza is not mistaken for a duplicate.
 pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     let head = stanza.head();
     let named = [head.to.as_ref().map(|to| to.as_str()), head.id.as_deref()];
@@ -36,8 +36,8 @@ pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     floor(before) + u64::from(u16::from_be_bytes([hash[0], hash[1] & !1]))
 }
 
-/// The id of the session that carries the Nth letter of a request. It is the same at each node, so the shard of the receiver
-/// recognises a repeat.
+/// The session id under which a request's letter at position `place` is sent. Every node computes the same id, so the receiver's
+/// shard recognises a duplicate.
 pub fn of_letter(session: u64, number: u64, place: usize) -> u64 {
     let hash = Sha256::digest([session, number, place as u64].map(u64::to_be_bytes).as_flattened());
     hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))

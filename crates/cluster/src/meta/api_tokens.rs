@@ -1,4 +1,4 @@
-//! The tokens with which programs use the HTTP API. Meta keeps only their digests, so nobody can read a token from a disk.
+//! Tokens for the HTTP API. Meta stores only their digests, so a disk does not reveal them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,26 +7,26 @@ use sha2::{Digest, Sha256};
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 
-/// The feature level with which tokens came.
+/// The feature level that introduced tokens.
 pub(super) const SINCE_LEVEL: u32 = 3;
 
-/// The most tokens. Every node has all of them in memory, and each call looks through them.
+/// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
 pub const TOKENS_MAX: usize = 1_000;
 
-/// The most characters of a token's name. It stands in each line of the log that tells of a change by its holder.
+/// The maximum length of a token's name. The name appears in the log line of every change made with the token.
 const NAME_CHARS_MAX: usize = 64;
 
-/// The most days that a token holds: ten years. A token that nobody has to renew is one that nobody remembers.
+/// The maximum lifetime of a token: ten years. A token that never needs renewal gets forgotten.
 const DAYS_MAX: u32 = 3_650;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
-/// What a program may do.
+/// A permission of an API token.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ApiRight {
     /// See and change rooms, their affiliations and occupants, and invite.
     Rooms,
-    /// Say something in rooms.
+    /// Send messages to rooms.
     Messages,
     /// See and change accounts and their sessions.
     Accounts,
@@ -41,7 +41,7 @@ pub struct ApiToken {
     pub digest: [u8; 32],
     /// What its holder may do.
     pub may: BTreeSet<ApiRight>,
-    /// Until when it holds, in seconds since 1970.
+    /// When it expires, in seconds since 1970.
     pub until: u64,
 }
 
@@ -61,7 +61,7 @@ impl ApiRight {
 }
 
 impl ApiToken {
-    /// A token with this secret. `now` is in seconds since 1970. An error says what cannot be, and what can.
+    /// Creates a token with this secret. `now` is in seconds since 1970. An error names the invalid value and the valid ones.
     pub fn new(secret: &str, may: &[String], days: u32, now: u64) -> Result<ApiToken, String> {
         if !(1..=DAYS_MAX).contains(&days) {
             return Err(format!("a token must be valid for 1 to {DAYS_MAX} days, not {days}"));
@@ -70,17 +70,17 @@ impl ApiToken {
         Ok(ApiToken { digest: ApiToken::digest_of(secret), may: rights(may)?, until })
     }
 
-    /// What meta keeps of a secret. The secret is random and long, so one round is enough.
+    /// The digest that meta stores for a secret. The secret is long and random, so one round of hashing is enough.
     pub fn digest_of(secret: &str) -> [u8; 32] {
         Sha256::digest(secret.as_bytes()).into()
     }
 
-    /// Whether the token is accepted no longer. `now` is in seconds since 1970.
+    /// Whether the token has expired. `now` is in seconds since 1970.
     pub fn has_run_out(&self, now: u64) -> bool {
         now >= self.until
     }
 
-    /// Checks a name: it has to stand in logs and in commands without quotes.
+    /// Checks that a token name can appear in logs and commands without quotes.
     pub fn check_name(name: &str) -> Result<(), String> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         let begins = name.starts_with(|c: char| c.is_ascii_alphanumeric());
@@ -94,7 +94,6 @@ impl ApiToken {
     }
 }
 
-/// Reads the names of rights.
 fn rights(names: &[String]) -> Result<BTreeSet<ApiRight>, String> {
     let all = || ApiRight::ALL.map(|(name, _)| name).join(", ");
     let right = |name: &String| {
@@ -108,7 +107,7 @@ fn rights(names: &[String]) -> Result<BTreeSet<ApiRight>, String> {
 impl Meta {
     /// The token with this secret, and its name, even if it has expired.
     pub fn api_token(&self, secret: &str) -> Option<(&str, &ApiToken)> {
-        // What the time of the comparison tells is about digests, from which nobody finds a secret.
+        // The comparison need not be constant-time: its timing could leak only a digest, which does not reveal the secret.
         let digest = ApiToken::digest_of(secret);
         self.api_tokens.iter().find(|(_, token)| token.digest == digest).map(|(name, token)| (name.as_str(), token))
     }
@@ -124,7 +123,7 @@ impl Meta {
             return Err(MetaRefusal::LevelTooLow { is, needs: SINCE_LEVEL });
         }
         match self.api_tokens.get(name) {
-            // The answer to the first request was lost.
+            // A retry: the answer to the first request was lost.
             Some(known) if known == token => return Ok((Vec::new(), MetaDone::Done)),
             Some(_) => return Err(MetaRefusal::ApiTokenExists(name.to_owned())),
             None if self.api_tokens.len() >= TOKENS_MAX => return Err(MetaRefusal::TooManyApiTokens { max: TOKENS_MAX as u32 }),

@@ -1,8 +1,8 @@
-//! Which node should lead each shard. The shares are as even as the placement allows, all nodes compute the same result, and few
-//! homes move when nodes come and go.
+//! Chooses the node that should lead each shard. The homes are spread as evenly as the placement allows, all nodes compute the
+//! same result, and few homes move when nodes join or leave.
 //!
-//! While a cluster is upgraded, nodes of several versions compute this side by side. If their results differed, they would hand
-//! leadership back and forth. So the results must never change, however they are computed.
+//! During an upgrade, nodes of different versions compute this side by side. If their results differed, they would pass
+//! leadership back and forth. So the algorithm may change, but its results must not.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,9 +17,8 @@ impl Meta {
         self.preferred_homes().get(&shard).copied()
     }
 
-    /// The nodes that should be the homes of all shards. First, the shards are spread evenly as if all nodes were there. The
-    /// nodes that are there keep their shards of this spread, and only the rest is spread over them. So a node that goes away
-    /// moves no shards but its own, and when it comes back, everything is as before.
+    /// The preferred home of every shard. First the shards are spread evenly as if all nodes were up. The nodes that are up keep
+    /// those shards, and share the rest. So an outage moves only the failed node's shards, and they move back when it returns.
     pub fn preferred_homes(&self) -> BTreeMap<u16, u32> {
         let targets: Candidates = self.placements.iter().map(|(shard, placement)| (*shard, placement.target.clone())).collect();
         let mut whole = Homes::none(&targets);
@@ -40,7 +39,7 @@ impl Meta {
         homes.of
     }
 
-    /// Whether another state has the same preferred homes, because its placements are the same, and the same nodes may lead.
+    /// Whether `other` has the same placements and the same nodes that may lead, and therefore the same preferred homes.
     pub fn has_homes_of(&self, other: &Meta) -> bool {
         let leaders = |meta: &Meta| -> Vec<u32> {
             meta.nodes.iter().filter(|(_, entry)| entry.may_lead()).map(|(node, _)| *node).collect()
@@ -48,8 +47,8 @@ impl Meta {
         self.placements == other.placements && leaders(self) == leaders(other)
     }
 
-    /// The nodes that could lead each shard now: its voters that are to stay. Before the group is made, these are the nodes that
-    /// are to vote.
+    /// The nodes that could lead each shard now: its voters that are also in the target placement. Before the group is created,
+    /// all nodes of the target count as voters.
     fn able(&self) -> Candidates {
         let may_lead = |node: &u32| self.nodes.get(node).is_some_and(NodeEntry::may_lead);
         let of = self.placements.iter().map(|(shard, placement)| {
@@ -66,7 +65,7 @@ type Candidates = BTreeMap<u16, Vec<u32>>;
 struct Homes<'a> {
     candidates: &'a Candidates,
     of: BTreeMap<u16, u32>,
-    /// The shards of each node that could be a home.
+    /// The shards assigned to each candidate node.
     led: BTreeMap<u32, BTreeSet<u16>>,
 }
 
@@ -103,15 +102,15 @@ impl<'a> Homes<'a> {
         }
     }
 
-    /// Carries out chains of moves until there is none. Then the spread cannot be more even. Every chain brings two counts closer
-    /// together, so this ends.
+    /// Applies chains of moves until none is left; the spread is then as even as possible. The loop ends because each chain
+    /// brings two nodes' counts closer together.
     fn even_out(&mut self) {
         while let Some(chain) = self.chain() {
             chain.into_iter().for_each(|(shard, home)| self.put(shard, home));
         }
     }
 
-    /// A chain of moves after which a full node has one shard less, and a node with at least two fewer has one more.
+    /// Finds a chain of moves whose net effect is to shift one shard from a node to another that has at least two fewer.
     fn chain(&self) -> Option<Vec<(u16, u32)>> {
         let least = self.led.values().map(BTreeSet::len).min()?;
         let counts = self.led.iter().map(|(node, led)| (led.len(), *node));
@@ -122,7 +121,7 @@ impl<'a> Homes<'a> {
 
     /// The shortest chain that begins at a node.
     fn chain_from(&self, start: u32, most: usize) -> Option<Vec<(u16, u32)>> {
-        // How the search reached each node: the shard that would move there, and the node that would give it.
+        // For each node that the search has reached: the shard that would move there, and the node that it would come from.
         let mut reached: BTreeMap<u32, (u16, u32)> = BTreeMap::new();
         let mut next = VecDeque::from([start]);
         while let Some(node) = next.pop_front() {
@@ -130,7 +129,7 @@ impl<'a> Homes<'a> {
                 return Some(moves_to(node, &reached));
             }
             for shard in self.led.get(&node).into_iter().flatten() {
-                // Stop when every node but the start is reached. Mostly, the first few shards lead to all of them.
+                // Stop once all other nodes are reached. Usually the first few shards reach them all.
                 if reached.len() + 1 == self.led.len() {
                     break;
                 }
@@ -163,7 +162,7 @@ mod tests {
     use super::*;
     use crate::meta::{NodeState, Placement};
 
-    /// The computation of the first version. It has the same results, and no care for speed.
+    /// The algorithm of the first release, as a reference. It is slower, and must give the same results.
     mod first {
         use std::cmp::Reverse;
         use std::collections::{BTreeMap, VecDeque};
@@ -231,7 +230,8 @@ mod tests {
             }
 
             fn chain_from(&self, start: u32, most: usize) -> Option<Vec<(u16, u32)>> {
-                // How the search reached each node: the shard that would move there, and the node that would give it.
+                // For each node that the search has reached: the shard that would move there, and the node that it would come
+                // from.
                 let mut reached: BTreeMap<u32, (u16, u32)> = BTreeMap::new();
                 let mut next = VecDeque::from([start]);
                 while let Some(node) = next.pop_front() {
@@ -252,8 +252,8 @@ mod tests {
         }
     }
 
-    /// A register with one node for each item of `leaders`, which says whether the node may lead. Each placement has its target,
-    /// and the bits of the nodes that vote.
+    /// Builds a meta state with one node for each item of `leaders`; `true` means that the node may lead. Each placement is a set
+    /// of target nodes, and a bit mask of those that vote.
     fn register(leaders: &[bool], placements: &[(BTreeSet<u32>, u8)]) -> Meta {
         let mut meta = Meta::default();
         for (node, leads) in (1..).zip(leaders) {

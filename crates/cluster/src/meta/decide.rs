@@ -13,7 +13,7 @@ use crate::incarnation::Incarnation;
 pub(super) type Decided = Result<(Vec<MetaChange>, MetaDone), MetaRefusal>;
 
 impl Meta {
-    /// Judges a request. All changes together are one entry. If there are none, everything is as requested already.
+    /// Decides a request. The returned changes form one log entry; they are empty if the state is already as requested.
     pub fn decide(&self, request: &MetaRequest) -> Decided {
         if !self.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
             return Err(MetaRefusal::NotBegun);
@@ -34,7 +34,7 @@ impl Meta {
             MetaRequest::AddApiToken { name, token } => return self.add_api_token(name, token),
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
             MetaRequest::BackedUp { seconds } => {
-                // Programs of earlier levels cannot read the record.
+                // Nodes of earlier feature levels cannot read this record.
                 let knows = self.feature_level() >= api_tokens::SINCE_LEVEL && *seconds != self.last_backup;
                 return Ok((knows.then_some(MetaChange::BackedUp(*seconds)).into_iter().collect(), MetaDone::Done));
             }
@@ -58,7 +58,7 @@ impl Meta {
             return Ok(Vec::new());
         };
         if self.has_begun() {
-            // The node that has begun the cluster repeats its request.
+            // With the same cluster name, this is a retry by the founding node.
             return if self.cluster == *cluster { Ok(Vec::new()) } else { Err(MetaRefusal::HasBegun) };
         }
         check_beginning(cluster, nodes)?;
@@ -66,8 +66,7 @@ impl Meta {
         let mut changes = vec![
             MetaChange::Begin { cluster, shards, wait_for, authority: authority.clone() },
             MetaChange::secret(secret.clone()),
-            // The founder sets the level, so no program in the cluster is older than the founder's. A node with an older program
-            // is refused when it comes.
+            // The cluster starts at the founder's feature level. A node with an older version is refused when it registers.
             MetaChange::FeatureLevel(FEATURE_LEVEL),
         ];
         changes.extend(self.learn_service(service));
@@ -106,7 +105,7 @@ impl Meta {
     fn end(&self, incarnation: Incarnation, why: EndReason) -> Vec<MetaChange> {
         let drained = why == EndReason::Drained;
         match self.nodes.get(&incarnation.node) {
-            // A node that says that it is drained runs, even if it was taken for dead before.
+            // A node that reports itself as drained is running, even if it was declared dead before.
             Some(entry) if entry.incarnation == incarnation.number && (entry.lives || entry.drained != drained) => {
                 vec![MetaChange::Node(incarnation.node, NodeEntry { lives: false, drained, ..entry.clone() })]
             }
@@ -132,7 +131,7 @@ impl Meta {
             return Ok(Vec::new());
         }
         self.check_not_last(node)?;
-        // No other node may be told to make the group: this node may have made it already.
+        // This node may already have created the shard's group, so the task cannot pass to another node.
         if self.placements.values().any(|placement| placement.maker == Some(node)) {
             return Err(MetaRefusal::Making(node));
         }
@@ -141,7 +140,8 @@ impl Meta {
         Ok(leaving)
     }
 
-    /// Ignores an empty list of voters. It would leave the shard without voters, and without a node that makes its group.
+    /// Records the voters of a shard. An empty list is ignored: it would leave the shard with neither voters nor a node to create
+    /// its group.
     fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
         let voters: Vec<u32> = voters.iter().copied().collect::<BTreeSet<u32>>().into_iter().collect();
         let Some(placement) = self.placements.get(&shard).filter(|placement| !voters.is_empty() && placement.voters != voters)
@@ -156,7 +156,8 @@ impl Meta {
         if another { Ok(()) } else { Err(MetaRefusal::LastNode(node)) }
     }
 
-    /// A group can move only with a majority of its present voters, and can go on only with a majority of its future ones.
+    /// Refuses a removal unless each affected group has a running majority of both its current and its future voters. It needs
+    /// the first to change its membership, and the second to work afterwards.
     fn check_majorities(&self, node: u32, leaving: &[MetaChange]) -> Result<(), MetaRefusal> {
         let mut after = self.clone();
         leaving.iter().for_each(|change| after.apply(change));
@@ -175,7 +176,8 @@ impl Meta {
         self.nodes.get(&node).is_some_and(NodeEntry::runs)
     }
 
-    /// Adds the changes that follow, for placements, for the voters of the meta group, and for nodes that are to leave.
+    /// Appends the consequences of `changes`: new placements, new meta voters, and the removal of leaving nodes that no shard
+    /// uses.
     fn follow_up(&self, changes: &mut Vec<MetaChange>) {
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));

@@ -1,12 +1,12 @@
-//! Deleted accounts that still have rights or nicks in rooms. A new account gets the name of a deleted one only after every shard
-//! has taken these away.
+//! Deleted accounts that still have affiliations or nicks in rooms. The name can be reused only after every shard has removed
+//! them.
 
 use conclave_accounts::{AccountRefusal, AccountRequest};
 use conclave_xmpp::BareJid;
 
 use super::{Meta, MetaChange, MetaRefusal};
 
-/// Since this feature level, shards hear of deleted accounts.
+/// From this feature level on, meta notifies the shards of deleted accounts.
 const SINCE_LEVEL: u32 = 2;
 
 /// Since this feature level, accounts have generations.
@@ -18,7 +18,7 @@ const ADMINS: &str = "admins";
 /// The deletion of an account, until all rooms have forgotten it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Deletion {
-    /// Tells this deletion from those of earlier accounts of the same name.
+    /// Distinguishes this deletion from those of earlier accounts of the same name.
     pub number: u64,
     /// The shards that have yet to clear the account out of their rooms, ascending. It is empty when all have done so.
     pub shards: Vec<u16>,
@@ -46,12 +46,13 @@ impl Meta {
         self.deleted_accounts.iter().map(seen).collect()
     }
 
-    /// Whether an account was deleted, and rooms may still know it.
+    /// Whether an account was deleted, and some shard has yet to clear it.
     pub fn is_being_deleted(&self, account: &BareJid) -> bool {
         self.deleted_accounts.contains_key(account)
     }
 
-    /// The generation of an account that is added now. Shards refuse generations below the number of a name's last deletion.
+    /// The generation for a new account: the number of deletions so far. Shards refuse generations below the number of a name's
+    /// last deletion.
     pub(super) fn next_generation(&self) -> u64 {
         if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
     }
@@ -75,7 +76,7 @@ impl Meta {
         self.without_admin(account).into_iter().chain(deleted).collect()
     }
 
-    /// Takes the account from the list of administrators, or else the next account of that name would be one.
+    /// Removes the account from the administrators. Otherwise the next account of that name would be an administrator.
     fn without_admin(&self, account: &BareJid) -> Option<MetaChange> {
         let admins = self.service.get(ADMINS)?;
         let left: Vec<&str> = admins.split_whitespace().filter(|admin| *admin != account.as_str()).collect();
@@ -83,7 +84,7 @@ impl Meta {
         changed.then(|| MetaChange::Service([(ADMINS.to_owned(), left.join(" "))].into()))
     }
 
-    /// No room of some shards knows the account any more.
+    /// Records that the shards in `cleared` have removed a deleted account from all their rooms.
     pub(super) fn cleared(&self, account: &BareJid, cleared: &Deletion) -> Vec<MetaChange> {
         let Some(deletion) = self.deleted_accounts.get(account).filter(|deletion| deletion.number == cleared.number) else {
             return Vec::new();

@@ -1,15 +1,15 @@
-//! Which node may be stopped: one at a time, or all together.
+//! Decides when a node may stop: one node at a time, or all of them together.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
 
-/// A node that waits for its turn asks every second. After this silence it does not wait any more.
+/// A node that waits to stop asks every second. Its request expires if it is not renewed within this time.
 const WISH_MAX: Duration = Duration::from_secs(5);
 
 impl Meta {
-    /// Lets one node go at a time. If every node that runs wants to go, nobody would be left to wait for, and all may go.
+    /// Lets one node drain at a time. If all running nodes want to stop, the whole cluster is shutting down, and all may drain.
     pub(super) fn drain_when_safe(&self, node: u32, is_safe: bool, leaving: &[u32]) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
@@ -25,26 +25,26 @@ impl Meta {
         Ok(vec![MetaChange::Node(node, NodeEntry { draining: true, ..entry.clone() })])
     }
 
-    /// The other nodes that do not run, or hand over what they have.
+    /// The other nodes that are down or draining.
     pub fn away(&self, node: u32) -> Vec<u32> {
         let others = self.nodes.iter().filter(|(other, entry)| **other != node && entry.state != NodeState::Invited);
         others.filter(|(_, entry)| !entry.lives || entry.draining).map(|(other, _)| *other).collect()
     }
 }
 
-/// The nodes that wait for their turn, as the leader of meta has heard. Times are of the leader's own clock.
+/// The nodes that wait for their turn to stop, as known to the meta leader. Times are the leader's monotonic time.
 #[derive(Debug, Default)]
 pub struct StopWishes(BTreeMap<u32, Duration>);
 
 impl StopWishes {
-    /// Notes the wish of a node, and returns all nodes that have the same one.
+    /// Records that a node wants to stop. Returns all nodes that currently want to.
     pub fn heard(&mut self, node: u32, now: Duration) -> Vec<u32> {
         self.0.insert(node, now);
         self.0.retain(|_, heard| now.saturating_sub(*heard) < WISH_MAX);
         self.0.keys().copied().collect()
     }
 
-    /// A node whose wish is granted waits no more. If it came back at once, its wish must not count with those of others.
+    /// Forgets a granted request. Otherwise, if the node restarted at once, it would still count as wanting to stop.
     pub fn granted(&mut self, node: u32) {
         self.0.remove(&node);
     }

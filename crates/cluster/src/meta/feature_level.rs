@@ -1,26 +1,26 @@
-//! Feature levels. They limit what nodes write into logs and states, so that every node can read it.
+//! Feature levels. They limit the records that nodes write, so that every node can read all logs and states.
 //!
-//! A program speaks a level if it reads everything that may be written at that level. Each node names its highest level when it
-//! registers. An administrator raises the level of the cluster when all programs are new enough. The level never goes back,
-//! because everything that was written stays in the logs.
+//! A version *speaks* a level if it can read everything that may be written at that level. Each node reports its highest level
+//! when it registers. An administrator raises the cluster's level once all nodes are upgraded. The level is never lowered,
+//! because the records written at it stay in the logs.
 
 use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
 
 /// The level of a cluster whose level was never raised.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
-/// The highest level that this program speaks. Version 0.1.0 was first released with level 1. A new kind of record, or a new
-/// field of one, belongs to the next level after the last release. It is written only in clusters of that level.
+/// The highest level that this version supports. Version 0.1.0 was first released with level 1. A new kind of record, or a new
+/// field, belongs to the level after the last release, and is written only in clusters that have reached that level.
 pub const FEATURE_LEVEL: u32 = 7;
 
 impl Meta {
-    /// The level of the cluster, which all nodes speak. Nodes write only records of this level and of lower ones.
+    /// The cluster's level, which all nodes support. Nodes write only records of this level or lower.
     pub fn feature_level(&self) -> u32 {
         self.feature_level.max(FEATURE_LEVEL_FIRST)
     }
 
-    /// The level to which an upgrade should raise the cluster: the highest that all nodes speak, if that is above the present
-    /// one. Otherwise it is the highest that any node speaks, so that the refusal names the nodes whose programs are too old.
+    /// The level that an upgrade should request: the highest that all nodes support, if that is above the current one. Otherwise
+    /// the highest that any node supports, so that the refusal names the outdated nodes.
     pub fn feature_level_to_ask_for(&self) -> u32 {
         let spoken = || self.came().map(|(_, entry)| entry.speaks());
         let all = spoken().min().unwrap_or_default();
@@ -28,7 +28,7 @@ impl Meta {
         if all > self.feature_level() { all } else { any.max(self.feature_level()) }
     }
 
-    /// Whether the programs of all nodes speak a level, although the cluster may not have it yet.
+    /// Whether all nodes support a level, even if the cluster has not been raised to it yet.
     pub fn all_speak(&self, level: u32) -> bool {
         self.came().all(|(_, entry)| entry.speaks() >= level)
     }
@@ -46,20 +46,20 @@ impl Meta {
         if nodes.is_empty() { Ok(vec![MetaChange::FeatureLevel(to)]) } else { Err(MetaRefusal::Behind { nodes, level: to }) }
     }
 
-    /// Refuses a node whose program cannot read everything that this cluster may have written.
+    /// Refuses a node whose version cannot read everything that this cluster may have written.
     pub(super) fn check_feature_level(&self, node: u32, speaks: u32) -> Result<(), MetaRefusal> {
         let level = self.feature_level();
         if speaks >= level { Ok(()) } else { Err(MetaRefusal::Behind { nodes: vec![node], level }) }
     }
 
-    /// The nodes that have ever registered, whether they run or not. Nodes that are only invited are checked when they come.
+    /// The nodes that have ever registered, running or not. Invited nodes are checked when they register.
     fn came(&self) -> impl Iterator<Item = (&u32, &NodeEntry)> {
         self.nodes.iter().filter(|(_, entry)| entry.incarnation != 0)
     }
 }
 
 impl NodeEntry {
-    /// The highest feature level that its program speaks: the first if the node named none, and 0 if it has never registered.
+    /// The highest feature level that the node supports: the first level if it reported none, and 0 if it has never registered.
     pub fn speaks(&self) -> u32 {
         if self.incarnation == 0 { 0 } else { self.feature_level.max(FEATURE_LEVEL_FIRST) }
     }

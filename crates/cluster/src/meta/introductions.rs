@@ -1,30 +1,28 @@
-//! How a node whose register is out of date learns of new nodes from others, and which nodes it knows to be gone.
+//! How a node with an outdated node register learns from its peers which nodes have joined and which were removed.
 
 use std::collections::BTreeMap;
 
 use super::Meta;
 use super::invitations::INVITED_MAX;
 
-/// The register of another node, as far as that node tells it.
+/// The node register of a peer, as the peer reports it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Acquaintance {
     /// The address of each node.
     pub nodes: BTreeMap<u32, String>,
-    /// The highest number that any node ever had. If a node has no higher number and is not in `nodes`, it is gone.
+    /// The highest node id ever assigned. A node up to this id that is not in `nodes` was removed.
     pub last_node: u32,
 }
 
-/// Numbers are given in order, and never twice. So a node is gone if its number was given and the register does not have the
-/// node.
+/// Node ids are assigned in order and never reused. So a node was removed if its id was assigned but is not in the register.
 fn is_gone<T>(node: u32, nodes: &BTreeMap<u32, T>, last_node: u32) -> bool {
     node <= last_node && !nodes.contains_key(&node)
 }
 
 impl Meta {
-    /// The addresses of nodes that this register does not have yet. They come from `told`, which other nodes said before, and
-    /// from `by`, which they say now. Nodes that any of them knows to be gone are left out. So are all nodes with numbers that
-    /// this register has passed: no number is given twice, so the register knows better. No more nodes are introduced than may be
-    /// invited at once.
+    /// The addresses of nodes that this register does not know yet. `told` has those that peers reported earlier, and `by` has
+    /// the peers' current registers. Nodes that any peer knows to be removed are left out. So are ids up to this register's
+    /// `last_node`, for which it is authoritative. The result has at most as many nodes as can be invited at once.
     pub fn introduced(&self, told: &BTreeMap<u32, String>, by: &[Acquaintance]) -> BTreeMap<u32, String> {
         let gone = |node: &u32| by.iter().any(|other| is_gone(*node, &other.nodes, other.last_node));
         let all = told.iter().chain(by.iter().flat_map(|other| &other.nodes));
@@ -33,7 +31,7 @@ impl Meta {
         new.into_iter().take(INVITED_MAX).collect()
     }
 
-    /// Whether this register knows that a node is gone: it has passed the node's number, and does not have the node.
+    /// Whether this register knows that a node was removed: its id was assigned, but it has no entry.
     pub fn is_gone(&self, node: u32) -> bool {
         is_gone(node, &self.nodes, self.last_node)
     }
@@ -63,9 +61,9 @@ mod tests {
     fn who_came_later_is_introduced_and_whom_somebody_knows_to_be_gone_is_not() {
         introduces(&[], &[knows(4, &[1, 2, 4])], &[4]);
         introduces(&[4], &[knows(5, &[1, 2, 4, 5])], &[4, 5]);
-        // A node with an older register does not contradict.
+        // A peer with an older register does not hide the new node.
         introduces(&[], &[knows(4, &[1, 2, 4]), knows(3, &[1, 2, 3])], &[4]);
-        // Node 4 was removed, and one of the two has not heard of that yet.
+        // Node 4 was removed, and the first peer does not know that yet.
         introduces(&[], &[knows(4, &[1, 2, 4]), knows(5, &[1, 2, 5])], &[5]);
         introduces(&[4], &[knows(4, &[1, 2])], &[]);
         introduces(&[4], &[], &[4]);

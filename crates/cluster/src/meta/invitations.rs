@@ -1,4 +1,4 @@
-//! Invitations of new nodes. They run out when they have been open for too long.
+//! Invitations of new nodes. An invitation expires if it stays open for too long.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,12 +6,13 @@ use std::time::Duration;
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState};
 
-/// Nodes that may be invited at a time. Each has a certificate, and a place in every node's register.
+/// The maximum number of open invitations. Each costs a certificate, and an entry in every node's register.
 pub(super) const INVITED_MAX: usize = 64;
 
 impl Meta {
-    /// The nodes that were invited and have not come. Their invitations are [withdrawn](super::MetaRequest::Withdraw) in the end.
-    /// The nodes with which the cluster began are not among them, and may take their time.
+    /// The nodes that were invited and have not joined. Their invitations are eventually
+    /// [withdrawn](super::MetaRequest::Withdraw). The cluster's initial nodes are not included, because their invitations never
+    /// expire.
     pub fn open_invitations(&self) -> BTreeSet<u32> {
         let open = |entry: &NodeEntry| entry.state == NodeState::Invited && entry.runs_out;
         self.nodes.iter().filter(|(_, entry)| open(entry)).map(|(node, _)| *node).collect()
@@ -28,14 +29,14 @@ impl Meta {
         Ok((vec![invited], MetaDone::Invited(node)))
     }
 
-    /// A node that has come meanwhile stays.
+    /// Withdraws an invitation, unless the node has joined meanwhile.
     pub(super) fn withdraw(&self, node: u32) -> Vec<MetaChange> {
         self.open_invitations().take(&node).map(MetaChange::Forget).into_iter().collect()
     }
 }
 
-/// When the leader of meta first saw each open invitation. A new leader begins to count again. Times are of the leader's own
-/// clock, not of the calendar: two nodes' calendars may be hours apart.
+/// When the meta leader first saw each open invitation. A new leader restarts the timers. Times are the leader's monotonic time,
+/// because the wall clocks of two nodes may be hours apart.
 #[derive(Debug, Default)]
 pub struct OpenInvitations {
     term: Option<u64>,
@@ -58,7 +59,7 @@ impl OpenInvitations {
 mod tests {
     use super::*;
 
-    /// Looks after this many minutes, where an hour is too long.
+    /// Checks for expired invitations at this minute, with a limit of one hour.
     fn look(seen: &mut OpenInvitations, term: u64, minutes: u64, open: &[u32]) -> Vec<u32> {
         let open = open.iter().copied().collect();
         seen.look(term, Duration::from_secs(60 * minutes), &open, Duration::from_secs(3600))
@@ -70,7 +71,7 @@ mod tests {
         assert_eq!(look(&mut seen, 1, 0, &[4]), []);
         assert_eq!(look(&mut seen, 1, 30, &[4, 5]), []);
         assert_eq!(look(&mut seen, 1, 60, &[4, 5]), [4]);
-        // It is named until it is withdrawn.
+        // The invitation is reported until it is withdrawn.
         assert_eq!(look(&mut seen, 1, 60, &[4, 5]), [4]);
         assert_eq!(look(&mut seen, 1, 60, &[5]), []);
         assert_eq!(look(&mut seen, 1, 90, &[4, 5]), [5], "node 4 is another invitation");

@@ -1,4 +1,4 @@
-//! Which incarnations live and which have ended, as far as meta has said here. The word may come late.
+//! Which incarnations are live and which have ended, according to this node's copy of meta. The copy may be stale.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ pub struct Lives {
 }
 
 impl Lives {
-    /// The newest incarnation of each node and whether it lives; `last_node` is the highest number that any node had so far.
+    /// Takes the newest incarnation of each node, with `true` if it is live. `last_node` is the highest node id ever assigned.
     pub fn new(newest: impl IntoIterator<Item = (Incarnation, bool)>, last_node: u32) -> Lives {
         let newest = newest.into_iter();
         let nodes = newest.map(|(incarnation, lives)| (incarnation.node, (incarnation.number, lives))).collect();
@@ -25,17 +25,17 @@ impl Lives {
         self.nodes.get(&incarnation.node) == Some(&(incarnation.number, true))
     }
 
-    /// Whether an incarnation has ended. An incarnation that is not known here yet may well live.
+    /// Whether an incarnation is known to have ended. One that this copy does not know yet may be live.
     pub fn has_ended(&self, incarnation: Incarnation) -> bool {
         match self.nodes.get(&incarnation.node) {
             Some((_, lives)) if planted::is(Bug::IncarnationIgnored) => !lives,
             Some((newest, lives)) => incarnation.number < *newest || incarnation.number == *newest && !lives,
-            // The node was removed. If its number is higher, it has joined, and meta has not said so here yet.
+            // An unknown id up to `last_node` was removed. A higher id belongs to a new node that this copy does not know yet.
             None => incarnation.node <= self.last_node,
         }
     }
 
-    /// The incarnations that lived by `former`, and have ended.
+    /// The incarnations that were live in `former` and have ended since.
     pub fn ended_since<'a>(&'a self, former: &'a Lives) -> impl Iterator<Item = Incarnation> + 'a {
         let lived = former.nodes.iter().filter(|(_, (_, lives))| *lives);
         lived.map(|(node, (number, _))| Incarnation { node: *node, number: *number }).filter(|life| self.has_ended(*life))

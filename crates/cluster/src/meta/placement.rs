@@ -1,4 +1,4 @@
-//! Where the replicas of shards should be. Each node has an even share, and few replicas move when nodes come and go.
+//! Places the replicas of shards on nodes. Each node gets an even share, and few replicas move when nodes join or leave.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,11 +7,11 @@ use sha2::{Digest, Sha256};
 
 use super::{Meta, MetaChange, Placement};
 
-/// Replicas of a group, if there are as many nodes. Any one of them may die.
+/// The number of replicas of a group, if the cluster has enough nodes. The group survives the loss of any one.
 pub const REPLICAS: usize = 3;
 
 impl Meta {
-    /// The changes after which every shard is where it should be.
+    /// The changes that bring all placements up to date with the current members.
     pub(super) fn place_all(&self) -> Vec<MetaChange> {
         let nodes: Vec<u32> = self.nodes.iter().filter(|(_, entry)| entry.holds_replicas()).map(|(node, _)| *node).collect();
         let begun = !self.placements.is_empty();
@@ -22,8 +22,8 @@ impl Meta {
             targets(self.shards, &nodes, |shard| self.placements.get(&shard).map(|placement| placement.target.as_slice()));
         let changed = targets.into_iter().filter_map(|(shard, target)| {
             let former = self.placements.get(&shard).cloned().unwrap_or_default();
-            // The node that was told to make the group may be doing so. Until the group is made, no other node may be told, or
-            // there could be two groups of one name.
+            // The designated node may be creating the group right now. No other node may be designated until it has finished, or
+            // two groups could exist for one shard.
             let is_being_made = former.maker.is_some_and(|maker| nodes.contains(&maker));
             if former.target == target || is_being_made {
                 return None;
@@ -35,9 +35,9 @@ impl Meta {
     }
 }
 
-/// Every shard keeps its nodes as long as they exist. If it needs more, it gets the nodes with the fewest replicas. Then replicas
-/// move from the fullest node to the emptiest until the shares are even. Among equals the highest weight decides (rendezvous
-/// hashing), so that equal input gives equal results.
+/// Computes the target nodes of all shards. Each shard keeps its nodes while they exist, and fills up with the least loaded ones.
+/// Then replicas move from the fullest node to the emptiest until the shares are even. Rendezvous hashing breaks ties, so the
+/// result is deterministic.
 fn targets<'a>(shards: u16, nodes: &[u32], former: impl Fn(u16) -> Option<&'a [u32]>) -> BTreeMap<u16, Vec<u32>> {
     let replicas = REPLICAS.min(nodes.len());
     let mut targets = Targets { of: BTreeMap::new(), load: nodes.iter().map(|node| (*node, 0)).collect() };

@@ -5,15 +5,15 @@
 pub struct NodeEntry {
     /// Where other nodes reach it, `host:port`.
     pub peer: String,
-    /// Its part in the cluster.
+    /// Its membership state.
     pub state: NodeState,
     /// The number of its newest incarnation; 0 if it has never registered.
     pub incarnation: u32,
-    /// Whether that incarnation lives, as far as is known.
+    /// Whether that incarnation is live, as far as meta knows.
     pub lives: bool,
-    /// Whether that incarnation is over because the node was drained. Its process still runs, and its replicas count.
+    /// Whether that incarnation ended because the node was drained. Its process still runs, and its replicas still count.
     pub drained: bool,
-    /// Whether the node hands over what it has, and takes nothing new.
+    /// Whether the node is handing over its work, and accepts no new work.
     pub draining: bool,
     /// The version of its program; empty if it has never registered.
     pub version: String,
@@ -21,18 +21,18 @@ pub struct NodeEntry {
     pub clients: Vec<String>,
     /// Where monitoring reaches it over HTTP.
     pub http: Option<String>,
-    /// Whether the invitation is withdrawn if the node does not come. This is false for the nodes with which the cluster began.
+    /// Whether its invitation can expire. False for the cluster's initial nodes.
     pub runs_out: bool,
-    /// The highest feature level that its program speaks; 0 if the node named none, or has never registered.
+    /// The highest feature level that it supports; 0 if it reported none, or has never registered.
     pub feature_level: u32,
-    /// The node whose place it was invited to take: one that did not run, and had the same address.
+    /// The node that it was invited to replace: one that was down and had the same address.
     pub succeeds: Option<u32>,
 }
 
-/// The part of a node in the cluster.
+/// The membership state of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NodeState {
-    /// It has a number and a certificate, and has never registered.
+    /// It has an id and a certificate, but has never registered.
     Invited,
     /// It belongs to the cluster, whether it runs or not.
     Member,
@@ -41,7 +41,7 @@ pub enum NodeState {
 }
 
 impl NodeEntry {
-    /// The entry of an invited node, whose invitation does not run out.
+    /// The entry of an invited node whose invitation never expires.
     pub fn invited(peer: String) -> NodeEntry {
         NodeEntry {
             peer,
@@ -64,7 +64,7 @@ impl NodeEntry {
         self.state == NodeState::Member && self.incarnation != 0
     }
 
-    /// Whether its process runs, as far as is known.
+    /// Whether its process runs, as far as meta knows.
     pub fn runs(&self) -> bool {
         self.lives || self.drained
     }

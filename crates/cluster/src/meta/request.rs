@@ -8,11 +8,11 @@ use conclave_xmpp::BareJid;
 use super::{ApiToken, Authority, Deletion, ServiceSettings};
 use crate::incarnation::Incarnation;
 
-/// The requests of nodes and administrators. If the outcome of one is unknown, it may be repeated; a second `Register` only uses
-/// up a number.
+/// The requests of nodes and administrators. Each is safe to retry if its outcome is unknown; a second `Register` only uses up an
+/// incarnation number.
 #[derive(Clone, PartialEq, Debug)]
 pub enum MetaRequest {
-    /// The cluster begins.
+    /// Creates the cluster.
     Begin {
         /// Its name, a DNS label.
         cluster: String,
@@ -20,26 +20,26 @@ pub enum MetaRequest {
         shards: u16,
         /// Shards are placed when this many nodes are registered.
         wait_for: u32,
-        /// The secret from which all lasting secrets of the service derive.
+        /// The master secret, from which the service derives all its long-lived secrets.
         secret: Secret,
-        /// Signs the certificates of nodes.
+        /// The cluster's CA.
         authority: Authority,
-        /// Its first nodes, by number. All of them may come.
+        /// The initial nodes, which all count as invited.
         nodes: Vec<NewNode>,
         /// The settings of the service.
         service: ServiceSettings,
     },
-    /// A new node may come.
+    /// Invites a new node.
     Invite {
         /// Where other nodes will reach it.
         peer: String,
     },
-    /// A node that was invited has not come in time.
+    /// Withdraws the invitation of a node that has not joined in time.
     Withdraw {
         /// The node.
         node: u32,
     },
-    /// A node is here, as a new incarnation. This ends its former incarnation.
+    /// Registers a new incarnation of a node, and ends its former one.
     Register {
         /// The node.
         node: u32,
@@ -51,40 +51,40 @@ pub enum MetaRequest {
         clients: Vec<String>,
         /// Where monitoring reaches it over HTTP.
         http: Option<String>,
-        /// The highest feature level that its program speaks.
+        /// The highest feature level that it supports.
         feature_level: u32,
-        /// The settings of the service, as the node's own settings say. The service takes those for which it has no value yet.
-        /// The domains must be the service's.
+        /// The service settings from the node's own configuration. Meta adopts those for which it has no value yet. The domains
+        /// must match the cluster's.
         service: ServiceSettings,
     },
-    /// An incarnation is over.
+    /// Ends an incarnation.
     End {
         /// The incarnation.
         incarnation: Incarnation,
         /// Why it is over.
         why: EndReason,
     },
-    /// A node is to hand over what it has.
+    /// Drains a node: it hands over its work.
     Drain {
         /// The node.
         node: u32,
     },
-    /// A node is to hand over what it has, if no other node is away. If all nodes that run ask for this, the whole cluster is to
-    /// stop, and each may go.
+    /// Drains a node, unless another node is down or draining. If all running nodes request this, the whole cluster is stopping,
+    /// and each may drain.
     DrainWhenSafe {
         /// The node.
         node: u32,
-        /// Whether the leaders of its groups can do without it.
+        /// Whether all its groups keep a majority without it, according to their leaders.
         is_safe: bool,
-        /// The nodes that asked for the same a moment ago. The leader of meta knows them, and fills them in.
+        /// The nodes that have recently made the same request. The meta leader fills this in.
         leaving: Vec<u32>,
     },
-    /// A node is to be taken out for good.
+    /// Removes a node permanently.
     Remove {
         /// The node.
         node: u32,
     },
-    /// A shard's group is made, or its voters have changed.
+    /// Reports that a shard's group was created, or that its voters have changed.
     Made {
         /// The shard.
         shard: u16,
@@ -93,28 +93,28 @@ pub enum MetaRequest {
     },
     /// A request about the accounts.
     Account(AccountRequest),
-    /// No room of some shards knows a deleted account any more.
+    /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The account.
         account: BareJid,
         /// The deletion, and the shards that have cleared the account.
         cleared: Deletion,
     },
-    /// A setting of the service gets another value.
+    /// Changes a service setting.
     Set {
         /// The key of the setting.
         key: String,
         /// The new value, which the caller has checked.
         value: String,
     },
-    /// A program may use the HTTP API from now on.
+    /// Adds a token for the HTTP API.
     AddApiToken {
         /// The name of the token.
         name: String,
-        /// What it is.
+        /// Its digest, permissions and expiry.
         token: ApiToken,
     },
-    /// The token of this name is not accepted any more.
+    /// Revokes a token for the HTTP API.
     DeleteApiToken {
         /// The name of the token.
         name: String,
@@ -124,17 +124,17 @@ pub enum MetaRequest {
         /// When, in seconds since 1970.
         seconds: u64,
     },
-    /// All programs are new enough for a higher feature level.
+    /// Raises the feature level, if all nodes support the new one.
     RaiseFeatureLevel {
         /// The new level.
         to: u32,
     },
 }
 
-/// A node with which the cluster begins.
+/// An initial node of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewNode {
-    /// Its number.
+    /// Its id.
     pub node: u32,
     /// Where other nodes reach it.
     pub peer: String,
@@ -143,71 +143,71 @@ pub struct NewNode {
 /// Why an incarnation is over.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EndReason {
-    /// The node itself said so.
+    /// The node reported that it is stopping.
     Stopped,
     /// Nothing was heard of the node for too long.
     Silent,
-    /// The node was drained, and goes on as a replica.
+    /// The node was drained, and keeps running its replicas.
     Drained,
 }
 
 /// The outcome of a request that is not refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MetaDone {
-    /// Everything is as requested.
+    /// The state is now as requested.
     Done,
-    /// The node is this incarnation from now on.
+    /// The node's new incarnation.
     Registered(Incarnation),
-    /// The number of the invited node.
+    /// The id of the invited node.
     Invited(u32),
     /// The account that was changed.
     Account(BareJid),
-    /// The setting has the new value. This is the former one.
+    /// The setting was changed; this is its former value.
     Set(String),
 }
 
 /// Why a request is refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MetaRefusal {
-    /// The cluster has begun already.
+    /// The cluster already exists.
     HasBegun,
-    /// The cluster has not begun.
+    /// The cluster has not been created yet.
     NotBegun,
-    /// No node has this number.
+    /// No node has this id.
     NoSuchNode(u32),
-    /// The node is the last one that could take over.
+    /// No other node is left that could take over from this one.
     LastNode(u32),
-    /// The node was told to make the group of a shard, and has not said yet that the group is made.
+    /// The node was designated to create a shard's group, and has not reported success yet.
     Making(u32),
-    /// Without the node, or even with it, the groups of some shards have no majority that runs.
+    /// Some shards would lack a running majority, either during the removal or after it.
     TooFewRun {
         /// The node that was to be removed.
         node: u32,
-        /// The nodes of these groups that do not run, ascending.
+        /// The nodes of those shards that are down, ascending.
         silent: Vec<u32>,
     },
-    /// This many nodes are invited and have not come.
+    /// Too many invitations are open.
     TooManyInvited {
-        /// The highest number of open invitations.
+        /// The maximum number of open invitations.
         max: u32,
     },
-    /// All numbers of nodes, or of lives of a node, are used up.
+    /// The node ids, or a node's incarnation numbers, are exhausted.
     NoNumberLeft,
-    /// A cluster cannot begin like this. The text says why.
+    /// The parameters for the new cluster are invalid. The string says why.
     BadBeginning(String),
-    /// The feature level never goes back.
+    /// The feature level cannot be lowered.
     Level {
         /// The present level.
         is: u32,
     },
-    /// The programs of some nodes are too old for a feature level.
+    /// Some nodes run a version that is too old for a feature level.
     Behind {
         /// These nodes, ascending.
         nodes: Vec<u32>,
         /// The level.
         level: u32,
     },
-    /// A node has another value than the service, for a setting that must be the same.
+    /// A node's value differs from the cluster's, for a setting that must be the same everywhere.
     Differs {
         /// The node.
         node: u32,
@@ -220,24 +220,24 @@ pub enum MetaRefusal {
     },
     /// The service has no setting of this name.
     NoSuchSetting(String),
-    /// This setting never changes after the cluster has begun.
+    /// This setting cannot be changed after the cluster is created.
     Lasting(String),
     /// A request about the accounts is refused.
     Account(AccountRefusal),
-    /// A node has to wait before it is drained, because others are away, or could not do without it.
+    /// A node cannot be drained yet: other nodes are down or draining, or its shards need it for a majority.
     Away {
         /// The node that has to wait.
         node: u32,
-        /// The nodes that do not run, or are drained, ascending.
+        /// The nodes that are down or draining, ascending.
         away: Vec<u32>,
     },
     /// A token of this name exists.
     ApiTokenExists(String),
     /// There is no token of this name.
     NoSuchApiToken(String),
-    /// There are as many tokens as there may be.
+    /// The maximum number of tokens is reached.
     TooManyApiTokens {
-        /// The most tokens.
+        /// That maximum.
         max: u32,
     },
     /// The request needs records of a higher feature level than that of the cluster.

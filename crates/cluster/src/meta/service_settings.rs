@@ -1,19 +1,18 @@
-//! The settings of the service. All nodes have the same, and an administrator changes them.
+//! The service settings. They are the same on all nodes, and an administrator changes them.
 
 use std::collections::BTreeMap;
 
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 
-/// The values of settings by their keys, as text. Meta does not check the text. The caller checks it, and so does the node that
-/// uses the setting.
+/// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.
 pub type ServiceSettings = BTreeMap<String, String>;
 
-/// The names of accounts and rooms contain these. Other values would make other accounts and rooms of them.
+/// The settings that can never change, because they are part of the JID of every account and room.
 const LASTING: [&str; 2] = ["domain", "service_domain"];
 
 impl Meta {
-    /// The settings of the service; empty before the cluster begins.
+    /// The settings of the service; empty before the cluster is created.
     pub fn service(&self) -> &ServiceSettings {
         &self.service
     }
@@ -29,7 +28,7 @@ impl Meta {
         }
     }
 
-    /// If the service has no value for a setting yet, it takes the value of the first node that names one.
+    /// Adopts a node's value for each setting that the service has no value for yet.
     pub(super) fn learn_service(&self, said: &ServiceSettings) -> Option<MetaChange> {
         let unknown = said.iter().filter(|(key, _)| !self.service.contains_key(*key));
         let new: ServiceSettings = unknown.map(|(key, value)| (key.clone(), value.clone())).collect();

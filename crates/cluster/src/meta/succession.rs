@@ -2,18 +2,18 @@
 
 use super::{Meta, NodeEntry, NodeState};
 
-/// The feature level since which the register says whom a node succeeds.
+/// The feature level from which the register records the node that a new node replaces.
 const SINCE_LEVEL: u32 = 3;
 
 impl Meta {
-    /// The next node that another one has succeeded, and that is to be removed: it does not run, and its successor has its address.
-    /// A node that only happens to have the address of another, because machines have exchanged theirs, succeeds nobody.
+    /// The next node to remove because it was replaced: it is down, and its successor runs at its address. A node that merely has
+    /// another's address, because two machines swapped theirs, is not a successor.
     pub fn succeeded(&self) -> Option<u32> {
         let successors = self.nodes.values().filter(|entry| entry.lives && entry.state == NodeState::Member);
         successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_absent_at(*node, &entry.peer))).min()
     }
 
-    /// The newest member that does not run and had this address. Nodes of earlier levels do not know successors.
+    /// The newest member that is down and had this address. Always `None` below the feature level that introduced successors.
     pub(super) fn absent_at(&self, peer: &str) -> Option<u32> {
         let mut nodes = self.nodes.keys().rev().filter(|_| self.feature_level() >= SINCE_LEVEL);
         nodes.find(|node| self.is_absent_at(**node, peer)).copied()

@@ -30,14 +30,15 @@ fn register(node: u32) -> MetaRequest {
     register_at(node, FEATURE_LEVEL)
 }
 
-/// Registers a node whose program speaks this feature level.
+/// Registers a node that supports this feature level.
 fn register_at(node: u32, feature_level: u32) -> MetaRequest {
     let (peer, version) = (format!("h{node}:1"), "1".to_owned());
     let service = settings(&[("domain", "example.org")]);
     MetaRequest::Register { node, peer, version, clients: Vec::new(), http: None, feature_level, service }
 }
 
-/// Asks and applies. On the way, this checks that requests, outcomes, entries and records survive their encoding.
+/// Decides a request and applies the changes. Also checks that requests, outcomes, entries and records survive encoding and
+/// decoding.
 fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, MetaRefusal> {
     assert_eq!(wire::meta::decode_request(&wire::meta::encode_request(&request)).unwrap(), request);
     let (before, mut stored) = (meta.clone(), StoredMeta::of(meta.clone()));
@@ -213,7 +214,7 @@ fn accounts_are_a_part() {
         let credentials = Credentials::derive("secret", &[salt; 16], 4096).unwrap();
         MetaRequest::Account(AccountRequest::Add(jid.clone(), credentials))
     };
-    // The second request is a repeat, because the answer to the first was lost.
+    // The second request is a retry, as if the answer to the first were lost.
     for _ in 0..2 {
         assert_eq!(ask(&mut meta, add(1)), Ok(MetaDone::Account(jid.clone())));
     }

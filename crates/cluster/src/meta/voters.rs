@@ -1,4 +1,4 @@
-//! The voters of the meta group. Every node has a replica of the group, and few of them vote.
+//! The voters of the meta group. Every node has a replica of the group, but at most three vote.
 
 use std::cmp::Reverse;
 
@@ -6,20 +6,19 @@ use super::{Meta, MetaChange, REPLICAS};
 
 impl Meta {
     /// The nodes that should vote in the meta group, ascending: three, or all if there are fewer. They change only when nodes
-    /// come and go for good. A voter keeps its vote until it is to leave, even while it does not run.
+    /// join or are removed. A voter keeps its vote while it is down.
     pub fn meta_voters(&self) -> Vec<u32> {
-        // An old log may say nothing about voters yet.
+        // A log from an old version may not record the voters.
         if self.meta_voters.is_empty() { self.chosen() } else { self.meta_voters.clone() }
     }
 
-    /// The change after which the right nodes vote, if one is needed.
+    /// The change that updates the meta voters; `None` if they are already right.
     pub(super) fn choose_meta_voters(&self) -> Option<MetaChange> {
         let chosen = self.chosen();
         (chosen != self.meta_voters).then_some(MetaChange::MetaVoters(chosen))
     }
 
-    /// Present voters that stay come first. A free place goes to a living node rather than to another, and then to the node that
-    /// was invited first.
+    /// Chooses the voters. Current voters that remain members come first, then live nodes, then the lowest ids.
     fn chosen(&self) -> Vec<u32> {
         let members = self.nodes.iter().filter(|(_, entry)| entry.holds_replicas());
         let mut members: Vec<_> = members.map(|(node, entry)| (self.meta_voters.contains(node), entry.lives, *node)).collect();

@@ -1,25 +1,26 @@
-//! How much time has passed in a shard. Bans, losses of voice and slow mode last by this clock.
+//! The shard clock, which measures elapsed time. Bans, mutes and slow mode expire by it.
 //!
-//! The calendars of two nodes may be hours apart. If the home followed its calendar, bans would end too early whenever a home with
-//! a wrong one takes over. So each replica counts on from the newest entry by its own clock, and a new home begins with the sum.
+//! The wall clocks of two nodes may be hours apart. If the home used its wall clock, bans could end early after a failover. So
+//! each replica adds its own monotonic time to the clock of the newest entry, and a new home continues from that sum.
 
 use conclave_muc::ClockTime;
 
-/// Milliseconds for which a replica reads old entries after its start, at most. An entry that comes later was decided a moment ago.
+/// The longest time that a replica spends replaying old entries after startup, in milliseconds. An entry that arrives later
+/// counts as fresh.
 const CATCHING_UP_MS: u64 = 60_000;
 
 /// The clock of a shard, as one replica knows it.
 #[derive(Debug, Default)]
 pub(super) struct Clock {
     time: ClockTime,
-    /// The first and the last moment at which the replica looked at its own clock.
+    /// The first and the latest reading of the node's monotonic clock.
     looked: Option<(u64, u64)>,
     /// Whether the replica knows how old the newest entry is.
     is_set: bool,
 }
 
 impl Clock {
-    /// The time when the node's own clock says `now`.
+    /// Advances the shard clock to the monotonic time `now`, and returns it.
     pub fn at(&mut self, now: u64) -> ClockTime {
         let (first, last) = self.looked.unwrap_or((now, now));
         self.time = self.time.plus(now.saturating_sub(last));
@@ -27,21 +28,22 @@ impl Clock {
         self.time
     }
 
-    /// Another replica is the home, and its newest entry has this time. The own count yields to it, even if that is ahead: it may
-    /// have begun somewhere else.
+    /// Adopts the clock of the newest entry, while another replica is the home. The local value is replaced even if it is ahead,
+    /// because it may count from a different origin.
     pub fn follow(&mut self, entry: ClockTime, now: u64) {
         self.at(now);
         self.time = entry;
         self.is_set |= self.looked.is_some_and(|(first, last)| last - first > CATCHING_UP_MS);
     }
 
-    /// This replica is the home, and folds an entry of this time. The entry may be one of an earlier home.
+    /// Advances to the clock of an entry, but never backwards. This is for the home, which may also apply entries of an earlier
+    /// home.
     pub fn pass(&mut self, entry: ClockTime, now: u64) {
         self.time = self.at(now).max(entry);
     }
 
-    /// The time with which a home begins. `newest` is that of the newest entry. A replica that has started since cannot know how
-    /// old that entry is. Only then the calendar counts: by it, the entry is `age` milliseconds old.
+    /// The clock with which a new home starts. `newest` is the clock of the newest entry, and `age` is its age in wall-clock
+    /// milliseconds. `age` is used only if the replica has just started, and so could not measure the age itself.
     pub fn begin(&mut self, newest: ClockTime, age: u64) -> ClockTime {
         let least = if self.is_set { newest } else { newest.plus(age) };
         (self.time, self.is_set) = (self.time.max(least), true);
@@ -55,7 +57,7 @@ mod tests {
 
     const HOUR: u64 = 3_600_000;
 
-    /// A replica that has started at 5000 by its own clock, and has then read an entry from before.
+    /// A replica that started at monotonic time 5000, and then replayed an older entry.
     fn started() -> Clock {
         let mut clock = Clock::default();
         clock.at(5000);
@@ -71,7 +73,7 @@ mod tests {
         assert_eq!(clock.begin(ClockTime(HOUR), 7 * HOUR), ClockTime(HOUR + 300), "the calendar does not count");
     }
 
-    /// Such as in a cluster of an earlier feature level, whose entries have no such time.
+    /// This happens in a cluster of an earlier feature level, whose entries carry no shard clock.
     #[test]
     fn a_replica_that_has_counted_from_elsewhere_takes_the_time_of_the_home() {
         let mut clock = started();

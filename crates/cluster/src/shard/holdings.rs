@@ -1,4 +1,4 @@
-//! The shard's part of its node's ledger follows the rooms.
+//! Keeps the shard's share of the node's ledger in step with its rooms.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::Shard;
 use crate::ledger::{Ledger, Part};
 
 impl Shard {
-    /// Counts all rooms in this ledger, and no longer in the former one.
+    /// Moves this shard's share from its former ledger to `ledger`.
     pub(crate) fn count_in(&mut self, ledger: Arc<Ledger>) {
         self.holdings = Part::of(ledger);
         for room in self.rooms.values() {
@@ -19,7 +19,7 @@ impl Shard {
         }
     }
 
-    /// Looks only at the seats that a change names, because a room may have thousands.
+    /// Updates the ledger after a change. It checks only the seats that the change names, because a room may have thousands.
     pub(super) fn note_holdings(&mut self, before: &Room, after: &Room, change: &Change, effects: &[Effect]) {
         let mut seats: BTreeSet<&FullJid> = effects.iter().filter_map(seat_of).collect();
         if let Change::Presence(seat) = change {
@@ -49,7 +49,7 @@ fn seat_of(effect: &Effect) -> Option<&FullJid> {
 fn note<'a>(part: &mut Part, before: &Room, after: &Room, seats: impl Iterator<Item = &'a FullJid>) {
     seats.for_each(|jid| part.note(&jid.to_bare(), before.held_by_seat(jid), after.held_by_seat(jid)));
     let (had, has) = (before.held_for_creator(), after.held_for_creator());
-    // No change gives a room another creator.
+    // No change replaces one creator with another, so either side names the account.
     if let Some((creator, _)) = had.or(has) {
         let [had, has] = [had, has].map(|held| held.map_or_else(Holdings::default, |(_, held)| held));
         part.note(creator, had, has);

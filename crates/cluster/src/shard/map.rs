@@ -10,7 +10,7 @@ pub struct ShardMap {
 }
 
 impl ShardMap {
-    /// A map for this many shards; at least one.
+    /// A map for this many shards; 0 is treated as 1.
     pub fn new(shards: u16) -> ShardMap {
         ShardMap { shards: shards.max(1) }
     }

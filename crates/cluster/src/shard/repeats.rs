@@ -1,4 +1,5 @@
-//! The requests that are in the log already. They let the home carry out each request once, however often its edge repeats it.
+//! Duplicate detection: the requests that are already in the log. The home executes each request once, however often an edge
+//! retries it.
 
 use std::collections::BTreeMap;
 
@@ -7,24 +8,24 @@ use conclave_xmpp::Timestamp;
 
 use crate::planted::{self, Bug};
 
-/// Requests of one session that are remembered, at most. A session never has more unanswered requests.
+/// The maximum number of remembered requests of one session. A session never has more unanswered requests than this.
 pub const UNANSWERED_MAX: usize = 64;
 
-/// Entries after which a session that logged nothing more is forgotten. An edge repeats its unanswered requests within seconds,
-/// and no shard logs as many entries in that time.
+/// A session is forgotten this many entries after its last one. An edge retries within seconds, and no shard logs that many
+/// entries in such a time.
 const REMEMBERED_ENTRIES: u64 = 100_000;
 
-/// Milliseconds that have to pass as well, if clients resume their sessions. Such a client repeats its stanzas when it is back,
-/// which may be much later than the grace if its session has waited at a node.
+/// If sessions are resumable, a session is also remembered for at least this many milliseconds. Its client resends stanzas when
+/// it resumes, and a parked session may wait much longer than the grace period.
 const REMEMBERED_MS: u64 = 600_000;
 
-/// The requests that the shard has logged and that may be repeated.
+/// The logged requests that may still be retried.
 #[derive(Clone, Debug, Default)]
 pub struct Repeats {
     sessions: BTreeMap<u64, Logged>,
-    /// The sessions, by the index of their newest entry.
+    /// The session ids, by the index of each session's newest entry.
     by_age: BTreeMap<u64, u64>,
-    /// Sessions that were forgotten, and are still in the state store.
+    /// Expired sessions whose records must still be deleted from the state store.
     forgotten: Vec<u64>,
 }
 
@@ -35,7 +36,7 @@ pub struct Logged {
     pub newest: u64,
     /// The numbers of its requests, ascending, each with the index of the entry.
     pub numbers: Vec<(u64, u64)>,
-    /// The time of its newest entry; zero if clients did not resume then.
+    /// The time of its newest entry; zero if sessions were not resumable then.
     pub time: Timestamp,
     /// The node that has resumed it last.
     pub holder: Option<Holder>,
@@ -46,12 +47,12 @@ pub struct Logged {
 pub struct Holder {
     /// The node.
     pub node: u32,
-    /// How often the session has gone to another node.
+    /// How often the session has moved between nodes.
     pub moves: u32,
 }
 
 impl Repeats {
-    /// Remembers a request that is in the log. `time` is zero if clients do not resume.
+    /// Remembers a logged request. `time` is zero if sessions are not resumable.
     pub fn note(&mut self, origin: &Origin, index: u64, time: Timestamp) {
         let numbers = &mut self.renew(origin.session.id, index, time).numbers;
         numbers.retain(|(number, _)| *number >= origin.floor && *number != origin.number);
@@ -88,18 +89,18 @@ impl Repeats {
         logged.numbers.iter().find(|(logged, _)| *logged == number).map(|(_, index)| *index)
     }
 
-    /// Whether a later request of the session was logged. If so, the home had decided all its earlier requests at this shard
-    /// before.
+    /// Whether a later request of the session was logged. If so, the home has already decided all its earlier requests to this
+    /// shard.
     pub fn has_later(&self, session: u64, number: u64) -> bool {
         self.sessions.get(&session).is_some_and(|logged| logged.numbers.last().is_some_and(|(last, _)| *last > number))
     }
 
-    /// Everything that is remembered.
+    /// A copy of all remembered sessions, for a snapshot.
     pub fn frozen(&self) -> Vec<(u64, Logged)> {
         self.sessions.iter().map(|(session, logged)| (*session, logged.clone())).collect()
     }
 
-    /// The sessions that were forgotten since the last call.
+    /// Takes the sessions that have expired since the last call, so that their records can be deleted.
     pub fn take_forgotten(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.forgotten)
     }
@@ -109,7 +110,8 @@ impl Repeats {
         self.sessions.get(&session)
     }
 
-    /// Dates sessions from the future with `now`, because they would keep all later ones from being forgotten. Returns them.
+    /// Sets timestamps in the future back to `now`, because they would block the expiry of all later sessions. Returns the ids of
+    /// the changed sessions.
     pub fn rewind(&mut self, now: Timestamp) -> Vec<u64> {
         let mut changed = Vec::new();
         for (session, logged) in self.sessions.iter_mut().filter(|(_, logged)| logged.time > now) {

@@ -1,5 +1,5 @@
-//! Bound sessions, vCards and generations as records of the state store. Their keys have a hash of the JID, because the JID itself may be
-//! longer than a key.
+//! Bound sessions, vCards and generations as records of the state store. Their keys contain a hash of the JID, because a JID may
+//! exceed the maximum key length.
 
 use conclave_accounts::vcard::VCards;
 use conclave_accounts::{BoundSession, BoundSessions, SessionChange};
@@ -11,10 +11,10 @@ use crate::wire::{Undecodable, sessions};
 /// The keys of sessions begin with this. The hash follows.
 const PREFIX: &[u8] = b"session/";
 
-/// The same for vCards.
+/// The key prefix of vCards.
 const VCARD_PREFIX: &[u8] = b"vcard/";
 
-/// The same for the generations of names whose accounts were deleted.
+/// The key prefix of the generations of deleted accounts' names.
 pub(crate) const GENERATION_PREFIX: &[u8] = b"generation/";
 
 /// All records. Each one is encoded when the caller takes it.
@@ -33,8 +33,8 @@ fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u
     )
 }
 
-/// The records that differ between two states; `None` means that a record is gone. Accounts that both states share in memory are
-/// passed over.
+/// The records that differ between two states; `None` marks a deleted record. Accounts that both states share in memory are
+/// skipped.
 pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let gone = before.unlike(after).filter(|bound| after.holder(&bound.session.jid).is_none());
     let gone = gone.map(|bound| (key(&bound.session.jid), None));
@@ -51,14 +51,14 @@ fn vcard_changes(before: &VCards, after: &VCards) -> Vec<(Vec<u8>, Option<Vec<u8
     if before.ptr_eq(after) {
         return Vec::new();
     }
-    // Comparing the texts would read all pictures of the shard for one new vCard.
+    // Compare pointers: comparing the contents would read every avatar in the shard whenever one vCard changes.
     let is_shared = |old: &Fragment, new: &Fragment| std::ptr::eq(old.as_str(), new.as_str());
     let put = after.iter().filter(|(account, new)| !before.get(*account).is_some_and(|old| is_shared(old, new)));
     let put = put.map(|(account, vcard)| (vcard_key(account), Some(sessions::encode_vcard(account, vcard))));
     before.keys().filter(|account| !after.contains_key(*account)).map(|account| (vcard_key(account), None)).chain(put).collect()
 }
 
-/// Reads the bound sessions and the vCards from the records of a shard. Other records are passed over.
+/// Reads the bound sessions, vCards and generations from a shard's records. Other records are skipped.
 pub fn read<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Result<BoundSessions, Undecodable> {
     let mut all = BoundSessions::default();
     for (key, value) in records {
@@ -130,7 +130,7 @@ mod tests {
     }
 
     proptest! {
-        /// A store that gets every change has the same records as a snapshot, and they read back as the folded state.
+        /// A store that gets every change has the same records as a snapshot, and they read back as the applied state.
         #[test]
         fn records_and_changes_agree(steps in prop::collection::vec(any_step(), 1..60), every in 1..8_usize) {
             let (mut sessions, mut stored_at) = (BoundSessions::default(), BoundSessions::default());

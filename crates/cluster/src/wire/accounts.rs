@@ -36,7 +36,7 @@ fn malformed(cause: prost::DecodeError) -> UndecodableAccount {
 
 type Decoded<T> = Result<T, UndecodableAccount>;
 
-/// A change as the log and the state keep it.
+/// Encodes a change for the log or the state store.
 pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {

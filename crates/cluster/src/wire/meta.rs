@@ -160,7 +160,6 @@ fn decode_place(place: proto::Place) -> Decoded<(u16, Placement)> {
     Ok((shard(place.shard)?, Placement { target: place.target, voters: place.voters, maker: place.maker }))
 }
 
-/// The record of a node.
 pub(crate) fn encode_node_record(node: u32, entry: &NodeEntry) -> Vec<u8> {
     encode_node(node, entry).encode_to_vec()
 }
@@ -170,7 +169,6 @@ pub(crate) fn decode_node_record(bytes: &[u8]) -> Decoded<(u32, NodeEntry)> {
     Ok((node.node, decode_node(node)?))
 }
 
-/// The record of a placement.
 pub(crate) fn encode_place_record(shard: u16, placement: &Placement) -> Vec<u8> {
     encode_place(shard, placement).encode_to_vec()
 }
@@ -189,7 +187,6 @@ fn decode_deletion(deleted: proto::Departed) -> Decoded<(BareJid, Deletion)> {
     Ok((BareJid::from_stored(&deleted.account), Deletion { number: deleted.number, shards }))
 }
 
-/// The record of a deleted account.
 pub(crate) fn encode_deletion_record(account: &BareJid, deletion: &Deletion) -> Vec<u8> {
     encode_deletion(account, deletion).encode_to_vec()
 }
@@ -228,7 +225,6 @@ fn decode_right(right: i32) -> Decoded<ApiRight> {
     }
 }
 
-/// The record of a token of the HTTP API.
 pub(crate) fn encode_api_token_record(name: &str, token: &ApiToken) -> Vec<u8> {
     encode_api_token(name, token).encode_to_vec()
 }
@@ -237,7 +233,7 @@ pub(crate) fn decode_api_token_record(bytes: &[u8]) -> Decoded<(String, ApiToken
     decode_api_token(proto::ApiToken::decode(bytes).map_err(Undecodable::garbled)?)
 }
 
-/// The record of everything that exists once.
+/// Encodes meta's header record, which has all its singleton fields.
 pub(crate) fn encode_head(meta: &Meta) -> Vec<u8> {
     let begin = meta.authority().map(|authority| encode_begin(meta.cluster(), meta.shards(), meta.wait_for, authority));
     let meta_voters = meta.meta_voters.clone();
@@ -321,7 +317,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             version: register.version,
             clients: register.clients,
             http: register.http,
-            // A node that names no level speaks the first one.
+            // A node that reports no level supports only the first.
             feature_level: register.feature_level.max(FEATURE_LEVEL_FIRST),
             service: decode_service(register.service),
         },

@@ -13,7 +13,6 @@ mod proto {
 
 type Decoded<T> = Result<T, Undecodable>;
 
-/// Encodes a change for the log.
 pub fn encode_change(change: &SessionChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
@@ -45,7 +44,6 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
     proto::Change { change: Some(change) }.encode_to_vec()
 }
 
-/// Reads a change from the log.
 pub fn decode_change(bytes: &[u8]) -> Decoded<SessionChange> {
     use proto::change::Change as From;
     let change = proto::Change::decode(bytes).map_err(Undecodable::garbled)?.change;
@@ -101,17 +99,17 @@ pub(crate) fn encode_vcard(account: &BareJid, vcard: &Fragment) -> Vec<u8> {
     from_vcard(account, Some(vcard)).encode_to_vec()
 }
 
-/// Reads a vCard from the state store, as the change that puts it back.
+/// Decodes a stored vCard into the change that restores it.
 pub(crate) fn decode_vcard(bytes: &[u8]) -> Decoded<SessionChange> {
     Ok(to_vcard(&proto::Card::decode(bytes).map_err(Undecodable::garbled)?))
 }
 
-/// Encodes the generation of a name for the state store.
+/// Encodes the generation of an account name for the state store.
 pub(crate) fn encode_generation(account: &BareJid, number: u64) -> Vec<u8> {
     proto::Generation { account: account.to_string(), number }.encode_to_vec()
 }
 
-/// Reads the generation of a name from the state store.
+/// Reads the generation of an account name from the state store.
 pub(crate) fn decode_generation(bytes: &[u8]) -> Decoded<(BareJid, u64)> {
     let generation = proto::Generation::decode(bytes).map_err(Undecodable::garbled)?;
     Ok((BareJid::from_stored(&generation.account), generation.number))

@@ -6,23 +6,23 @@ use conclave_xmpp::Fragment;
 use super::Item;
 use crate::config::RoomConfig;
 
-/// A new room that waits for nobody to configure it.
+/// A room that the service creates fully configured, so that it is never locked.
 #[derive(Clone, PartialEq, Debug)]
 pub struct WholeRoom {
     /// Its configuration.
     pub config: RoomConfig,
-    /// The key that its occupant ids are made with.
+    /// The key from which the room derives occupant ids.
     pub occupant_key: [u8; 32],
-    /// The affiliations that it begins with, in the order in which they apply.
+    /// The initial affiliations, in the order in which they are applied.
     pub items: Vec<Item>,
-    /// Whether the room notes when it was created. Entries of a feature level below 4 do not say so.
+    /// Whether the room records its creation time. False in entries from before feature level 4.
     pub notes_time: bool,
 }
 
-/// A message of the room itself.
+/// A groupchat message from the room itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Announcement {
-    /// The id that its author gave it. The room remembers it, and says nothing twice.
+    /// The id that the author assigned. The room remembers it, so that a retry is not broadcast again.
     pub id: Option<CompactString>,
     /// The content.
     pub content: Fragment,

@@ -1,38 +1,38 @@
-//! Changes of hats (XEP-0317), which follow from commands (XEP-0050).
+//! Changes to hats (XEP-0317), which admins request with ad-hoc commands (XEP-0050).
 
 use conclave_xmpp::BareJid;
 
 /// A change of the hats, or of who wears them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HatChange {
-    /// The command that led to it; `None` if an account was deleted.
+    /// The command that caused the change; `None` if the deletion of an account caused it.
     pub execution: Option<Execution>,
     /// The change itself.
     pub step: HatStep,
 }
 
-/// One execution of a command, as its result names it.
+/// Identifies one execution of a command in its result.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Execution {
     /// The node of the command.
     pub node: String,
-    /// The id that the client gave the execution, or the room.
+    /// The `sessionid` of the execution, chosen by the client or else by the room.
     pub session_id: String,
 }
 
 /// What happens to the hats.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum HatStep {
-    /// There is a new hat, or the hat of this URI has another title and colour.
+    /// Creates a hat, or updates the title and hue of the hat with this URI.
     Create {
         /// The URI.
         uri: String,
         /// The title.
         title: String,
-        /// The angle of the colour.
+        /// The hue, as an angle in degrees.
         hue: Option<String>,
     },
-    /// A hat goes, and nobody wears it any more.
+    /// Deletes a hat, and removes it from all its wearers.
     Destroy {
         /// The URI.
         uri: String,

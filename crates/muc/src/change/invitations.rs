@@ -7,7 +7,7 @@ use super::Moderation;
 /// An invitation that an occupant has sent through the room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Invited {
-    /// Its key in the room. A later invitation has a higher number than all that the room remembers.
+    /// The invitation's key in the room. A new invitation gets a higher number than all remembered ones.
     pub number: u64,
     /// The account that invited.
     pub inviter: BareJid,
@@ -22,10 +22,10 @@ pub struct Invited {
 /// The room remembers or forgets invitations.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Invitations {
-    /// The memberships that the new invitations bring in a members-only room.
+    /// The memberships that the new invitations grant in a members-only room.
     pub memberships: Option<Moderation>,
     /// The new invitations.
     pub remembered: Vec<Invited>,
-    /// The numbers of those that the room forgets afterwards.
+    /// The numbers of the invitations to forget, after the new ones are added.
     pub forgotten: Vec<u64>,
 }

@@ -5,16 +5,16 @@ use conclave_xmpp::{BareJid, Timestamp};
 
 use super::{Item, Join};
 
-/// A token by which people enter a room and become members.
+/// A token that lets users join a room and become members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InviteToken {
-    /// What people give as the password.
+    /// The secret that a user sends as the room password.
     pub token: CompactString,
     /// The account that has issued it.
     pub creator: BareJid,
     /// When it expires.
     pub until: Timestamp,
-    /// How many people may still use it; `None` for any number.
+    /// The number of remaining uses; `None` means unlimited.
     pub left: Option<u32>,
 }
 
@@ -27,13 +27,13 @@ pub enum TokenChange {
     Revoked(CompactString),
 }
 
-/// A session enters by a token.
+/// A session joins with an invite token.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Admission {
     /// The token.
     pub token: CompactString,
-    /// The membership that it brings.
+    /// The membership that the token grants.
     pub membership: Item,
-    /// The entrance itself.
+    /// The join itself.
     pub join: Join,
 }

@@ -12,7 +12,7 @@ pub struct Private {
     pub to: Nick,
     /// `chat`, `normal` or `headline`.
     pub kind: MessageKind,
-    /// The sender's id for the message. The room keeps it.
+    /// The sender's id for the message. The room preserves it.
     pub id: Option<CompactString>,
     /// `xml:lang`.
     pub lang: Option<CompactString>,

@@ -1,4 +1,4 @@
-//! The configuration that the operator has chosen for new rooms. Some clients never send the form, so their rooms keep it.
+//! The operator's default configuration for new rooms. Some clients never submit the form, so their rooms keep these defaults.
 
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
@@ -14,17 +14,18 @@ const WITHOUT_DEFAULT: [(&[&str], &str); 2] = [
 /// The options of new rooms that differ from the built-in ones.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RoomDefaults {
-    /// Each as `OPTION=VALUE`, with the short name.
+    /// Each option as `OPTION=VALUE`, with its short name.
     words: Vec<String>,
     config: RoomConfig,
 }
 
 impl RoomDefaults {
-    /// The feature level from which the defaults apply. Below it, a room would depend on the version of its home.
+    /// The feature level from which the defaults apply. Below it, a new room's configuration would depend on the software version
+    /// of its home.
     pub const SINCE_LEVEL: u32 = 6;
 
-    /// Reads words of the form `OPTION=VALUE`, and checks them as a room of this service checks its form. An option that is given
-    /// several times has several values.
+    /// Parses strings of the form `OPTION=VALUE`, and validates them like a room's configuration form. Repeating an option gives
+    /// it several values.
     pub fn parse(words: &[String], service: &Service) -> Result<RoomDefaults, FormError> {
         let pairs = words.iter().map(String::as_str).map(pair).collect::<Result<Vec<_>, _>>()?;
         let mut form = DataForm::new(FormKind::Submit, ns::MUC_ROOMCONFIG);
@@ -38,7 +39,7 @@ impl RoomDefaults {
         Ok(RoomDefaults { words: pairs.iter().map(|(name, value)| format!("{name}={value}")).collect(), config })
     }
 
-    /// The words that [`RoomDefaults::parse`] reads. None has a space.
+    /// The options in the form that [`RoomDefaults::parse`] accepts. They contain no spaces.
     pub fn words(&self) -> &[String] {
         &self.words
     }
@@ -57,7 +58,7 @@ fn pair(word: &str) -> Result<(&str, &str), FormError> {
 }
 
 impl RoomConfig {
-    /// The configuration of a new room. The defaults give its creator nothing that the service would refuse in the form.
+    /// The configuration of a new room: the defaults, without anything that the service would not let `creator` set in the form.
     pub(crate) fn at_creation(service: &Service, creator: &BareJid) -> RoomConfig {
         let applies = service.feature_level >= RoomDefaults::SINCE_LEVEL;
         let mut config = if applies { service.room_defaults.config.clone() } else { RoomConfig::default() };
@@ -67,7 +68,7 @@ impl RoomConfig {
         config.within_limits(service)
     }
 
-    /// The service may have lowered a limit since the defaults were set.
+    /// Clamps the configuration to the service's limits, which may have been lowered since the defaults were set.
     pub(crate) fn within_limits(self, service: &Service) -> RoomConfig {
         let days_max = if service.archive_days == 0 { u32::MAX } else { service.archive_days };
         RoomConfig {

@@ -34,8 +34,8 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     },
 };
 
-/// Refuses a newcomer if the room is full. Admins and owners may always enter, and a further session of an occupant takes no
-/// place.
+/// Refuses a newcomer if the room is full. Admins and owners may always join, and an additional session of an occupant does not
+/// count.
 pub(crate) fn check(existing: &Existing, jid: &BareJid, nick: &Nick, service: &Service) -> Result<(), Refusal> {
     let shares = existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid);
     if shares || existing.authority(jid, service) >= Affiliation::Admin {

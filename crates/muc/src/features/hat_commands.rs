@@ -1,4 +1,4 @@
-//! XEP-0317 §3.2-3.7: the commands by which admins make hats and give them to people, and by which everybody lists them.
+//! XEP-0317 §3.2-3.7: the ad-hoc commands for hats. Admins create and assign hats; anyone may list them.
 
 use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, Jid, Limit, ns};
@@ -13,21 +13,20 @@ use crate::refusal::Refusal;
 /// The feature level from which nodes can read hats.
 pub(crate) const SINCE: u32 = 4;
 
-/// Hats of a room, at most. A list of them is one stanza, and each presence looks for its wearer in all of them.
+/// The maximum number of hats in a room. Their list is one stanza, and building a presence checks every hat.
 const HATS_MAX: usize = 32;
-/// Accounts that wear a hat, at most. They are one record of the store together with the hat.
+/// The maximum number of wearers per hat. A hat and its wearers are stored as one record.
 const WEARERS_MAX: usize = 500;
-/// Hats of one account, at most. Each of its presences carries all of them to everybody.
+/// The maximum number of hats per account. Every presence of the account carries all of them.
 const WORN_MAX: usize = 8;
-/// Characters of a title, at most. Clients show it beside the nick.
+/// A title must be short, because clients show it beside the nick.
 const TITLE_CHARS_MAX: usize = 50;
-/// Characters of a URI, at most.
 const URI_CHARS_MAX: usize = 200;
-/// Characters of an angle, at most. Clients that compute one send all 17 digits of a double, after some zeros if it is small.
+/// Clients that compute a hue send all 17 digits of a double, plus leading zeros if it is small.
 const HUE_CHARS_MAX: usize = 32;
-/// The list of who wears which hat is one stanza, and repeats the hat for each wearer. About 6,000 usual rows fit.
+/// The list of assignments is one stanza, and repeats the hat for each wearer. About 6,000 typical rows fit.
 const ASSIGNED: Limit = Limit::xml_bytes("the list of who wears which hat", 2 * 1024 * 1024);
-/// Bytes of the tags of one row of that list.
+/// The bytes of XML markup in one row of the list of assignments.
 const ROW_TAGS_BYTES: usize = 200;
 
 const TITLE: &str = "hats#title";
@@ -80,7 +79,7 @@ pub(crate) const UNASSIGN: Command = Command {
     run: unassign,
 };
 
-/// The list has real JIDs, also of people who are not in the room.
+/// Only for admins, because the list shows real JIDs, even those of non-occupants.
 pub(crate) const LIST_ASSIGNED: Command = Command {
     node: "urn:xmpp:hats:commands:list-assigned",
     name: "List who wears which hat",
@@ -195,7 +194,7 @@ fn hue_of(hat: &Hat) -> String {
     hat.hue.clone().unwrap_or_default()
 }
 
-/// A field that a form must have.
+/// Returns a required field, or an error if it is missing or blank.
 fn needed<'a>(form: &'a DataForm, var: &str) -> Result<&'a Field, FormError> {
     let field = form.get(var)?.filter(|field| field.values.iter().any(|value| !value.trim().is_empty()));
     field.ok_or_else(|| FormError::new(var, "is missing"))
@@ -208,7 +207,7 @@ fn known<'a>(call: &Call<'a>, form: &DataForm) -> Result<(&'a String, &'a Hat), 
     hat.ok_or_else(|| Refusal::new(Condition::ItemNotFound, format!("the room has no hat \"{uri}\"")))
 }
 
-/// Accounts wear hats. A full JID, as presences show it to admins, stands for its account.
+/// The account that a form names. A full JID, which admins see in presences, is reduced to its bare JID.
 fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
     let jid = Jid::parse(needed(form, JID)?.value()?.trim()).map(|jid| jid.to_bare());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, format!("{JID}: {cause}")))?;

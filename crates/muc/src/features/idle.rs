@@ -1,4 +1,4 @@
-//! Rooms that nobody uses. From feature level 3 on, a room notes when something last happened in it.
+//! Idle rooms. From feature level 3 on, a room records when it was last used.
 
 use conclave_xmpp::{Element, Timestamp, ns};
 
@@ -7,14 +7,13 @@ use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::room::{Existing, Outcome, Room};
 
-/// The time of the last use is exact to an hour, in milliseconds. So a busy room stores it once an hour, not with each message.
+/// The precision of the time of last use: one hour. A busy room thus stores that time once an hour, not with each message.
 const EXACT_TO_MS: u64 = 3_600_000;
 
-/// A day, in milliseconds.
 const DAY_MS: u64 = 86_400_000;
 
 impl Existing {
-    /// Notes that something has happened.
+    /// Records that the room was used at `time`.
     pub fn note_use(&mut self, time: Timestamp) {
         if self.used.is_none_or(|used| used.plus(EXACT_TO_MS) <= time) {
             self.used = Some(time);
@@ -30,13 +29,13 @@ impl Room {
         existing.used.filter(|used| *used <= latest)
     }
 
-    /// Whether the room does not know when it was last used, as rooms from before feature level 3. Their last message tells nothing: a room may keep none,
-    /// and people may only read.
+    /// Whether the time of last use is unknown, as in rooms from before feature level 3. The last message is no substitute: a
+    /// room may keep no history, and its occupants may only read.
     pub fn lacks_time_of_use(&self) -> bool {
         self.existing.as_deref().is_some_and(|existing| existing.used.is_none())
     }
 
-    /// Takes the room for used at this time.
+    /// Marks the room as used at `time`.
     pub fn take_for_used(&mut self, time: Timestamp) {
         if let Some(existing) = self.existing.as_deref_mut() {
             existing.note_use(time);

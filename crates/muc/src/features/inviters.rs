@@ -1,4 +1,4 @@
-//! §7.8.2: the room remembers who invited whom. A decline names the inviter by a nick, which may have another bearer by then.
+//! §7.8.2: the room remembers who invited whom. A decline names the inviter by a nick, which another user may hold by then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,16 +16,17 @@ use crate::room::{Existing, Room};
 /// The feature level from which nodes can read [`Change::Invite`].
 pub(crate) const SINCE: u32 = 6;
 
-/// Invitations that a room remembers, at most: as many as it has occupants by default. They are in memory on three nodes.
+/// The maximum number of invitations that a room remembers. It equals the default occupant limit. Three nodes keep them in
+/// memory.
 const REMEMBERED_MAX: usize = 1000;
 
-/// For how long a room remembers an invitation, in milliseconds: a week. Only people who are online get one, so most answer at once.
+/// How long a room remembers an invitation: a week. Only online users receive invitations, so most answer immediately.
 const LASTS_MS: u64 = 7 * 24 * 3_600_000;
 
-/// The same invitation within this many milliseconds changes nothing: an hour. So a retry after a failover logs no second entry.
+/// Repeating an invitation within this period (an hour) changes nothing, so a retry after a failover logs no second entry.
 const REPEAT_MS: u64 = 3_600_000;
 
-/// The invitations of a room by their numbers, and so the oldest first.
+/// The invitations of a room, keyed by number and therefore oldest first.
 pub type Remembered = RedBlackTreeMapSync<u64, Arc<Invited>>;
 
 /// The invitations that have not expired, the oldest first.
@@ -33,7 +34,7 @@ pub(crate) fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item =
     existing.invitations.values().map(Arc::as_ref).filter(move |invited| now < invited.until)
 }
 
-/// The change that has to be committed before the letters to `invitees` leave.
+/// The change to commit before the letters to `invitees` are sent; `None` if nothing needs to be logged.
 pub(crate) fn decide(
     existing: &Existing,
     inviter: &Occupant,
@@ -60,18 +61,18 @@ pub(crate) fn decide(
     Some(Change::Invite(Invitations { memberships, remembered, forgotten }))
 }
 
-/// The numbers of the invitations beyond the limit. The account with the most invitations loses its oldest, so nobody can push
-/// out those of an account that has fewer.
+/// The numbers of the invitations to evict at the limit. The inviter with the most invitations loses its oldest, so one account
+/// cannot evict those of an account that has fewer.
 fn evicted(all: Vec<&Invited>) -> Vec<u64> {
     let mut counts: BTreeMap<&BareJid, usize> = BTreeMap::new();
-    // An invitation's rank is the number of those of its inviter that are at least as new.
+    // An invitation's rank is its position among its inviter's invitations, newest first.
     let mut ranked = Vec::new();
     for invited in all.into_iter().rev() {
         let count = counts.entry(&invited.inviter).or_default();
         *count += 1;
         ranked.push((*count, invited.number));
     }
-    // The sort is stable, so the newer of two with the same rank stays.
+    // The sort is stable, so of two invitations with the same rank the newer one is kept.
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().skip(REMEMBERED_MAX).map(|(_, number)| number).collect()
 }
@@ -95,7 +96,7 @@ pub(crate) fn apply(room: &mut Room, change: &Invitations, entry: &Entry) -> Vec
     change.memberships.iter().flat_map(|memberships| audit::apply(room, memberships, entry)).collect()
 }
 
-/// Drops the invitations that have expired. They expire in the order of their numbers, because the times of entries never go back.
+/// Drops the expired invitations. They expire in the order of their numbers, because the times of entries never decrease.
 pub(crate) fn expire(existing: &mut Existing, now: Timestamp) {
     while let Some(number) = existing.invitations.first().filter(|(_, oldest)| oldest.until <= now).map(|(number, _)| *number) {
         existing.invitations.remove_mut(&number);

@@ -1,4 +1,4 @@
-//! §7.2.5, password-protected rooms. A room is protected exactly if it has a password.
+//! §7.2.5, password-protected rooms. A room is protected if and only if it has a password.
 
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, Presence, ns};
 
@@ -7,7 +7,7 @@ use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::room::Existing;
 
-/// Characters of a password, at most: it travels in every join.
+/// A password is limited because every join carries it.
 pub(crate) const SECRET_CHARS_MAX: usize = 256;
 const PROTECTED_VAR: &str = "muc#roomconfig_passwordprotectedroom";
 const SECRET_VAR: &str = "muc#roomconfig_roomsecret";
@@ -30,8 +30,8 @@ pub(crate) const SECRET: ConfigField = ConfigField {
     },
 };
 
-/// Combines the two fields. If the form says no and only repeats the old password, the room loses its password. If the form says
-/// yes, the room must have a password.
+/// Reconciles `PROTECTED` and `SECRET` in a submitted form. If protection is off and the password is unchanged, the password is
+/// removed. If protection is on, a password is required.
 pub(crate) fn settle(old: &RoomConfig, new: &mut RoomConfig, form: &DataForm) -> Result<(), FormError> {
     match form.get(PROTECTED_VAR)?.map(Field::boolean).transpose()? {
         Some(false) if new.secret == old.secret => new.secret = None,

@@ -1,5 +1,5 @@
-//! How long the archive of a room keeps messages. Messages beyond a limit are hidden at once. They leave the disk with their file,
-//! after the days of the service; until then a higher limit shows them again.
+//! Archive retention. Messages beyond a limit are hidden immediately. They stay on disk until their file exceeds the service's
+//! retention period; until then, raising the limit makes them visible again.
 
 use conclave_xmpp::{Field, FieldKind, Timestamp};
 
@@ -63,14 +63,14 @@ fn of_room(config: &RoomConfig, now: Timestamp) -> Retention {
     Retention { since: days_before(now, config.archive_days), messages_max }
 }
 
-/// The limits of the owners and of the service together.
+/// The effective limits: the stricter of the room's and the service's.
 pub(crate) fn in_force(config: &RoomConfig, context: &Context) -> Retention {
     let own = of_room(config, context.now);
     Retention { since: own.since.max(context.service.archives_since(context.now)), ..own }
 }
 
 impl Service {
-    /// Archives keep no message from before this time.
+    /// The time before which archives keep no messages; `None` if they keep them for ever.
     pub fn archives_since(&self, now: Timestamp) -> Option<Timestamp> {
         days_before(now, self.archive_days)
     }

@@ -1,4 +1,4 @@
-//! §16.5.4, the form `muc#roominfo`: what a room tells of itself to everybody who knows its address.
+//! §16.5.4, the form `muc#roominfo`: the information that a room gives to anyone who knows its address.
 
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
@@ -10,15 +10,15 @@ use crate::percent;
 use crate::request::Context;
 use crate::room::{Existing, Room};
 
-/// Contacts of a room, at most: more than a few are no help.
+/// The maximum number of contacts per room. More than a few would not be useful.
 const CONTACTS_MAX: usize = 10;
-/// Characters of an address in the web, at most. Browsers take some more.
+/// The maximum length of a URL. Browsers accept somewhat longer ones.
 const URL_CHARS_MAX: usize = 1000;
 
 const CONTACTS_VAR: &str = "muc#roomconfig_contactjid";
 const LOGS_VAR: &str = "muc#roomconfig_logs";
 
-/// An owner's address is public only if an owner wants that.
+/// Contacts are opt-in: an owner's JID is published only if an owner lists it here.
 pub(crate) const CONTACTS: ConfigField = ConfigField {
     var: CONTACTS_VAR,
     since: 4,
@@ -54,7 +54,7 @@ pub(crate) const LOGS: ConfigField = ConfigField {
     },
 };
 
-/// Only rooms that are in the public list show their subject, and only to those who may see the talk.
+/// Builds the `muc#roominfo` form. Only a public room includes its subject, and only for viewers who may read its messages.
 pub(crate) fn form(room: &Room, existing: &Existing, viewer: Viewer, context: &Context) -> DataForm {
     let config = &existing.config;
     let yes_or_no = |var, value| Field::new(FieldKind::Boolean, var, if value { "1" } else { "0" });
@@ -77,7 +77,7 @@ pub(crate) fn form(room: &Room, existing: &Existing, viewer: Viewer, context: &C
         contacts(existing),
         (!config.logs.is_empty()).then(|| text("muc#roominfo_logs", &config.logs).label("Public logs")),
         web_chat(room, existing, context),
-        // No standard names this field. Other servers and clients do.
+        // This field is not standardized, but other servers and clients use it.
         existing.created.map(|created| text("x-muc#roominfo_creationdate", &created.to_string()).label("Creation date")),
         activity::field(existing, context.now),
     ];
@@ -91,8 +91,7 @@ fn text(var: &str, value: &str) -> Field {
     Field::new(FieldKind::TextSingle, var, value)
 }
 
-/// The contacts that own the room. Others are not shown, because an account that has lost the room, or that was deleted, answers
-/// for it no more.
+/// The configured contacts that are still owners. A former owner or a deleted account is no longer responsible for the room.
 fn contacts(existing: &Existing) -> Option<Field> {
     let owns = |jid: &&BareJid| existing.affiliation(jid) == Affiliation::Owner;
     let owners: Vec<String> = existing.config.contacts.iter().filter(owns).map(BareJid::to_string).collect();
@@ -100,7 +99,8 @@ fn contacts(existing: &Existing) -> Option<Field> {
     (!owners.is_empty()).then(|| field(owners))
 }
 
-/// The room's page in the web client of the service. People without an account can only enter open rooms there.
+/// The room's URL in the service's web client. Only open rooms have one, because users without an account can join no others
+/// there.
 fn web_chat(room: &Room, existing: &Existing, context: &Context) -> Option<Field> {
     let template = Some(&context.service.web_chat).filter(|template| !template.is_empty() && existing.config.is_open_to_all())?;
     // RFC 3986 §3: an @ may stand in paths, queries and fragments.

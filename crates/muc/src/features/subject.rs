@@ -12,7 +12,7 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::state::Subject;
 
-/// Every newcomer gets the subject, and so does everybody who discovers a public room. A page of house rules fits.
+/// The subject is limited because every newcomer gets it, as does every discovery request to a public room. A page of rules fits.
 const SUBJECT: Limit = Limit::chars("a subject", 4000);
 
 const VAR: &str = "muc#roomconfig_changesubject";
@@ -42,7 +42,7 @@ pub(crate) fn decide(existing: &Existing, occupant: &Occupant, stanza: &MessageS
     }
     let said = Said { historic: false, ..said };
     let texts = || stanza.payloads.iter().filter(|payload| payload.is("subject", ns::CLIENT)).map(Element::text);
-    // Bots set the subject again as it is, and an older version took longer ones.
+    // An unchanged subject is exempt from the limit: bots set it again, and an older version accepted longer ones.
     let is_new = |text: &String| existing.subject.as_ref().is_none_or(|subject| *subject.text != **text);
     texts().filter(is_new).try_for_each(|text| SUBJECT.check(&text))?;
     let text = texts().next();

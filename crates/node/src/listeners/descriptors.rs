@@ -1,7 +1,7 @@
-//! The file descriptors that accepted connections may take. The rest is a reserve for the log, the archives, peers and commands,
-//! because a node that cannot open a file has to exit.
+//! Limits the file descriptors of accepted connections. The remaining descriptors are a reserve for the log, the archives, peers
+//! and admin commands, because a node that cannot open a file has to exit.
 //!
-//! The open file limit belongs to the process, so the count does, too.
+//! The open file limit is per process, so the counter is a static.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -13,15 +13,16 @@ const RESERVE_FOR_NODE: usize = 80;
 /// Descriptors for each shard: the last segment of its archive, and a snapshot in each direction.
 const RESERVE_PER_SHARD: usize = 3;
 
-/// Descriptors that a generous limit adds to the reserve, at most. They cover large clusters, and strangers at the peers' ports.
+/// The most descriptors that a high open file limit adds to the reserve. They cover large clusters, and unauthenticated
+/// connections to the peer ports.
 const RESERVE_EXTRA_MAX: usize = 512;
 
-/// Descriptors that each [`Purpose`] leaves to the next one, at most.
+/// The most descriptors that each [`Purpose`] must leave free for the next one in the enum.
 const HEADROOM_MAX: usize = 64;
 
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
 
-/// The default number of shards, until the node knows its cluster.
+/// The cluster's number of shards. It holds the default until the node knows its cluster.
 static SHARDS: AtomicUsize = AtomicUsize::new(16);
 
 /// What a connection is for. When descriptors run short, these are rejected in this order.
@@ -29,20 +30,19 @@ static SHARDS: AtomicUsize = AtomicUsize::new(16);
 pub enum Purpose {
     /// An XMPP client, over any transport.
     Client,
-    /// A rejected client that is told why.
+    /// A rejected client whose connection stays open to receive the reason.
     Farewell,
-    /// The HTTP API.
     Api,
-    /// Metrics and health. A node that fails its probes is restarted, so they come last.
+    /// Metrics and health checks. They are rejected last, because a node that fails its health checks is restarted.
     Monitoring,
 }
 
-/// The right to one descriptor. Dropping it gives it back.
+/// A permit for one file descriptor, released on drop.
 #[derive(Debug)]
 pub struct Descriptor(());
 
 impl Descriptor {
-    /// `None` if connections have all the descriptors that this purpose may use.
+    /// Takes a permit; `None` if the connections have reached the limit for this purpose.
     pub fn take(purpose: Purpose) -> Option<Descriptor> {
         let max = connections_max(purpose);
         TAKEN.fetch_update(Relaxed, Relaxed, |taken| (taken < max).then_some(taken + 1)).ok().map(|_| Descriptor(()))
@@ -65,19 +65,19 @@ pub fn limit() -> usize {
     getrlimit(Resource::Nofile).current.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX)
 }
 
-/// The descriptors that connections of all purposes have now.
+/// The number of descriptors that connections hold now.
 pub fn taken() -> usize {
     TAKEN.load(Relaxed)
 }
 
-/// The number of connections, of all purposes together, at which this purpose gets no more.
+/// The limit for a purpose: it is refused once the connections of all purposes together reach this number.
 pub fn connections_max(purpose: Purpose) -> usize {
     share(limit(), SHARDS.load(Relaxed), purpose)
 }
 
 fn share(limit: usize, shards: usize, purpose: Purpose) -> usize {
     let extra = (limit.saturating_sub(256) / 8).min(RESERVE_EXTRA_MAX);
-    // The reserve is for the worst case. A node whose limit is below it still serves some clients.
+    // The reserve is sized for the worst case. Cap it, so that a node with a low limit still serves some clients.
     let reserve = (RESERVE_FOR_NODE + RESERVE_PER_SHARD * shards + extra).min(limit / 4 * 3);
     let shared = limit - reserve;
     let later_purposes = Purpose::Monitoring as usize - purpose as usize;

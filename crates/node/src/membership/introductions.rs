@@ -1,7 +1,8 @@
-//! How a node learns of new nodes from others. Only the leader of meta sends changes of meta. If that leader joined while this
-//! node was away, this node does not know it, refuses its connections, and would never learn of it. So when a node connects that
-//! may be new, or an unknown node is named as the leader, this node asks the nodes that it knows. The certificate of the new node
-//! alone would not do, because a removed node has one, too.
+//! Learns of new nodes from peers.
+//!
+//! Only the leader of meta replicates meta. If that leader joined while this node was down, this node refuses its connections,
+//! and so would never learn of it. Therefore this node asks its known peers whenever an unknown node connects or is named as the
+//! leader. The unknown node's certificate is not proof enough, because a removed node has one too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +18,10 @@ use super::{Inner, is_address, number_of};
 /// The pause before the other nodes are asked again.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// How long a node may take to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Asks the other nodes about each node that was refused, or that is named as the leader of meta, if its number is higher than
-/// any that meta has here. If one of them knows the new node, the next connection between the two is accepted.
+/// Asks the peers for their nodes when an unknown node tries to connect or is named as the leader of meta. Only a node whose
+/// number is higher than any in the local replica of meta can be new. If a peer knows it, its next connection is accepted.
 pub(super) async fn ask(inner: Arc<Inner>) {
     let (mut strangers, mut named) = (inner.raft.strangers(), inner.named.subscribe());
     loop {
@@ -43,12 +43,12 @@ pub(super) async fn ask(inner: Arc<Inner>) {
 
 async fn ask_all(inner: &Inner) {
     let (mut answers, meta) = (Vec::new(), inner.meta());
-    // A removed node keeps its connection until it has learnt of its removal, but its answer counts no more.
+    // A removed node stays connected until it has learnt of its removal, but is no longer trusted.
     let is_asked =
         |peer: &PeerStatus| peer.state == PeerState::Connected && number_of(peer.node).is_some_and(|node| !meta.is_gone(node));
     for peer in inner.raft.peers().into_iter().filter(is_asked) {
         let Some(mut client) = calls::client(&inner.raft, peer.node) else { continue };
-        // If a node does not answer, others may know as much, and it is asked again later.
+        // Skip a peer that does not answer: others may know the new node, and a later round asks again.
         if let Ok(Ok(reply)) = timeout(ANSWER_MAX, client.nodes(wire::NodesRequest {})).await {
             answers.push(read(reply.into_inner()));
         }
@@ -63,7 +63,7 @@ async fn ask_all(inner: &Inner) {
     });
 }
 
-/// Passes over nodes whose address is no host and port.
+/// Skips nodes whose address is not a host and a port.
 fn read(reply: wire::NodesReply) -> Acquaintance {
     let nodes = reply.nodes.into_iter().filter(|said| is_address(&said.peer)).map(|said| (said.node, said.peer));
     Acquaintance { nodes: nodes.collect(), last_node: reply.last_node }

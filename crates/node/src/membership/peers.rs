@@ -1,5 +1,4 @@
-//! Which nodes may talk to this one, and at which addresses they are. Meta says both. A node that was removed from meta is cut
-//! off.
+//! Keeps the transport's peers and their addresses in step with meta. A node that was removed from meta is disconnected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,14 +11,14 @@ use tracing::warn;
 use super::{Inner, identity, raft_id};
 use crate::ticks;
 
-/// A removed node keeps its connections for this time, so that it still learns of the decision. After that the others only tell
-/// it that it was removed.
+/// A removed node keeps its connections for this long, so that it learns of its removal. Afterwards its connections are refused
+/// with that reason.
 const FAREWELL: Duration = Duration::from_secs(3);
 
-/// When all peers have refused a node for this long, it is no accident.
+/// If all peers refuse this node for this long, the node fails.
 const REFUSED_MAX: Duration = Duration::from_secs(10);
 
-/// How often the node looks whether they do.
+/// How often the node checks whether all peers refuse it.
 const REFUSALS_LOOK: Duration = Duration::from_secs(1);
 
 /// Gives the transport the nodes and their addresses whenever meta changes.
@@ -39,8 +38,8 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             remember(&inner, &known, &nodes).await;
             known = nodes;
         } else {
-            // Meta does not have this node here yet. Until then the node knows the others that were there when it was invited,
-            // and the nodes that those have introduced.
+            // The local replica of meta does not list this node yet. Until it does, keep the peers from the invitation, and add
+            // those that they have introduced.
             known.extend(told_now);
             known.extend(nodes);
         }
@@ -61,7 +60,7 @@ fn addresses(meta: &conclave_cluster::meta::Meta) -> BTreeMap<u32, String> {
     meta.nodes().iter().map(|(node, entry)| (*node, entry.peer.clone())).collect()
 }
 
-/// Stores the addresses of the other nodes, because after a restart this node looks for them there.
+/// Stores the addresses of the other nodes in `node.json` if they have changed, for the next start.
 async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<u32, String>) {
     let others = || now.iter().filter(|(node, _)| **node != inner.node).map(|(node, address)| (*node, address.clone()));
     if before.iter().filter(|(node, _)| **node != inner.node).map(|(node, address)| (*node, address.clone())).eq(others()) {
@@ -76,8 +75,8 @@ async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<
     }
 }
 
-/// Ends this node when all others refuse to talk to it. Then the node is not the one that its certificate names, or it looks for
-/// the others at wrong addresses.
+/// Fails this node when all peers keep refusing its connections. Either its certificate is for another node, or its peer
+/// addresses are wrong.
 pub(super) async fn watch_refusals(inner: Arc<Inner>) {
     let mut since: Option<Instant> = None;
     loop {

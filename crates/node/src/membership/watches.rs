@@ -1,4 +1,5 @@
-//! Watches of a part of meta. A node has a task for each shard, and most changes of meta mean nothing to them.
+//! Watch channels that fire only for some changes of meta. A node has a task for each shard, and most changes do not concern
+//! those tasks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,15 +8,15 @@ use conclave_cluster::meta::Meta;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// After a change of the places, later ones are gathered for so long. A new cluster has one for each shard.
+/// After a change of nodes or placements, further changes are batched for this long. A new cluster makes one change per shard.
 const PLACES_PAUSE: Duration = Duration::from_millis(100);
 
-/// Meta as it was at the last change of the living incarnations or of the deleted accounts.
+/// A watch of meta that fires only when the live incarnations or the deleted accounts change.
 pub fn lives(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
     narrowed(meta, Meta::has_lives_of, None)
 }
 
-/// Meta as it was at the last change of a node or of a placement.
+/// A watch of meta that fires only when a node or a placement changes.
 pub(super) fn places(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
     narrowed(meta, Meta::has_places_of, Some(PLACES_PAUSE))
 }

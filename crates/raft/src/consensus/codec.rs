@@ -1,4 +1,4 @@
-//! Our records into openraft's types and back. The only file that knows both.
+//! Converts between our protobuf records and openraft's types.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,7 +11,7 @@ use prost::Message as _;
 use super::types::{Entry, LeaderId, LogId, Membership, Payload, Proposal, SnapshotMeta, StoredMembership, Types, Vote};
 use crate::wire;
 
-/// A record that is not what it should be: from a peer that speaks otherwise, or from a disk.
+/// An invalid record, received from a peer or read from disk.
 #[derive(Debug, thiserror::Error)]
 #[error("{record}: {reason}")]
 pub(crate) struct Malformed {
@@ -83,7 +83,7 @@ fn read_stored_membership(stored: Option<&wire::StoredMembership>) -> Result<Sto
 
 // ---- the log ----
 
-/// One entry as it stands in the log.
+/// Encodes an entry as the log stores it.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
     write_entry(entry).encode_to_vec().into()
 }
@@ -111,7 +111,7 @@ fn read_entry(entry: wire::Entry) -> Result<Entry, Malformed> {
     Ok(Entry { log_id: read_log_id(id), payload })
 }
 
-/// A position as the note that a purge leaves.
+/// Encodes a log id, for example as the note of a purge.
 pub(crate) fn encode_log_id(id: &LogId) -> Bytes {
     write_log_id(id).encode_to_vec().into()
 }
@@ -128,7 +128,7 @@ pub(crate) fn decode_vote(bytes: Bytes) -> Result<Vote, Malformed> {
     read_vote(Some(&wire::Vote::decode(bytes).map_err(|error| Malformed::new("vote", error))?))
 }
 
-/// What a checkpoint or a snapshot stands for, as its note.
+/// Encodes the last log id and the membership, as the note of a checkpoint or snapshot.
 pub(crate) fn encode_applied(meta: &SnapshotMeta) -> Bytes {
     let id = meta.last_log_id.as_ref().map(write_log_id);
     wire::Applied { id, membership: Some(write_stored_membership(&meta.last_membership)) }.encode_to_vec().into()
@@ -142,7 +142,7 @@ pub(crate) fn decode_applied(bytes: Bytes) -> Result<SnapshotMeta, Malformed> {
     })
 }
 
-/// The note of a state that begins behind a purge, in a group whose only voter is `node`.
+/// Builds the note of a checkpoint at the log id `purged`, with `node` as the only voter.
 pub(crate) fn alone_at(purged: Bytes, node: crate::NodeId) -> Result<Bytes, Malformed> {
     let id = decode_log_id(purged)?;
     let membership = Membership::new_with_defaults(vec![BTreeSet::from([node.0])], []);
@@ -150,12 +150,12 @@ pub(crate) fn alone_at(purged: Bytes, node: crate::NodeId) -> Result<Bytes, Malf
     Ok(encode_applied(&SnapshotMeta { last_log_id: Some(id), last_membership }))
 }
 
-/// The position where a group begins that goes on from the state of another: as if this entry had made it.
+/// Encodes an artificial log id at `index` with term 0. A restored or repaired group continues after it.
 pub(crate) fn beginning_at(index: u64) -> Bytes {
     encode_log_id(&LogId::new(LeaderId { term: 0, node_id: 0 }, index))
 }
 
-/// The last entry that a checkpoint with this note holds, as term and index.
+/// Decodes the term and index of a checkpoint's last entry from its note.
 pub(crate) fn position(note: Bytes) -> Result<Option<(u64, u64)>, Malformed> {
     Ok(decode_applied(note)?.last_log_id.map(|id| (id.leader_id.term, id.index)))
 }
@@ -181,7 +181,7 @@ pub(crate) fn read_append(request: wire::AppendRequest) -> Result<AppendEntriesR
     })
 }
 
-/// The outcome of an append. A partial success that got nowhere is a conflict with nothing said, so it is sent as one.
+/// A partial success that matched no entry carries no more information than a conflict, so it is sent as a conflict.
 pub(crate) fn write_append_reply(response: &AppendEntriesResponse<Types>) -> wire::append_reply::Outcome {
     use wire::append_reply::Outcome;
     match response {

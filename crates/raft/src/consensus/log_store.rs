@@ -1,4 +1,4 @@
-//! One group's part of the node's log, as openraft wants to see it.
+//! Implements openraft's log storage for one group, on the node's shared log.
 
 use std::fmt::Debug;
 use std::io;
@@ -17,17 +17,17 @@ use crate::{GroupId, InspectedEntry};
 /// The slot of a group that holds its vote.
 const VOTE: u64 = 1;
 
-/// Where the votes of forgotten groups are kept; the slot is the group. A replica that comes back must not vote twice in one term.
+/// The reserved group that keeps each forgotten group's vote in a slot. A replica that rejoins must not vote twice in a term.
 const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 
-/// Where the positions of their last entries are kept. A replica that comes back empty must not vote for a candidate that lacks
-/// entries it once acknowledged: a node that missed its removal still counts its vote.
+/// The reserved group that keeps the last log ids of forgotten groups. A replica that rejoins empty must not vote for a candidate
+/// that lacks entries which it once acknowledged: a node that missed its removal still counts its vote.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 
-/// Entries that go into one message to a peer, in bytes: below the limit of a call with room for what is around them.
+/// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
 const MESSAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// Entries that are read at once while they are applied, in bytes: what a group that catches up holds in memory.
+/// The maximum bytes of entries read at once for applying. It bounds the memory of a group that catches up.
 const APPLY_BYTES_MAX: usize = 1024 * 1024;
 
 /// The log and vote of one group.
@@ -42,12 +42,12 @@ impl GroupLog {
         Self { log, group }
     }
 
-    /// Deletes everything but the vote and the position of the last entry. If the latter cannot be read, everything stays.
+    /// Deletes everything but the vote and the last log id. Deletes nothing if the last log id cannot be read.
     pub async fn forget(&self) -> io::Result<()> {
         if let Some(vote) = self.log.slot(self.group, VOTE) {
             self.set(FORGOTTEN, u64::from(self.group), vote).await;
         }
-        // It may be forgotten again before it had as much as the first time.
+        // Keep the maximum: a replica that rejoined may be forgotten again before it has caught up.
         if let Some(last) = self.last()?.max(self.forgotten_last()?) {
             self.set(FORGOTTEN_LAST, u64::from(self.group), codec::encode_log_id(&last)).await;
         }
@@ -62,12 +62,12 @@ impl GroupLog {
         Ok(())
     }
 
-    /// The last entry that an earlier replica of this group had here, if it was forgotten.
+    /// The last log id of this node's earlier, forgotten replica of the group, if there was one.
     pub fn forgotten_last(&self) -> io::Result<Option<LogId>> {
         Ok(self.log.slot(FORGOTTEN_LAST, u64::from(self.group)).map(codec::decode_log_id).transpose()?)
     }
 
-    /// The last entry, whether it is there still or purged.
+    /// The last log id, even if that entry is purged.
     fn last(&self) -> io::Result<Option<LogId>> {
         match self.log.extent(self.group).last {
             Some(last) => Ok(self.read(last, last + 1, usize::MAX)?.pop().map(|entry| entry.log_id)),
@@ -75,7 +75,7 @@ impl GroupLog {
         }
     }
 
-    /// Drops the entries from this index on, and waits until that is on disk: what is installed or appended next may rely on it.
+    /// Drops the entries from this index on, and waits for the sync: the next append or snapshot installation may rely on it.
     async fn truncate(&self, from: u64) -> io::Result<()> {
         let (synced, done) = oneshot::channel();
         let then = Box::new(move || {
@@ -90,8 +90,8 @@ impl GroupLog {
         self.truncate(u64::MAX).await
     }
 
-    /// Makes the log agree with a state that came from a peer. If another entry stands where the state ends, it and all behind it were never committed,
-    /// and those before it are in the state.
+    /// Drops the whole log if it conflicts with a state whose last entry is `state`. The conflicting entry and all later ones
+    /// were never committed, and the state includes the earlier ones.
     pub async fn agree_with(&self, state: &LogId) -> io::Result<()> {
         let extent = self.log.extent(self.group);
         if extent.last.is_none_or(|last| last < state.index) || state.index < extent.first {
@@ -101,12 +101,11 @@ impl GroupLog {
         if there.is_some_and(|entry| entry.log_id == *state) { Ok(()) } else { self.truncate(extent.first).await }
     }
 
-    /// Whether there is a vote.
     pub fn has_voted(&self) -> bool {
         self.log.slot(self.group, VOTE).is_some()
     }
 
-    /// Takes up the vote of an earlier time in this group, if there was one.
+    /// Restores the vote of an earlier, forgotten replica of this group, unless the group has a vote.
     pub async fn remember(&self) {
         if let (None, Some(vote)) = (self.log.slot(self.group, VOTE), self.log.slot(FORGOTTEN, u64::from(self.group))) {
             self.set(self.group, VOTE, vote).await;
@@ -123,7 +122,7 @@ impl GroupLog {
         self.log.set(group, slot, value, Some(then)).is_ok() && done.await.is_ok()
     }
 
-    /// The position up to which entries are gone.
+    /// The log id of the last purged entry.
     pub fn purged(&self) -> io::Result<Option<LogId>> {
         let note = self.log.extent(self.group).purged.map(|(_, note)| note);
         Ok(note.map(codec::decode_log_id).transpose()?)
@@ -236,7 +235,7 @@ impl RaftLogStorage<Types> for GroupLog {
     {
         let entries = entries.into_iter().map(|entry| (entry.log_id.index, codec::encode_entry(&entry))).collect();
         self.log.room().await;
-        // There is no other outcome than success: the process ends when the disk fails.
+        // The callback always reports success, because a disk failure ends the process.
         let done = Box::new(move || flushed.io_completed(Ok(())));
         self.log.append(self.group, entries, Some(done)).map_err(io::Error::other)
     }

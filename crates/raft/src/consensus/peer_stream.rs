@@ -1,4 +1,4 @@
-//! One standing stream to each peer, for pulses and small appends. A word on it costs a fraction of a call.
+//! One long-lived stream to each peer, for pulses and small appends. A message on it is much cheaper than a separate gRPC call.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,23 +15,23 @@ use crate::node::held;
 use crate::transport::Transport;
 use crate::wire::{self, to_follower::Word, to_leader::Answer};
 
-/// Bytes of appends without an answer on one stream. Further appends are calls, so a pulse never waits for more than this, and a
-/// group that hangs holds up no other.
+/// The maximum bytes of unanswered appends on one stream. Further appends go as separate calls, so a pulse never queues behind
+/// more than this, and a stalled group blocks no other.
 const APPEND_BYTES_MAX: usize = 64 * 1024;
 
-/// What an append weighs besides its bytes.
+/// The bytes added to each append's size, so that the byte limit also bounds the number of appends.
 const APPEND_BYTES_MIN: usize = 128;
 
-/// Pulses without an answer on one stream. A peer that is so late has no use for more.
+/// The maximum number of unanswered pulses on one stream. More would not help a peer that lags this much.
 const PULSES_MAX: usize = 8;
 
-/// Words without an answer on one stream.
+/// The maximum number of unanswered messages on one stream.
 pub(super) const WORDS_MAX: usize = APPEND_BYTES_MAX / APPEND_BYTES_MIN + PULSES_MAX;
 
-/// The pause before a peer of an older version is asked again.
+/// The pause before retrying a peer whose older version does not support the stream.
 const OLDER_PAUSE: Duration = Duration::from_secs(2);
 
-/// The streams of a node.
+/// This node's streams, one to each peer.
 pub(crate) struct Streams {
     transport: Arc<Transport>,
     open: Mutex<BTreeMap<NodeId, Arc<Stream>>>,
@@ -58,13 +58,13 @@ impl Streams {
         Arc::new(Streams { transport, open: Mutex::default() })
     }
 
-    /// Sends a pulse, by a new stream if there is none. The receiver gets nothing if the stream ends.
+    /// Sends a pulse, opening the stream if needed. `None` if too many are unanswered. The receiver fails if the stream ends.
     pub fn pulse(self: &Arc<Self>, to: NodeId, pulse: wire::Pulse) -> Option<oneshot::Receiver<Answer>> {
         let stream = held(&self.open).entry(to).or_insert_with(|| self.begin(to)).clone();
         Some(stream.say(Word::Pulse(pulse), stream.pulses.clone().try_acquire_owned().ok()?))
     }
 
-    /// Sends an append. Gives it back if it has to be a call.
+    /// Sends an append. Returns it as the error if the stream is not open or is full; the caller then makes a separate call.
     pub fn append(&self, to: NodeId, append: wire::AppendRequest) -> Result<oneshot::Receiver<Answer>, wire::AppendRequest> {
         let stream = held(&self.open).get(&to).filter(|stream| stream.is_accepted.load(Ordering::Relaxed)).cloned();
         let weight = u32::try_from(append.encoded_len() + APPEND_BYTES_MIN).unwrap_or(u32::MAX);
@@ -109,7 +109,7 @@ impl Stream {
         receiver
     }
 
-    /// Hands out the answers until the stream ends.
+    /// Opens the stream, and passes each reply to its waiting caller until the stream ends.
     async fn listen(
         &self,
         transport: &Transport,
@@ -122,7 +122,7 @@ impl Stream {
         while let Some(wire::ToLeader { number, answer }) = answers.message().await? {
             let asked = held(&self.unanswered).as_mut().and_then(|unanswered| unanswered.by_number.remove(&number));
             if let Some(((asker, _), answer)) = asked.zip(answer) {
-                // The asker may wait no longer.
+                // The caller may have stopped waiting.
                 let _ = asker.send(answer);
             }
         }

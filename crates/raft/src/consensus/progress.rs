@@ -1,18 +1,18 @@
-//! How far one replica is: what it applied, and what of that is in a checkpoint on disk.
+//! Tracks how far a replica has applied its log, and how far its last checkpoint reaches.
 
 use tokio::sync::{Notify, watch};
 
 use super::types::SnapshotMeta;
 
-/// Shared between the machine, which moves it, and those who wait for it.
+/// The state machine updates these positions, and other tasks wait for them.
 pub(crate) struct Progress {
     /// The next index to be applied.
     applied: watch::Sender<u64>,
-    /// The next index behind the last synced checkpoint.
+    /// The first index after the last synced checkpoint.
     saved: watch::Sender<u64>,
-    /// Something was applied and is in no checkpoint.
+    /// Notified when entries were applied, so that a checkpoint is needed eventually.
     pub dirty: Notify,
-    /// More than a checkpoint's worth of entries is in no checkpoint.
+    /// Notified when the entries applied since the last checkpoint reach the limit, so that a checkpoint is due at once.
     pub full: Notify,
 }
 

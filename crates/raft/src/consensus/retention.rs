@@ -1,7 +1,7 @@
-//! How far the log may be purged while a replica is being brought up.
+//! Delays purging the log while a replica catches up.
 //!
-//! A snapshot stands for one entry, and the replica needs all entries behind it. If the leader went on purging behind each checkpoint while the
-//! snapshot is sent and installed, those would be gone when the replica asks for them, and another snapshot would have to follow, under load without end.
+//! A replica that installs a snapshot needs all later entries. If the leader kept purging during the transfer, those entries
+//! would be gone, and the replica would need another snapshot. Under load, that would repeat forever.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
@@ -14,14 +14,14 @@ use crate::node::held;
 
 type Metrics = openraft::alias::WatchReceiverOf<Types, openraft::RaftMetrics<Types>>;
 
-/// A replica that is further behind than this is not waited for: the log would grow without bound.
+/// The maximum number of entries retained for a lagging replica, so that the log cannot grow without bound.
 const CATCH_UP_ENTRIES_MAX: u64 = 200_000;
 
-/// What openraft is told of checkpoints: it purges behind what it was told.
+/// Chooses the checkpoint to report to openraft, which purges the log only up to the reported one.
 pub(crate) struct Retention {
     pub keep_entries: u64,
     pub outgoing: LastOutgoing,
-    /// Known once the group runs.
+    /// Set once the group runs.
     pub metrics: OnceLock<Metrics>,
     told: Mutex<Told>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Retention {
 #[derive(Default)]
 struct Told {
     checkpoint: SnapshotMeta,
-    /// How far each replica was then.
+    /// Each replica's matched index at the previous checkpoint.
     matched: BTreeMap<u64, Option<u64>>,
 }
 
@@ -38,7 +38,7 @@ impl Retention {
         Self { keep_entries, outgoing, metrics: OnceLock::new(), told: Mutex::default() }
     }
 
-    /// A checkpoint is on disk. The one behind which may be purged: it, or the one before if a replica needs what lies between.
+    /// Returns the checkpoint to report: the new one, or the last reported one while a replica is catching up.
     pub fn tell(&self, checkpoint: &SnapshotMeta) -> SnapshotMeta {
         let mut told = held(&self.told);
         let matched = self.matched();

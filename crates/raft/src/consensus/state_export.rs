@@ -1,4 +1,4 @@
-//! A replica's state for others: for a replica that has lost its own, and for backups.
+//! Serves a replica's state to peers that have lost theirs, and to backups.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -11,10 +11,10 @@ use crate::node::held;
 use crate::state::SnapshotFile;
 use crate::wire;
 
-/// A backup that asks for nothing more for so long has been given up.
+/// A backup that requests no chunk for this long counts as abandoned.
 const REST_MAX: Duration = Duration::from_secs(60);
 
-/// States that are on their way into backups, by name. Several nodes can make backups at once, and each gets one state to its end.
+/// The snapshots that backups are fetching, by name. Several nodes can make backups at once, and each keeps its own snapshot.
 #[derive(Clone, Default)]
 pub(crate) struct ForBackups(Arc<Mutex<BTreeMap<String, (SnapshotFile, Instant)>>>);
 
@@ -47,7 +47,7 @@ impl ForBackups {
     }
 }
 
-/// One piece of the state. The transfer goes on under the name of the file.
+/// Returns one chunk of a snapshot. An empty name starts a transfer; later requests pass the name from the first reply.
 pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Result<wire::FetchReply, String> {
     let file = match (request.name.as_str(), request.acknowledged) {
         ("", true) => {
@@ -69,7 +69,7 @@ pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Res
     Ok(wire::FetchReply { name, size, bytes, failed: String::new(), acknowledged: request.acknowledged })
 }
 
-/// The state with everything that was acknowledged before this call. Only the leader can give it. The file goes with its last user.
+/// A snapshot with every entry acknowledged before this call. Fails on a follower. Dropping the last clone deletes the file.
 pub(crate) async fn acknowledged(replica: &Replica) -> Result<SnapshotFile, String> {
     let index = replica.barrier.pass().await.map_err(|refusal| refusal.to_string())?;
     let file = begin(replica, index).await?;
@@ -77,7 +77,7 @@ pub(crate) async fn acknowledged(replica: &Replica) -> Result<SnapshotFile, Stri
     Ok(file)
 }
 
-/// A state that holds at least everything up to an entry which is applied here.
+/// Returns a snapshot that includes the entry `at_least`, if this replica has applied that entry.
 async fn begin(replica: &Replica, at_least: u64) -> Result<SnapshotFile, String> {
     if replica.outgoing.at_least(Some(at_least)).is_none() {
         replica.outgoing.clear();

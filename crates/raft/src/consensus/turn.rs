@@ -1,4 +1,4 @@
-//! One at a time starts, stops or forgets a group on this node: two cores over one log would each vote for somebody else.
+//! Serialises starting, stopping and forgetting a group. Two openraft cores on one log could vote for different candidates.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -9,26 +9,26 @@ use tokio_util::sync::CancellationToken;
 use crate::GroupId;
 use crate::node::held;
 
-/// Whose turn it is, for each group.
+/// One lock for each group.
 #[derive(Default)]
 pub(crate) struct Turns(Mutex<BTreeMap<GroupId, Arc<Turn>>>);
 
 #[derive(Default)]
 struct Turn {
     lock: Arc<tokio::sync::Mutex<()>>,
-    /// Of the start that is under way.
+    /// Interrupts the start that is in progress.
     starting: Mutex<CancellationToken>,
 }
 
-/// The group is this one's alone until it is dropped.
+/// A guard that gives exclusive control of a group until it is dropped.
 pub(crate) struct Mine {
-    /// Somebody wants the group stopped: a start that waits for something gives up.
+    /// Cancelled when a stop is requested, so that a waiting start gives up.
     pub interrupted: CancellationToken,
     _lock: OwnedMutexGuard<()>,
 }
 
 impl Turns {
-    /// For a start.
+    /// Locks the group in order to start it.
     pub async fn start(&self, group: GroupId) -> Mine {
         let turn = self.of(group);
         let lock = turn.lock.clone().lock_owned().await;
@@ -37,7 +37,7 @@ impl Turns {
         Mine { interrupted, _lock: lock }
     }
 
-    /// For a stop; a start that is under way is interrupted.
+    /// Locks the group in order to stop it, and interrupts a start that is in progress.
     pub async fn stop(&self, group: GroupId) -> Mine {
         let turn = self.of(group);
         held(&turn.starting).cancel();

@@ -1,4 +1,4 @@
-//! What openraft is made of here: which types it uses, under short names.
+//! openraft's type configuration, and short aliases for its types.
 
 use std::fmt;
 
@@ -8,14 +8,14 @@ use openraft::alias;
 use super::machine::Machine;
 
 openraft::declare_raft_types!(
-    /// Terms and nodes are numbers, proposals are bytes, and an answer says nothing but that it was applied.
+    /// Terms and node ids are integers, proposals are bytes, and applying an entry returns no value.
     pub(crate) Types:
         D = Proposal,
         R = (),
         Node = openraft::EmptyNode,
 );
 
-/// What a user proposes.
+/// The opaque bytes of a proposed entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Proposal(pub Bytes);
 
@@ -37,7 +37,7 @@ pub(crate) type Payload = openraft::EntryPayload<Proposal, u64, openraft::EmptyN
 pub(crate) type Metrics = alias::WatchReceiverOf<Types, openraft::RaftMetrics<Types>>;
 pub(crate) type ServerMetrics = alias::WatchReceiverOf<Types, openraft::metrics::RaftServerMetrics<Types>>;
 
-/// A time of openraft's metrics by tokio's clock. It comes out a little early, never late.
+/// Converts a time in openraft's metrics to tokio's clock. The result may be slightly early, but is never late.
 pub(crate) fn instant(at: openraft::metrics::SerdeInstant<openraft::TokioInstant>) -> tokio::time::Instant {
     let now = tokio::time::Instant::now();
     now - openraft::Instant::elapsed(&*at)

@@ -1,4 +1,4 @@
-//! What can go wrong with the log.
+//! The errors of the log.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,25 +6,25 @@ use std::path::{Path, PathBuf};
 use conclave_segments::SegmentError;
 use thiserror::Error;
 
-/// Why the log cannot be opened or read, or why a write was not taken.
+/// Why the log cannot be opened or read, or why it refused a write.
 #[derive(Debug, Error)]
 pub(crate) enum LogError {
-    /// What is on disk is not what was written. Nothing was changed.
+    /// A file is corrupt or missing. Nothing was changed.
     #[error("{} is corrupt at byte {offset}: {reason}", file.display())]
     Damaged { file: PathBuf, offset: u64, reason: String },
-    /// It was written by a newer version of this program. Nothing was changed.
+    /// A newer version of this program wrote the file. Nothing was changed.
     #[error("{} was written by a newer version: {what}", file.display())]
     Newer { file: PathBuf, what: String },
-    /// The file could not be read or prepared.
+    /// A file operation failed.
     #[error("could not {what} {}: {source}", file.display())]
     Io { file: PathBuf, what: &'static str, source: io::Error },
     /// An append that does not follow the last entry, or a purge that would leave a gap in front of the first one.
     #[error("group {group}: entry {index} is out of sequence; expected entry {expected}")]
     Hole { group: u32, index: u64, expected: u64 },
-    /// Longer than the log takes.
+    /// An entry, slot value, note or segment exceeds its size limit.
     #[error("{what} of {bytes} bytes is too large for the log; the maximum is {max}")]
     TooLong { what: &'static str, bytes: usize, max: usize },
-    /// After [`close`](super::Log::close).
+    /// A write came after [`close`](super::Log::close).
     #[error("the log is closed")]
     Closed,
 }

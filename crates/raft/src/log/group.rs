@@ -1,4 +1,4 @@
-//! One group as its callers see it: with what is still to be written.
+//! The callers' view of one group, which includes changes that are not on disk yet.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -6,12 +6,12 @@ use bytes::Bytes;
 
 use super::span::{Gap, Span};
 
-/// The index of its entries, its slots, and its newest entries.
+/// A group's index range, its slots, and the cache of its newest entries.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     pub span: Span,
     pub slots: BTreeMap<u64, Bytes>,
-    /// The last entries of the span, at least those that are not on disk yet.
+    /// The newest entries of the span. It includes all entries that are not on disk yet.
     tail: VecDeque<Recent>,
 }
 
@@ -22,7 +22,7 @@ struct Recent {
     entry: Bytes,
 }
 
-/// What an entry in memory costs beside its bytes: its place in the tail and the allocation.
+/// The memory overhead of a cached entry: its element in the tail, and its allocation.
 const RECENT_BYTES: usize = size_of::<Recent>() + 16;
 
 impl Group {
@@ -30,14 +30,14 @@ impl Group {
         Self { span, slots, tail: VecDeque::new() }
     }
 
-    /// Gives the bytes that are in memory now and were not before; so do the others, of those that are no longer.
+    /// Returns the bytes added to the cache.
     pub fn append(&mut self, job: u64, first: u64, entries: &[Bytes]) -> Result<usize, Gap> {
         self.span.append(first, entries.len() as u64)?;
         self.tail.extend(entries.iter().map(|entry| Recent { job, entry: entry.clone() }));
         Ok(entries.iter().map(cost).sum())
     }
 
-    /// None if there was nothing to drop.
+    /// Returns the bytes freed from the cache; `None` if there was nothing to drop.
     pub fn truncate(&mut self, from: u64) -> Option<usize> {
         let tail_first = self.tail_first();
         self.span.truncate(from).then(|| {
@@ -46,7 +46,7 @@ impl Group {
         })
     }
 
-    /// None if the purge point is there already or further.
+    /// Returns the bytes freed from the cache; `None` if `upto` was already purged.
     pub fn purge(&mut self, upto: u64, note: Bytes) -> Result<Option<usize>, Gap> {
         if !self.span.purge(upto, note)? {
             return Ok(None);
@@ -61,12 +61,12 @@ impl Group {
         self.tail.get(at as usize).map(|recent| &recent.entry)
     }
 
-    /// The job that wrote its oldest entry in memory.
+    /// The number of the job that writes the oldest cached entry.
     pub fn oldest(&self) -> Option<u64> {
         self.tail.front().map(|recent| recent.job)
     }
 
-    /// Drops the entries of this job and of those before it from memory.
+    /// Drops the entries of this job and all earlier jobs from the cache. Returns the bytes freed.
     pub fn evict(&mut self, job: u64) -> usize {
         let count = self.tail.iter().take_while(|recent| recent.job <= job).count();
         self.tail.drain(..count).map(|recent| recent.cost()).sum()

@@ -1,19 +1,19 @@
-//! One change of the log, and its bytes.
+//! The operations that change the log, and their encoding.
 
 use bytes::{Buf, Bytes};
 
 use super::span::Span;
 
-/// What can be written. A frame is a sequence of these.
+/// One change to the log. A frame holds a sequence of ops.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Op {
-    /// Entries behind the last one.
+    /// Adds entries after the group's last one.
     Append {
         group: u32,
         first: u64,
         entries: Vec<Bytes>,
     },
-    /// Entries that the group has already: from here on this is their place, so that an old segment can go.
+    /// Moves existing entries to this location, so that their old segment can be removed.
     Copy {
         group: u32,
         first: u64,
@@ -36,17 +36,17 @@ pub(super) enum Op {
     Forget {
         group: u32,
     },
-    /// At the start of a segment, of each group: what it has. Its slots follow.
+    /// Restates a group's index range in the first frame of a segment. `Set` ops for the slots follow.
     Span {
         group: u32,
         span: Span,
     },
 }
 
-/// From the first byte of an [`Op::Append`] or [`Op::Copy`] to its first entry.
+/// The offset of the first entry within an encoded [`Op::Append`] or [`Op::Copy`].
 pub(super) const ENTRIES_AT: u32 = 1 + 4 + 8 + 4;
 
-/// In front of each entry: its length and its checksum.
+/// The size of an entry's header: its length and its checksum.
 pub(super) const ENTRY_HEAD_BYTES: u32 = 8;
 
 const APPEND: u8 = 1;
@@ -58,7 +58,7 @@ const FORGET: u8 = 6;
 const SPAN: u8 = 7;
 const SPAN_PURGED: u8 = 8;
 
-/// Whether a change that begins with this byte is none that this version writes.
+/// Whether this version does not know the op type `kind`.
 pub(super) fn is_unknown(kind: u8) -> bool {
     !(APPEND..=SPAN_PURGED).contains(&kind)
 }
@@ -73,7 +73,7 @@ impl Op {
         }
     }
 
-    /// How many entries it holds.
+    /// The number of entries in the op.
     pub fn entries(&self) -> usize {
         match self {
             Self::Append { entries, .. } | Self::Copy { entries, .. } => entries.len(),
@@ -81,7 +81,7 @@ impl Op {
         }
     }
 
-    /// Bytes that it takes in a frame.
+    /// The encoded size in bytes.
     pub fn len(&self) -> usize {
         match self {
             Self::Append { entries, .. } | Self::Copy { entries, .. } => {
@@ -116,7 +116,7 @@ impl Op {
         }
     }
 
-    /// Takes one from the front. None if this version never wrote it.
+    /// Decodes and consumes the op at the start of `from`. `None` if it is truncated, corrupt or of an unknown type.
     pub fn read(from: &mut Bytes) -> Option<Self> {
         let kind = from.try_get_u8().ok()?;
         let group = from.try_get_u32_le().ok()?;
@@ -136,7 +136,7 @@ impl Op {
     }
 }
 
-/// Checksum of an entry: with its group and index, so that no other entry can stand in its place.
+/// An entry's checksum. It covers the group and index too, so that no other entry can pass for this one.
 pub(super) fn entry_sum(group: u32, index: u64, entry: &[u8]) -> u32 {
     let mut sum = crc32fast::Hasher::new();
     let mut of = [0; 12];
@@ -147,7 +147,7 @@ pub(super) fn entry_sum(group: u32, index: u64, entry: &[u8]) -> u32 {
     sum.finalize()
 }
 
-/// Takes an entry with its head from the front, if it is the one that is meant.
+/// Consumes one entry with its header. `None` if it is truncated, or its checksum does not match this group and index.
 pub(super) fn read_entry(group: u32, index: u64, from: &mut Bytes) -> Option<Bytes> {
     let length = from.try_get_u32_le().ok()? as usize;
     let sum = from.try_get_u32_le().ok()?;
@@ -161,7 +161,7 @@ fn write_head(kind: u8, group: u32, number: u64, to: &mut Vec<u8>) {
     to.extend_from_slice(&number.to_le_bytes());
 }
 
-/// The limits keep every length far below four bytes.
+/// The size limits keep every length far below `u32::MAX`.
 fn write_length(length: usize, to: &mut Vec<u8>) {
     to.extend_from_slice(&(length as u32).to_le_bytes());
 }
@@ -171,7 +171,7 @@ fn write_bytes(bytes: &[u8], to: &mut Vec<u8>) {
     to.extend_from_slice(bytes);
 }
 
-/// A copy, since it is kept: as a part of the segment it would keep all of that in memory.
+/// Copies the bytes, because they are kept for long, and a slice would keep the whole segment in memory.
 fn read_bytes(from: &mut Bytes) -> Option<Bytes> {
     let length = from.try_get_u32_le().ok()? as usize;
     (from.len() >= length).then(|| Bytes::copy_from_slice(&from.split_to(length)))

@@ -1,4 +1,4 @@
-//! Opening a log: all of it is read first, then what an interrupted writer left is repaired.
+//! Opens a log: verifies all segments first, then repairs what an interrupted writer left.
 //!
 //! Recovery repairs only what a crash can leave: an incomplete last frame, which was never acknowledged; a segment that was
 //! created but not used yet; a temporary file. Any other damage is an error, and the files stay unchanged.
@@ -45,7 +45,7 @@ pub(super) fn open(settings: &LogSettings) -> Result<Recovered, LogError> {
         segment::remove(&settings.dir, unused)?;
     }
     drop_rubbish(&tail)?;
-    // The process that wrote this may have ended in front of a sync: what can be read is not on disk for that.
+    // The previous process may have crashed before a sync, so readable data may exist only in the page cache.
     index.segments.values().try_for_each(|held| held.segment.sync())?;
     segment::sync_dir(&settings.dir)?;
     let output = Output::new(settings, tail.segment, tail.end, tail.next_frame);
@@ -53,7 +53,7 @@ pub(super) fn open(settings: &LogSettings) -> Result<Recovered, LogError> {
     Ok(Recovered { index, output })
 }
 
-/// Refuses a log with entries in use that were in segments older than all that are there.
+/// Fails if a live entry was in a segment that is missing from the start of the log.
 pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<(), LogError> {
     let Some((group, entry)) = index.first_gone() else { return Ok(()) };
     let oldest = index.segments.keys().next().map_or(0, |oldest| oldest.saturating_sub(1));
@@ -61,7 +61,7 @@ pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<()
     Err(LogError::damaged(&segment::path(&settings.dir, oldest), 0, reason))
 }
 
-/// Overwrites what is left of an unfinished frame, so that it can never be taken for anything behind a shorter one.
+/// Zeroes the remains of a torn frame. Otherwise they could be misread as data after a shorter frame overwrites their start.
 fn drop_rubbish(tail: &Tail) -> Result<(), LogError> {
     let length = tail.rubbish_end - tail.end;
     if length > 0 {

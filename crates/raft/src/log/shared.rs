@@ -1,4 +1,4 @@
-//! What callers and the writer share.
+//! The state and the job queue that the log's callers share with its writer thread.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,48 +13,47 @@ use super::op::{ENTRY_HEAD_BYTES, Op};
 use super::span::Gap;
 use super::{Done, FRAME_BYTES_MAX, LogError, LogSettings, LogStats};
 
-/// The log between its callers and its writer.
 pub(super) struct Shared {
     pub settings: LogSettings,
     state: Mutex<State>,
-    /// Something is in the queue, or the log is closing.
+    /// Wakes the writer when a job is queued or the log is closing.
     work: Condvar,
     room: Notify,
     synced: AtomicU64,
-    /// The same without frames that hold nothing but notes.
+    /// Like `synced`, but ignores frames that hold only records of peers.
     synced_but_notes: AtomicU64,
-    /// The size that a new segment had at the last roll.
+    /// The size for new segments, recomputed from the free space at each roll.
     pub segment_bytes: AtomicU64,
     /// See [`Log::set_reserve`](super::Log::set_reserve).
     pub reserve: AtomicU64,
 }
 
-/// Never locked during input or output.
+/// The mutable state of the log. Its lock is never held during I/O.
 pub(super) struct State {
-    /// With what is in the queue.
+    /// The callers' view, which includes queued changes.
     pub groups: BTreeMap<u32, Group>,
-    /// Without it.
+    /// The data on disk, without queued changes.
     pub index: Index,
     queue: VecDeque<Job>,
-    /// Of the queue, and of what the writer took out of it and has not settled.
+    /// The bytes of all unsynced jobs, whether queued or being written.
     queue_bytes: usize,
-    /// The number of the last one.
+    /// The number of the last queued job.
     jobs: u64,
     tail_bytes: usize,
     closing: bool,
     counts: LogStats,
 }
 
-/// What the writer has to do, and whom it tells then.
+/// A queued change, and the callback to run after its sync.
 pub(super) struct Job {
     pub number: u64,
-    /// None if nothing changes: then it only has its turn.
+    /// `None` if nothing changes. The job then only runs its callback in queue order.
     pub op: Option<Op>,
     pub bytes: usize,
     pub done: Done,
 }
 
-/// What a job takes in the queue beside its bytes.
+/// The memory overhead of a queued job.
 const JOB_BYTES: usize = size_of::<Job>();
 
 impl Shared {
@@ -95,7 +94,7 @@ impl Shared {
 
     pub async fn room(&self) {
         loop {
-            // Made before the look, so that no notice is missed.
+            // Register before checking, so that no notification is missed.
             let notice = self.room.notified();
             let has_room = {
                 let state = self.lock();
@@ -132,7 +131,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Queues what changes nothing, for its turn.
+    /// Queues a job without a change, so that `done` runs after all earlier writes are synced.
     pub fn pass(&self, done: Done) -> Result<(), LogError> {
         let mut state = self.open()?;
         state.queue_job(None, done);
@@ -146,7 +145,7 @@ impl Shared {
         self.room.notify_waiters();
     }
 
-    /// Waits for jobs. As many as fit into a frame, but at least one; none when the log is closed and nothing is left.
+    /// Waits for jobs, and takes as many as fit into a frame, but at least one. `None` once the log is closed and drained.
     pub fn take(&self) -> Option<Vec<Job>> {
         let mut state = self.lock();
         while state.queue.is_empty() {
@@ -158,7 +157,7 @@ impl Shared {
         Some(state.take(self.frame_bytes_max()))
     }
 
-    /// Accounts for what is on disk now.
+    /// After a sync: runs `account` under the lock, releases the jobs' queue bytes, trims the cache, and wakes waiting callers.
     pub fn settle(&self, jobs: &[Job], account: impl FnOnce(&mut State)) {
         let mut state = self.lock();
         account(&mut state);
@@ -207,7 +206,7 @@ impl State {
         Ok(())
     }
 
-    /// Says whether anything changed.
+    /// Applies an op to the callers' view. Returns whether it changed anything.
     fn see(&mut self, op: &Op) -> Result<bool, Gap> {
         match op {
             Op::Append { group, first, entries } => {
@@ -231,7 +230,7 @@ impl State {
                 self.tail_bytes -= forgotten.as_ref().map_or(0, Group::tail_bytes);
                 return Ok(forgotten.is_some());
             }
-            // These are the writer's own.
+            // Only the writer creates these ops.
             Op::Copy { .. } | Op::Span { .. } => return Ok(false),
         }
         Ok(true)
@@ -254,7 +253,7 @@ impl State {
         self.queue.drain(..count.min(self.queue.len())).collect()
     }
 
-    /// Drops the oldest entries from memory until the rest is within the limit, but none that a job behind `written` has to write.
+    /// Evicts the oldest entries until the cache is within `bytes_max`. Entries of jobs after `written` are unsynced and stay.
     fn evict(&mut self, written: u64, bytes_max: usize) {
         while self.tail_bytes > bytes_max {
             let oldest = self.groups.values_mut().filter_map(|group| Some((group.oldest()?, group)));
@@ -270,7 +269,7 @@ fn hole(group: u32) -> impl FnOnce(Gap) -> LogError {
     move |gap| LogError::Hole { group, index: gap.index, expected: gap.expected }
 }
 
-/// Cuts a long append, so that each part fits into a frame.
+/// Splits a long append into parts that each fit into a frame.
 fn parts(entries: Vec<Bytes>, bytes_max: usize) -> Vec<Vec<Bytes>> {
     let mut parts: Vec<Vec<Bytes>> = Vec::new();
     let mut bytes = 0_usize;

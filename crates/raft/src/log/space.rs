@@ -1,4 +1,4 @@
-//! The log on a disk that fills up: it takes smaller segments, and slows down.
+//! Adapts the log to a nearly full disk: it uses smaller segments and throttles writes.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,24 +9,24 @@ use super::writer::Writer;
 use super::{Log, LogSettings};
 use crate::directory::Volume;
 
-/// A new segment takes at most one of so many parts of the free space. The log holds five segments or more.
+/// A new segment takes at most 1/N of the free space, because the log may hold five segments or more.
 const FREE_PARTS: u64 = 32;
 
-/// In bytes. Each segment costs three syncs and a file descriptor.
+/// The smallest size to which a full disk shrinks segments. Each segment costs three syncs and a file descriptor.
 const SEGMENT_BYTES_MIN: u64 = 256 * 1024;
 
-/// The writer looks at the free space each time it has written so many bytes.
+/// The writer checks the free space each time it has written this many bytes.
 const LOOK_BYTES: usize = 64 * 1024;
 
-/// The log takes at least so many seconds to use up the reserve. Those who feed it hear of the full disk within two, and what it
-/// writes is written again to archives and checkpoints.
+/// Throttling makes the reserve last at least this long. Proposers learn of a full disk within two seconds, and archives and
+/// checkpoints write the same data again.
 const RESERVE_SECONDS: u64 = 16;
 
-/// In bytes per second. Some thousand ordinary entries.
+/// The lowest throttled rate, in bytes per second: a few thousand typical entries.
 const RATE_MIN: u64 = 1024 * 1024;
 
 impl LogSettings {
-    /// The size of a segment that is made now.
+    /// The size for a new segment, given the current free space.
     pub(super) fn next_segment_bytes(&self) -> u64 {
         segment_bytes(self.segment_bytes, Volume::free_at(&self.dir))
     }
@@ -49,8 +49,8 @@ impl Log {
 }
 
 impl Writer {
-    /// Waits after `bytes` were written, if the disk is nearly full. Otherwise a fast writer would use up the reserve before
-    /// anybody has noticed.
+    /// Sleeps in proportion to the `bytes` just written, if the disk is nearly full. Otherwise fast writes would use up the
+    /// reserve before the node notices the full disk.
     pub fn throttle(&mut self, bytes: usize) {
         self.unthrottled += bytes;
         if self.unthrottled < LOOK_BYTES {
@@ -58,7 +58,7 @@ impl Writer {
         }
         let (bytes, reserve) = (std::mem::take(&mut self.unthrottled), self.shared.reserve.load(Ordering::Relaxed));
         let free = Volume::free_at(&self.shared.settings.dir);
-        // The entries may not be applied yet, and then they need as much space again.
+        // Count the live entries too: if they are not applied yet, they will need as much space again.
         if free < reserve.saturating_add(self.shared.lock().index.live_bytes()) {
             std::thread::sleep(Duration::from_millis(bytes as u64 * 1000 / RATE_MIN.max(reserve / RESERVE_SECONDS)));
         }

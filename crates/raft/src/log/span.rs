@@ -1,14 +1,14 @@
-//! Which entries a group has.
+//! The range of indexes that a group has in the log.
 
 use bytes::Bytes;
 use thiserror::Error;
 
-/// The indexes `first..next`, without a gap, behind what was purged.
+/// The contiguous indexes `first..next` that remain after the last purge.
 ///
-/// The same rules serve what callers see and what is on disk, so that the one follows the other.
+/// The callers' view and the index of the disk both use this type, so the same ops change them in the same way.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Span {
-    /// The last index that was purged, and the note left for it. Then `first` is the one behind it.
+    /// The last purged index, and the note stored with that purge. If set, `first` is the next index.
     pub purged: Option<(u64, Bytes)>,
     pub first: u64,
     pub next: u64,
@@ -35,7 +35,7 @@ impl Span {
         (!self.is_empty()).then(|| self.next - 1)
     }
 
-    /// A group that is empty and was never purged may begin anywhere.
+    /// A group that is empty and was never purged may begin at any index.
     pub fn append(&mut self, index: u64, count: u64) -> Result<(), Gap> {
         let anywhere = self.is_empty() && self.purged.is_none();
         let next = index.checked_add(count).ok_or(Gap { index, expected: self.next })?;
@@ -51,7 +51,7 @@ impl Span {
         Ok(())
     }
 
-    /// Says whether anything was dropped.
+    /// Returns whether any entry was dropped.
     pub fn truncate(&mut self, from: u64) -> bool {
         if from >= self.next || self.is_empty() {
             return false;
@@ -63,7 +63,7 @@ impl Span {
         true
     }
 
-    /// Says whether the purge point moved; it never goes back.
+    /// Returns whether the purge point advanced. It never moves back.
     pub fn purge(&mut self, upto: u64, note: Bytes) -> Result<bool, Gap> {
         if self.purged.as_ref().is_some_and(|(purged, _)| upto <= *purged) {
             return Ok(false);

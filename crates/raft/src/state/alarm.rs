@@ -1,7 +1,7 @@
-//! The answer to a write that failed and that sled told nobody of.
+//! Exits the process after a failed write that sled does not report.
 //!
-//! Sled writes with threads of its own. It notes what fails, but not everywhere does it wake whoever waits for that write: of each batch the first part is
-//! such a write. A flush would wait for it for ever, and the node would never save a checkpoint again, nor end.
+//! Sled writes on its own threads. It records a failure, but does not always wake the thread that waits for the write, for
+//! example for the first part of a batch. A flush would then hang forever, and the node would neither save checkpoints nor exit.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -12,16 +12,16 @@ use std::time::Duration;
 use super::StateError;
 use crate::fatal;
 
-/// Between two looks; so long has whoever hears of the failure in the ordinary way to say what was being done.
+/// The polling interval. The alarm exits one interval after it sees an error, so that a caller can report it with context.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Ends the process when sled has noted a failure. Raised until it is dropped.
+/// A watchdog thread that exits the process once sled has recorded a failure. Dropping this value stops the thread.
 pub(super) struct Alarm {
     _raised: Sender<Infallible>,
 }
 
 impl Alarm {
-    /// For the database that is opened with these settings, before that: opening it writes as well.
+    /// Starts watching the database that uses `settings`. Call it before opening the database, because opening writes too.
     pub(super) fn raise(path: &Path, settings: sled::Config) -> Result<Self, StateError> {
         let (raised, end) = mpsc::channel();
         let watched = path.to_owned();
@@ -37,7 +37,7 @@ fn watch(path: &Path, settings: &sled::Config, end: &Receiver<Infallible>) {
         if let Some(error) = noted {
             fatal::stop(path, "write", &error);
         }
-        // Hidden in sled's documentation, but the version is fixed; and it is set only when the file could not be changed.
+        // `global_error` is undocumented, but sled's version is pinned. Sled sets it only if it could not change the file.
         noted = settings.global_error().err();
     }
 }

@@ -1,14 +1,13 @@
-//! The form of a snapshot file, and its writing in one pass; [`super::pairs`] reads it.
+//! The format of a snapshot file, and its single-pass writer. [`super::pairs`] reads it.
 //!
 //! ```text
-//! magic (8)  format (4)
-//! group (4)  index (8)  length of the note (4)  note  CRC32 of all so far (4)
-//! any number of blocks: length (4)  CRC32 of length and block (4)  block: pairs, each length of key (4), of value (4), key, value
-//! end: a length of 0 (4)  number of pairs (8)  state hash (32)  SHA-256 of all so far (32)
+//! header:   magic (8)  format (4)  group (4)  index (8)  note length (4)  note  CRC32 of the preceding bytes (4)
+//! blocks:   length (4)  CRC32 of length and pairs (4)  pairs, each: key length (4)  value length (4)  key  value
+//! trailer:  a length of 0 (4)  number of pairs (8)  state hash (32)  SHA-256 of all preceding bytes (32)
 //! ```
 //!
-//! Numbers have their highest byte first. A block ends with the pair that makes it 64 KiB or more, so that damage is found where it is, and a
-//! reader holds one block at a time.
+//! Integers are big-endian. A block ends with the pair that brings it to 64 KiB or more. So a reader detects corruption early,
+//! and holds only one block in memory.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -19,25 +18,25 @@ use sha2::{Digest, Sha256};
 use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BYTES_MAX, check_length, check_lengths};
 
 pub(super) const MAGIC: [u8; 8] = *b"cnclsnap";
-/// Of this form. Later ones have another number at the same place, and the same head with its checksum.
+/// The format version. Later formats must keep its position, and the layout and checksum of the header.
 pub(super) const FORMAT: u32 = 1;
-/// Where a block ends.
+/// A block ends once it has at least this many bytes.
 pub(super) const BLOCK_BYTES: usize = 64 * 1024;
-/// Length and checksum in front of a block.
+/// The size of a block's header: its length and checksum.
 const BLOCK_HEAD_BYTES: usize = 8;
-/// Lengths in front of a pair.
+/// The size of a pair's header: the lengths of its key and value.
 pub(super) const PAIR_HEAD_BYTES: usize = 8;
-/// The longest block: the longest pair comes when there is nearly a block.
+/// The largest possible block: a nearly full block followed by the largest pair.
 pub(super) const BLOCK_BYTES_MAX: usize = BLOCK_BYTES + PAIR_HEAD_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX;
 
-/// What a snapshot is of.
+/// The contents of a snapshot's header.
 pub(super) struct Subject {
     pub(super) group: u32,
     pub(super) index: u64,
     pub(super) note: Bytes,
 }
 
-/// What the end of a file says of the whole.
+/// The totals of a complete snapshot file.
 #[derive(Clone, Copy)]
 pub(super) struct Whole {
     pub(super) count: u64,
@@ -87,7 +86,7 @@ impl Writer<'_> {
         if self.block.len() >= BLOCK_BYTES { self.put_block() } else { Ok(()) }
     }
 
-    /// Fills in length and checksum.
+    /// Writes the current block with its length and checksum, and starts a new one.
     fn put_block(&mut self) -> io::Result<()> {
         let mut block = std::mem::replace(&mut self.block, new_block());
         let length = ((block.len() - BLOCK_HEAD_BYTES) as u32).to_be_bytes();

@@ -1,4 +1,4 @@
-//! Checkpoints: a queue with at most one of each group, and the one thread that writes them, all that wait with one sync.
+//! The queue of checkpoints, and the thread that writes all queued checkpoints with one sync.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,10 +11,10 @@ use super::writer::Writer;
 use super::{Change, StateError, StateHash};
 use crate::fatal;
 
-/// Told the hash of the state once the disk has the checkpoint.
+/// A callback that receives the state hash once the checkpoint is on disk.
 pub(crate) type Done = Box<dyn FnOnce(StateHash) + Send>;
 
-/// One that waits.
+/// A queued checkpoint.
 pub(super) struct Checkpoint {
     pub(super) index: u64,
     pub(super) note: Bytes,
@@ -22,7 +22,7 @@ pub(super) struct Checkpoint {
     pub(super) done: Done,
 }
 
-/// At most one of each group.
+/// The queued checkpoints, at most one for each group.
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: Mutex<Waiting>,
@@ -49,12 +49,12 @@ impl Queue {
         Ok(())
     }
 
-    /// Drops what waits of a group.
+    /// Discards the group's queued checkpoint, if any.
     pub(super) fn drop_group(&self, group: u32) {
         self.lock().checkpoints.remove(&group);
     }
 
-    /// Nothing is taken from now on; what waits is still written.
+    /// Refuses further checkpoints. Those already queued are still written.
     pub(super) fn close(&self) {
         self.lock().closed = true;
         self.changed.notify_all();
@@ -64,7 +64,7 @@ impl Queue {
         std::mem::take(&mut self.lock().checkpoints)
     }
 
-    /// Waits until there is one; false if there never will be.
+    /// Waits until a checkpoint is queued. Returns false once the queue is closed and empty.
     fn wait(&self) -> bool {
         let waiting = self.changed.wait_while(self.lock(), |waiting| waiting.checkpoints.is_empty() && !waiting.closed);
         !waiting.unwrap_or_else(PoisonError::into_inner).checkpoints.is_empty()
@@ -88,9 +88,9 @@ pub(super) fn run(shared: &Shared) {
     }
 }
 
-/// Saves everything that waits. What waits is taken under the writer's lock, so that a replacement can drop what it makes obsolete.
+/// Saves all queued checkpoints. Takes them under the writer's lock, so that a state replacement can discard obsolete ones.
 fn save_waiting(shared: &Shared) {
-    // Declared out here: if saving fails, the process exits before any caller notices, even through a dropped `done`.
+    // Declared outside the closure, so that a failed save exits the process before a dropped `done` can wake a caller.
     let mut taken = BTreeMap::new();
     let saved = shared.live("save a checkpoint to", |writer| {
         taken = shared.queue.take();

@@ -1,4 +1,4 @@
-//! The sled database: how it is opened, written and synced so that what it says can be believed.
+//! Wraps the sled database, and adds the syncs and checks that make its writes durable.
 
 use std::fs::File;
 use std::io;
@@ -10,21 +10,21 @@ use super::StateError;
 use super::alarm::Alarm;
 use crate::directory;
 
-/// Memory for pages: values are read at the start only; later what is needed are the leaves that are written. With this, those of a thousand
-/// pairs that change again and again stay in memory; less of it doubles the time of their checkpoint, and more hardly helps.
+/// The size of sled's page cache. Values are read only at startup, so the cache mainly holds the leaves being written. This size
+/// fits the leaves of a thousand frequently changed pairs. Less doubles the time of their checkpoint; more hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// How long a node that is just ending may hold the database, before we say that it is held.
+/// How long to wait for an exiting process to release the database's lock.
 const HELD_MAX: Duration = Duration::from_secs(3);
 
 /// An open database. No other process can open it meanwhile.
 pub(super) struct Database {
     path: PathBuf,
-    /// Always there, but when it is being dropped.
+    /// `None` only during `drop`.
     sled: Option<sled::Db>,
-    /// The same file that sled writes: its flush leaves to the operating system when the disk has it.
+    /// Our own handle to sled's data file, to sync it: sled's flush does not wait for the disk.
     file: File,
-    /// Until sled has closed.
+    /// Watches for write failures until sled has closed.
     _alarm: Alarm,
 }
 
@@ -32,7 +32,7 @@ impl Database {
     /// Opens the database in this directory, and creates it when it is absent.
     pub(super) fn open(path: &Path) -> Result<Database, StateError> {
         directory::make(path).map_err(StateError::io(path, "create"))?;
-        // Every write is flushed here, so nothing needs to be flushed behind our back.
+        // We flush explicitly, so sled's background flushing is off.
         let settings = sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None).use_compression(false);
         let alarm = Alarm::raise(path, settings.clone())?;
         let sled = open_sled(path, &settings)?;
@@ -64,20 +64,20 @@ impl Database {
         Ok(self.sled()?.scan_prefix(prefix).map(|pair| pair.map_err(|cause| self.error("read", cause))))
     }
 
-    /// Writes all of it or, if the process dies before the next sync, perhaps none of it.
+    /// Writes a batch atomically. A crash before the next sync may lose the whole batch.
     pub(super) fn write(&self, batch: sled::Batch) -> Result<(), StateError> {
         self.sled()?.apply_batch(batch).map_err(|cause| self.error("write", cause))
     }
 
-    /// When this returns, the disk has everything that was written.
+    /// Syncs all earlier writes to disk.
     pub(super) fn sync(&self) -> Result<(), StateError> {
         self.sled()?.flush().map_err(|cause| self.error("flush", cause))?;
-        // On Linux sled's flush only starts the writing out (sync_file_range), which no power loss respects.
+        // On Linux, sled's flush only starts the writeback (`sync_file_range`), so a power loss could still lose the data.
         self.file.sync_data().map_err(StateError::io(&self.path.join("db"), "sync"))?;
         self.check_blobs()
     }
 
-    /// Sled writes what is too long for a page to files of their own, and does not sync them. Nothing of ours is so long.
+    /// Fails if sled has blob files, which it creates for oversized pages and never syncs. Our records are too small for that.
     fn check_blobs(&self) -> Result<(), StateError> {
         let blobs = self.path.join("blobs");
         match std::fs::read_dir(&blobs).map(|mut files| files.next().is_some()) {
@@ -88,7 +88,7 @@ impl Database {
         }
     }
 
-    /// What sled leaves unsynced when it creates: its parameters, and the names of all files.
+    /// Syncs what sled leaves unsynced when it creates a database: its `conf` file and the directory entries.
     fn sync_names(&self) -> Result<(), StateError> {
         let around = self.path.parent().filter(|parent| !parent.as_os_str().is_empty());
         for path in [&self.path.join("conf"), &self.path].into_iter().map(PathBuf::as_path).chain(around) {
@@ -113,8 +113,8 @@ impl Drop for Database {
     }
 }
 
-/// Turns a panic into an error. Some damage is not an error to sled but an assertion that fails; only the panic's end at this place, and
-/// no later use of what panicked, makes that bearable. Release builds of the node unwind, so this holds there as well.
+/// Turns a panic into an error, because some corruption makes sled fail an assertion. That is safe only because the caller does
+/// not use the database afterwards. It works in release builds too, since they unwind.
 pub(super) fn guarded<T>(path: &Path, work: impl FnOnce() -> Result<T, StateError>) -> Result<T, StateError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
@@ -142,7 +142,7 @@ fn try_open(path: &Path, settings: &sled::Config) -> Result<sled::Db, StateError
     }
 }
 
-/// Sled's reads behind the end of a file that was cut are no fault of the disk.
+/// Classifies a sled error. Invalid data or a read past the end of a truncated file means corruption, not an I/O failure.
 fn error(path: &Path, what: &'static str, cause: sled::Error) -> StateError {
     use io::ErrorKind::{InvalidData, InvalidInput, UnexpectedEof};
     match cause {

@@ -1,21 +1,21 @@
-//! The hash of a whole state, kept up to date pair by pair.
+//! The hash of a group's whole state, updated incrementally as pairs change.
 
 use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-/// Tells two states apart. It depends on the set of pairs alone, not on the order in which they came nor on what was there before.
+/// The hash of a state. It depends only on the set of pairs, not on their order or on the state's history.
 ///
-/// It is the sum, modulo 2^256, of the SHA-256 of each pair. It finds faults; it is no proof against someone who may choose millions of pairs
-/// freely, since sums of digests can be made to collide more cheaply than digests.
+/// It is the sum of each pair's SHA-256, modulo 2^256. It detects accidental corruption, but not an attacker who can choose
+/// millions of pairs: sums of digests are cheaper to collide than digests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StateHash([u64; 4]);
 
 impl StateHash {
-    /// Bytes of one.
+    /// The size of the encoded hash in bytes.
     pub const BYTES: usize = 32;
 
-    /// Of the state that has this pair and no other.
+    /// The hash of a state with only this pair.
     pub(super) fn of_pair(key: &[u8], value: &[u8]) -> StateHash {
         let mut digest = Sha256::new();
         for part in [key, value] {
@@ -25,7 +25,7 @@ impl StateHash {
         StateHash::from_bytes(digest.finalize().into())
     }
 
-    /// Takes pairs in that were not there.
+    /// Adds the hash of inserted pairs.
     pub(super) fn add(&mut self, other: StateHash) {
         let mut carry = false;
         for (limb, other) in self.0.iter_mut().zip(other.0) {
@@ -35,7 +35,7 @@ impl StateHash {
         }
     }
 
-    /// Takes pairs out that were there.
+    /// Subtracts the hash of removed pairs.
     pub(super) fn subtract(&mut self, other: StateHash) {
         let mut borrow = false;
         for (limb, other) in self.0.iter_mut().zip(other.0) {
@@ -45,7 +45,7 @@ impl StateHash {
         }
     }
 
-    /// As it is stored and sent: a number, the lowest byte first.
+    /// Encodes the hash as a little-endian integer, for storage and transfer.
     pub fn to_bytes(self) -> [u8; StateHash::BYTES] {
         let mut bytes = [0; StateHash::BYTES];
         for (place, limb) in bytes.chunks_exact_mut(8).zip(self.0) {

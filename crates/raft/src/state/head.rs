@@ -1,4 +1,4 @@
-//! What is stored beside the records: a head for each group, marks of generations that have to go, and how often anything was saved.
+//! The database's metadata: a header for each group, the cleanup markers of unused generations, and the save counter.
 
 use std::path::Path;
 
@@ -7,27 +7,28 @@ use bytes::Bytes;
 use super::record::{seal, unseal};
 use super::{StateError, StateHash};
 
-/// The format of heads and records. To be raised together with that of the count of saves, which is read before the database is touched.
+/// The format version of headers and records. Raise it together with that of the save counter's file, which is checked before the
+/// database is opened.
 const FORMAT: u32 = 1;
 
 pub(super) const HEAD_TAG: &[u8] = b"h";
 pub(super) const SWEEP_TAG: &[u8] = b"w";
 const SAVES_KEY: &[u8] = b"n";
 
-/// What a group's last checkpoint was.
+/// A group's header, which describes its last checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Head {
-    /// Which records are the group's: all others are on their way out, or not yet in.
+    /// The generation that holds the group's current records. Other generations are obsolete or still being written.
     pub(super) generation: u32,
     pub(super) index: u64,
     pub(super) note: Bytes,
-    /// Pairs.
+    /// The number of pairs.
     pub(super) count: u64,
     pub(super) hash: StateHash,
 }
 
 impl Head {
-    /// Before the first checkpoint.
+    /// The header of a group without a checkpoint.
     pub(super) fn empty(generation: u32) -> Head {
         Head { generation, index: 0, note: Bytes::new(), count: 0, hash: StateHash::default() }
     }
@@ -49,7 +50,7 @@ impl Head {
         seal(&Head::key(group), &bytes)
     }
 
-    /// With the group, from key and value. `path` is for the error.
+    /// Decodes a database key and value into a group id and its header. `path` is only for error messages.
     pub(super) fn parse(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32, Head), StateError> {
         let damaged = |reason: &str| StateError::damaged(path, format!("group header: {reason}"));
         let group = key.strip_prefix(HEAD_TAG).and_then(|group| group.try_into().ok()).map(u32::from_be_bytes);
@@ -75,19 +76,19 @@ impl Head {
     }
 }
 
-/// The next `N` bytes, which are gone from `bytes` then.
+/// Consumes and returns the first `N` bytes; `None` if there are fewer.
 pub(super) fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     let (taken, rest) = bytes.split_first_chunk::<N>()?;
     *bytes = rest;
     Some(*taken)
 }
 
-/// The mark of a generation of records that is not the group's: not yet, or no longer. What stands there is removed at the next start.
+/// The key of the cleanup marker for an unfinished or obsolete generation. Startup deletes every marked generation.
 pub(super) fn sweep_key(group: u32, generation: u32) -> Vec<u8> {
     [SWEEP_TAG, &group.to_be_bytes(), &generation.to_be_bytes()].concat()
 }
 
-/// Group and generation of a mark.
+/// Decodes a cleanup marker into its group and generation.
 pub(super) fn parse_sweep(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32, u32), StateError> {
     let parse = || {
         unseal(key, sealed)?;
@@ -99,7 +100,7 @@ pub(super) fn parse_sweep(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32
     parse().map_err(|reason: String| StateError::damaged(path, format!("cleanup marker: {reason}")))
 }
 
-/// How often the database was written: key and value.
+/// The key and value that store the save counter, which counts the writes to the database.
 pub(super) fn encode_saves(saves: u64) -> (&'static [u8], Vec<u8>) {
     (SAVES_KEY, seal(SAVES_KEY, &saves.to_be_bytes()))
 }
@@ -109,7 +110,7 @@ pub(super) fn saves_key() -> &'static [u8] {
     SAVES_KEY
 }
 
-/// The reverse of [`encode_saves`]; a new database has none.
+/// The reverse of [`encode_saves`]. A new database has no counter, which reads as 0.
 pub(super) fn parse_saves(path: &Path, sealed: Option<&[u8]>) -> Result<u64, StateError> {
     let Some(sealed) = sealed else { return Ok(0) };
     let bytes = unseal(SAVES_KEY, sealed).ok().and_then(|bytes| bytes.try_into().ok());

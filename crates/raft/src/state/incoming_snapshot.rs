@@ -11,7 +11,7 @@ use super::snapshot::{self, INSTALL, Name, PART, create_directory};
 use super::{SnapshotFile, StateError};
 use crate::directory::check_room;
 
-/// Bytes of a snapshot, at most. The state is held in memory on both sides; no group's comes near this.
+/// The maximum bytes of a snapshot. Both sides hold the state in memory, so real states are far smaller.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
 /// A transfer in progress. If it is dropped, it can be resumed under the same name, even after a restart.
@@ -26,11 +26,11 @@ pub(crate) struct Incoming {
 }
 
 impl Incoming {
-    /// Begins a transfer, or resumes the one of this name. What there is of other transfers of the group is deleted.
+    /// Begins a transfer, or resumes the one with this name. Deletes the partial files of the group's other transfers.
     ///
     /// # Errors
-    /// [`StateError::Refused`] if it is too large, or its name is not one that [`SnapshotFile::write`] gives to a snapshot of this group: it comes
-    /// from a peer and becomes part of a path.
+    /// [`StateError::Refused`] if the snapshot is too large, or [`SnapshotFile::write`] could not have made this name for this
+    /// group. The name is checked because it comes from a peer and becomes part of a path.
     pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
         let name = Name::parse(name).filter(|name| name.group == group);
         let name = name.ok_or_else(|| StateError::refused(format!("its name is not a valid snapshot name for group {group}")))?;
@@ -41,21 +41,21 @@ impl Incoming {
         let path = directory.join(name.to_string()).with_extension(PART);
         delete_others(&directory, group, &path).map_err(StateError::io(&directory, "clear"))?;
         let (file, received) = open(&path, size).map_err(StateError::io(&path, "open"))?;
-        // The database needs the state once more, and half of that for its own.
+        // Installing needs space too: the database stores the state again, with 50% overhead.
         check_room(dir, size - received + size * 3 / 2).map_err(StateError::io(&path, "receive"))?;
         let file = Arc::new(file);
         Ok(Incoming { directory, path, file, name, size, received })
     }
 
-    /// Bytes that are here: where the next have to begin.
+    /// The bytes received so far, which is the offset of the next chunk.
     pub fn received(&self) -> u64 {
         self.received
     }
 
-    /// Takes bytes that begin where [`Incoming::received`] says, and gives what it says then; others change nothing.
+    /// Appends a chunk if `offset` equals [`Incoming::received`], and ignores it otherwise. Returns the bytes received so far.
     ///
     /// # Errors
-    /// [`StateError::Refused`] for more than was announced. Of another error the transfer can be resumed.
+    /// [`StateError::Refused`] if the data exceeds the announced size. After any other error, the transfer can be resumed.
     pub fn write(&mut self, offset: u64, bytes: &[u8]) -> Result<u64, StateError> {
         if offset != self.received {
             return Ok(self.received);
@@ -68,11 +68,11 @@ impl Incoming {
         Ok(self.received)
     }
 
-    /// Checks that all is there and whole, and makes it a snapshot to install; the disk has it when this returns.
+    /// Verifies and syncs the received file, and renames it to mark it as ready to install.
     ///
     /// # Errors
-    /// [`StateError::Refused`] if it is not all there, and the transfer can go on. [`StateError::Damaged`] if it is not whole, or not what its
-    /// name says: it is deleted, and has to be sent anew.
+    /// [`StateError::Refused`] if the file is incomplete; the transfer can be resumed. [`StateError::Damaged`] if it is corrupt
+    /// or does not match its name; it is then deleted and must be sent again.
     pub fn finish(self) -> Result<SnapshotFile, StateError> {
         if self.received < self.size {
             return Err(StateError::refused(format!("only {} of its {} bytes were received", self.received, self.size)));

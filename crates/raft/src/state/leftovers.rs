@@ -1,4 +1,4 @@
-//! What earlier lives of the node left of snapshots.
+//! The snapshot files that earlier runs of the node left behind.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -11,9 +11,8 @@ use super::pairs::Pairs;
 use super::snapshot::{INSTALL, OUT, directory};
 use super::{SnapshotFile, StateError};
 
-/// Received snapshots, the newest of each group: a crash came before they were installed, or just after. Those that are newer than what is stored
-/// have to be installed before anything else is done with their groups; to drop one deletes it. To be called once, at the start: it deletes
-/// those that were to be sent. What there is of a transfer stays, so that it can be resumed.
+/// Returns each group's newest received snapshot that a crash left behind. Dropping a returned snapshot deletes its file. Call
+/// this once at startup: it also deletes outgoing snapshots. Partial files stay, so that their transfers can resume.
 ///
 /// A corrupt snapshot is renamed and logged: nothing depends on it yet, and its sender has another copy.
 pub(crate) fn pending(dir: &Path) -> Result<Vec<SnapshotFile>, StateError> {
@@ -37,7 +36,7 @@ pub(crate) fn pending(dir: &Path) -> Result<Vec<SnapshotFile>, StateError> {
     Ok(newest.into_values().collect())
 }
 
-/// Refuses a directory with a snapshot that was received by a newer version, and changes nothing.
+/// Fails if a received snapshot has a newer format. Changes no file.
 pub(super) fn check_formats(dir: &Path) -> Result<(), StateError> {
     let directory = directory(dir);
     for entry in std::fs::read_dir(&directory).map_err(StateError::io(&directory, "list"))? {

@@ -1,4 +1,4 @@
-//! Reading all of a group's state, and believing none of it unchecked.
+//! Loads and verifies a group's whole state.
 
 use bytes::Bytes;
 
@@ -10,17 +10,16 @@ use super::{Pair, StateError, StateHash};
 /// A group's state as its last checkpoint left it. Everything in it was verified.
 #[derive(Debug)]
 pub(crate) struct Stored {
-    /// Of the last entry in it.
+    /// The index of the last entry applied to this state.
     pub(crate) index: u64,
-    /// What its user wrote beside it.
+    /// Opaque metadata that the caller saved with the checkpoint.
     pub(crate) note: Bytes,
-    /// Of the pairs.
     pub(crate) hash: StateHash,
-    /// In no order that means anything. Key and value of a pair share their memory.
+    /// In arbitrary order. A pair's key and value share one allocation.
     pub(crate) pairs: Vec<Pair>,
 }
 
-/// None if there was never a checkpoint of this group.
+/// Returns `None` if the group has no checkpoint.
 pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateError> {
     let path = writer.database.path();
     let head = writer.head(group);
@@ -47,8 +46,8 @@ pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateE
     Ok(Some(Stored { index: head.index, note: head.note.clone(), hash, pairs }))
 }
 
-/// Records without a head mean that their head was lost: an unfinished or obsolete generation has a mark, and was deleted at
-/// startup.
+/// Fails on records outside the header's generation. They mean that a header was lost, because startup has already deleted all
+/// unfinished and obsolete generations.
 fn check_strays(writer: &Writer, group: u32, head: Option<&Head>) -> Result<(), StateError> {
     let database = &writer.database;
     for record in database.scan(&group_prefix(group))? {

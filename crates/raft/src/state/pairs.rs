@@ -1,4 +1,4 @@
-//! Reading a snapshot file: pair by pair, and nothing of it believed before its checksum.
+//! Reads a snapshot file pair by pair. No pair is returned before its block's checksum is verified.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -13,24 +13,24 @@ use super::block::{BLOCK_BYTES, BLOCK_BYTES_MAX, FORMAT, MAGIC, PAIR_HEAD_BYTES,
 use super::head::take;
 use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BYTES_MAX};
 
-/// The pairs of a snapshot file. The last item is an error unless the whole file is what its end says.
+/// An iterator over the pairs of a snapshot file. Its last item is an error unless the whole file matches its trailer.
 pub(super) struct Pairs {
     path: PathBuf,
     file: BufReader<At>,
-    /// Bytes that the file still has.
+    /// The bytes of the file that are not read yet.
     left: u64,
     size: u64,
     digest: Sha256,
     block: Bytes,
     count: u64,
     hash: StateHash,
-    /// Set at the end.
+    /// Set once the trailer is verified.
     pub(super) whole: Option<Whole>,
     failed: bool,
 }
 
 impl Pairs {
-    /// Reads the head. The path is for errors.
+    /// Reads the file's header. `path` is only for error messages.
     pub(super) fn open(path: &Path, file: &Arc<File>) -> Result<(Subject, Pairs), StateError> {
         let size = file.metadata().map_err(StateError::io(path, "read the metadata of"))?.len();
         let mut pairs = Pairs {
@@ -71,7 +71,7 @@ impl Pairs {
         }
     }
 
-    /// The next pair; none at an end that holds.
+    /// The next pair; `None` after a valid trailer.
     fn read_pair(&mut self) -> Result<Option<Pair>, StateError> {
         if self.block.is_empty() && !self.read_block()? {
             return Ok(None);
@@ -83,7 +83,7 @@ impl Pairs {
         if key_bytes > KEY_BYTES_MAX || value_bytes > VALUE_BYTES_MAX || rest.len() < key_bytes + value_bytes {
             return Err(cut());
         }
-        // A copy: who keeps one pair of many shall not keep the block of them all.
+        // Copy the pair, so that a caller that keeps it does not keep the whole block in memory.
         let mut key = Bytes::copy_from_slice(&rest[..key_bytes + value_bytes]);
         let value = key.split_off(key_bytes);
         let _ = self.block.split_to(PAIR_HEAD_BYTES + key_bytes + value_bytes);
@@ -92,7 +92,7 @@ impl Pairs {
         Ok(Some((key, value)))
     }
 
-    /// False at the end.
+    /// Reads and verifies the next block. Returns false if it finds the trailer instead.
     fn read_block(&mut self) -> Result<bool, StateError> {
         let length = u32::from_be_bytes(self.read_array()?);
         if length == 0 {
@@ -130,7 +130,7 @@ impl Pairs {
         Ok(bytes)
     }
 
-    /// Nothing is allocated for what the file does not have.
+    /// Checks the length against the rest of the file first, so that a corrupt length cannot cause a huge allocation.
     fn read(&mut self, bytes: usize) -> Result<Vec<u8>, StateError> {
         self.left = self.left.checked_sub(bytes as u64).ok_or_else(|| self.damaged("it is truncated"))?;
         let mut read = vec![0; bytes];
@@ -160,7 +160,7 @@ impl Iterator for Pairs {
     }
 }
 
-/// A place in a file that others read too.
+/// A reader with its own offset, because several readers share the file handle.
 struct At {
     file: Arc<File>,
     offset: u64,

@@ -1,5 +1,5 @@
-//! Another state in place of a group's: the new one is written beside the old as a generation of its own, the head is switched in one batch, and
-//! the old records are removed. Checkpoints of other groups go on in between.
+//! Replaces a group's whole state: writes the new records as a new generation, switches the header atomically, and then deletes
+//! the old records. Other groups can write checkpoints in between.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use super::head::Head;
 use super::store::Shared;
 use super::{Pair, StateError, StateHash, check_lengths};
 
-/// Bytes in one batch, about; a value more at most.
+/// The target size of a batch. A batch exceeds it by at most one pair.
 const PIECE_BYTES: usize = 1024 * 1024;
 
 /// See [`super::StateStore::replace`].
@@ -31,7 +31,7 @@ pub(super) fn replace(
     let hash = head.hash;
     let old = shared.live("replace a group's state in", |writer| {
         shared.queue.drop_group(group);
-        // The records have to be there before the head says so.
+        // The records must be on disk before the header refers to them.
         writer.sync()?;
         let old = writer.switch(group, head)?;
         writer.sync()?;

@@ -1,9 +1,9 @@
-//! How often the database was written, in a small file beside it.
+//! The save counter: a small file next to the database that counts the database's writes.
 //!
-//! A sled database that is damaged opens all the same, without what came behind the damage: perhaps with nothing at all. Its own count is then
-//! lower than this one. The database is written and synced first and this file after it, so that no crash makes it ahead.
+//! A corrupt sled database still opens, but silently lacks everything after the corruption. Its own counter is then lower than
+//! this file's. The database is synced before this file, so a crash never leaves this file ahead.
 //!
-//! Two slots are written in turn, each with its checksum, so that a write that is torn leaves the other.
+//! Writes alternate between two checksummed slots, so that a torn write leaves one slot intact.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -16,25 +16,23 @@ use super::record::{seal, unseal};
 const NAME: &str = "state.saves";
 
 const MAGIC: &[u8; 8] = b"cnclsvs1";
-/// The last byte of [`MAGIC`] is the format, of this file and of the database: a digit, and everything around it is the same in all formats.
+/// The last byte of [`MAGIC`] is a digit: the format version of this file and of the database. All formats share the slot layout.
 const FORMAT: u8 = MAGIC[7];
 const SLOT_BYTES: usize = 20;
-/// The slots are so far apart that no write of one touches the sectors of the other.
+/// The distance between the two slots, large enough that they share no disk sector.
 const SLOT_DISTANCE: u64 = 4096;
 
-/// The open file.
 pub(super) struct Saves {
     path: PathBuf,
     file: File,
 }
 
-/// Where the file is.
 pub(super) fn path(dir: &Path) -> PathBuf {
     dir.join(NAME)
 }
 
 impl Saves {
-    /// The file and its count; none if it is not there.
+    /// Opens the file and reads its count; `None` if the file does not exist.
     pub(super) fn open(dir: &Path) -> Result<Option<(Saves, u64)>, StateError> {
         let path = path(dir);
         let file = match OpenOptions::new().read(true).write(true).open(&path) {
@@ -48,20 +46,20 @@ impl Saves {
         Ok(Some((Saves { path, file }, count)))
     }
 
-    /// A new one, with a count of 0. It has its name only when it is whole.
+    /// Creates the file atomically, with a count of 0.
     pub(super) fn create(dir: &Path) -> Result<Saves, StateError> {
         let path = path(dir);
         create(dir, &path).map_err(StateError::io(&path, "create"))
     }
 
-    /// When this returns, the disk has the count.
+    /// Writes the count and syncs it.
     pub(super) fn write(&self, count: u64) -> Result<(), StateError> {
         self.file.write_all_at(&slot(count), offset(count % 2)).map_err(StateError::io(&self.path, "write"))?;
         self.file.sync_data().map_err(StateError::io(&self.path, "sync"))
     }
 }
 
-/// Refuses a count that a newer version has written, and changes nothing.
+/// Fails if a newer version wrote the file. Changes nothing.
 pub(super) fn check_format(dir: &Path) -> Result<(), StateError> {
     let path = path(dir);
     let file = File::open(&path).map_err(StateError::io(&path, "open"))?;
@@ -96,7 +94,7 @@ fn slot(count: u64) -> Vec<u8> {
     [MAGIC.as_slice(), &seal(&place, &count.to_be_bytes())].concat()
 }
 
-/// None if nothing readable is in it.
+/// The count in a slot; `None` if the slot is empty or corrupt.
 fn read_slot(file: &File, number: u64) -> io::Result<Option<u64>> {
     read_slot_of(MAGIC, file, number)
 }
@@ -126,7 +124,7 @@ mod tests {
             saves.write(count).unwrap();
             assert_eq!(Saves::open(dir.path()).unwrap().unwrap().1, count);
         }
-        // The next would be in slot 0, where 4 is: half of it arrives.
+        // Simulate a torn write of count 6 into slot 0, which holds count 4.
         saves.file.write_all_at(&slot(6)[..14], 0).unwrap();
         assert_eq!(Saves::open(dir.path()).unwrap().unwrap().1, 5);
     }

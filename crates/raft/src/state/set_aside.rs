@@ -1,4 +1,4 @@
-//! A database that is damaged makes room for a new one, and is kept for whoever wants to know why.
+//! Moves a corrupt database out of the way, and keeps it for diagnosis.
 
 use std::fs::{DirBuilder, File};
 use std::io;
@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use super::saves;
 use super::store::DIRECTORY;
 
-/// Moves `dir/state`, and the count of its saves with it, to `dir/state.damaged-<n>`, with the first `n` that is free, and gives that path.
-/// The store must not be open. Nothing is deleted. A crash in between leaves a store that is damaged still, and is set aside once more.
+/// Moves `dir/state` and its save counter to the first free `dir/state.damaged-<n>`, and returns that path. The store must be
+/// closed. Nothing is deleted. After a crash in between, the store still counts as corrupt and is moved aside again.
 pub(crate) fn set_aside(dir: &Path) -> io::Result<PathBuf> {
     let aside = (1..).map(|n| dir.join(format!("{DIRECTORY}.damaged-{n}")));
     let aside = aside.into_iter().find(|path| path.symlink_metadata().is_err()).ok_or(io::ErrorKind::AlreadyExists)?;
-    // The directory first: while the count stays, what is missing is missed.
+    // Move the database first: while the save counter remains, a restart detects that the database is missing.
     match std::fs::rename(dir.join(DIRECTORY), &aside) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => DirBuilder::new().mode(0o700).create(&aside)?,
         moved => moved?,

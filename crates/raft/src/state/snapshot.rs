@@ -13,10 +13,10 @@ use super::pairs::Pairs;
 use super::{Pair, StateError, StateHash};
 use crate::directory::check_room;
 
-/// The writer of a snapshot looks at the free space each time it has taken so many bytes.
+/// The snapshot writer checks the free space each time it has written this many bytes.
 const CHECK_ROOM_BYTES: u64 = 256 * 1024;
 
-/// Where the files are, in the node's directory.
+/// The subdirectory of the data directory that holds snapshot files.
 const DIRECTORY: &str = "snapshots";
 
 /// File extensions: outgoing; being received; completely received and ready to install.
@@ -26,18 +26,18 @@ pub(super) const INSTALL: &str = "install";
 
 /// A complete snapshot file, deleted when its last clone is dropped. So keeping a group's newest snapshot deletes the previous
 /// one, but not during a transfer, and a received one is deleted once it is installed or abandoned. After a crash before that,
-/// [`super::pending`] finds it.
+/// [`super::leftovers`] finds it.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotFile {
     pub(crate) path: PathBuf,
     pub(crate) group: u32,
-    /// Of the last entry in it.
+    /// The index of the last entry applied to this state.
     pub(crate) index: u64,
-    /// What its user wrote beside it.
+    /// Opaque metadata that the caller saved with the snapshot.
     pub(crate) note: Bytes,
     /// Bytes in the file.
     pub(crate) size: u64,
-    /// Pairs.
+    /// The number of pairs.
     pub(crate) count: u64,
     pub(crate) hash: StateHash,
     name: String,
@@ -70,7 +70,7 @@ impl SnapshotFile {
         Ok(SnapshotFile::of(path, Arc::new(file), subject, whole))
     }
 
-    /// Opens a received file, and reads all of it to see that it is whole. From then on it is deleted as any other.
+    /// Opens a received file and verifies all of it. As with any snapshot, dropping the last clone deletes the file.
     pub fn open(path: &Path) -> Result<SnapshotFile, StateError> {
         let file = File::open(path).map_err(StateError::io(path, "open"))?;
         let file = Arc::new(file);
@@ -78,7 +78,7 @@ impl SnapshotFile {
         Ok(SnapshotFile::of(path.to_owned(), file, subject, whole))
     }
 
-    /// One that is whole.
+    /// Wraps a file that is known to be complete and valid.
     pub(super) fn of(path: PathBuf, file: Arc<File>, subject: Subject, whole: Whole) -> SnapshotFile {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let (Subject { group, index, note }, Whole { count, hash, size }) = (subject, whole);
@@ -86,12 +86,12 @@ impl SnapshotFile {
         SnapshotFile { path, group, index, note, size, count, hash, name, kept }
     }
 
-    /// Tells it from all others, for a transfer that is resumed: group, index, and 16 random hexadecimal digits.
+    /// The unique name by which a transfer is resumed: group, index, and 16 random hexadecimal digits.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Some of its bytes; fewer than asked at its end, and none behind.
+    /// Reads up to `bytes_max` bytes at `offset`. The result is shorter at the end of the file, and empty past the end.
     pub fn chunk(&self, offset: u64, bytes_max: usize) -> io::Result<Bytes> {
         let bytes = self.size.saturating_sub(offset).min(bytes_max as u64) as usize;
         let mut chunk = BytesMut::zeroed(bytes);
@@ -99,7 +99,7 @@ impl SnapshotFile {
         Ok(chunk.freeze())
     }
 
-    /// All pairs. Checked again while they are read: the last item is an error unless the whole file is as it was.
+    /// Reads all pairs and verifies the file again. If it is corrupt, the last item is an error.
     pub fn pairs(&self) -> impl Iterator<Item = Result<Pair, StateError>> + use<> {
         let (pairs, error) = match Pairs::open(&self.path, &self.kept.file) {
             Ok((_, pairs)) => (Some(pairs), None),
@@ -109,7 +109,7 @@ impl SnapshotFile {
     }
 }
 
-/// Reads all of a file. The path is for the error.
+/// Reads and verifies a whole file. `path` is only for error messages.
 pub(super) fn verify(path: &Path, file: &Arc<File>) -> Result<(Subject, Whole), StateError> {
     let (subject, mut pairs) = Pairs::open(path, file)?;
     pairs.by_ref().try_for_each(|pair| pair.map(drop))?;
@@ -132,7 +132,6 @@ impl Drop for Kept {
     }
 }
 
-/// The name of a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Name {
     pub(super) group: u32,
@@ -141,7 +140,7 @@ pub(super) struct Name {
 }
 
 impl Name {
-    /// None for everything that [`Name`] does not write itself.
+    /// Accepts only the exact form in which a [`Name`] is displayed.
     pub(super) fn parse(text: &str) -> Option<Name> {
         let mut parts = text.splitn(3, '-');
         let (group, index, random) = (parts.next()?, parts.next()?, parts.next()?);
@@ -157,7 +156,6 @@ impl std::fmt::Display for Name {
     }
 }
 
-/// Where the files are.
 pub(super) fn directory(dir: &Path) -> PathBuf {
     dir.join(DIRECTORY)
 }

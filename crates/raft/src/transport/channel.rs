@@ -1,4 +1,4 @@
-//! Calls to a peer over whatever connection there is to it.
+//! A gRPC channel that sends calls over the current connection to a peer.
 
 use std::error::Error as _;
 use std::fmt;
@@ -17,10 +17,11 @@ use tonic::codegen::http::{Request, Response, Uri};
 
 use super::peer::{Link, Peer};
 
-/// A way to call a peer, for the clients that tonic generates. Stays the same while connections come and go.
+/// A channel to a peer, for the clients that tonic generates. It stays valid across reconnects.
 ///
-/// A call fails at once, and says why, while the peer is known not to be reached. Otherwise its deadline is the caller's to set
-/// ([`tonic::Request::set_timeout`] is heeded by the peer alone), but none outlives the connection, and a connection whose peer is silent is closed within seconds.
+/// While the peer is known to be unreachable, a call fails at once with the reason. Otherwise the caller must enforce its own
+/// timeout: only the peer honours [`tonic::Request::set_timeout`]. A call also fails when its connection closes, which happens
+/// within seconds if the peer falls silent.
 #[derive(Clone)]
 pub struct Channel {
     peer: Arc<Peer>,

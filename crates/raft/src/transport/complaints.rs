@@ -1,14 +1,14 @@
-//! Warnings about peers and strangers, each no more often than makes sense.
+//! Rate-limited warnings about peers and rejected connections.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Different complaints that are known at a time. With more, all are forgotten and may be said again.
+/// The maximum number of distinct warnings remembered. When it is reached, all are forgotten and may be logged again.
 const KINDS_MAX: usize = 1024;
 
-/// Says the same about the same one only once in an interval.
+/// Logs each warning about each peer at most once per interval.
 pub(super) struct Complaints {
     interval: Duration,
     said: Mutex<BTreeMap<(String, String), Instant>>,
@@ -19,7 +19,7 @@ impl Complaints {
         Self { interval, said: Mutex::default() }
     }
 
-    /// Logs it as a warning, unless that was done a moment ago.
+    /// Logs a warning, unless the same one was logged within the interval.
     pub fn warn(&self, who: impl Display, what: &str) {
         let who = who.to_string();
         if self.is_due(&who, what) {

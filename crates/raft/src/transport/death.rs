@@ -1,4 +1,4 @@
-//! A death that is proven.
+//! The notification that a peer is proven dead.
 
 use crate::NodeId;
 
@@ -6,6 +6,6 @@ use crate::NodeId;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Death {
     pub node: NodeId,
-    /// Which start of it.
+    /// The incarnation of the process that died.
     pub incarnation: u64,
 }

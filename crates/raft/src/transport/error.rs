@@ -1,4 +1,4 @@
-//! Why a node cannot begin to talk to others.
+//! Why the transport cannot start.
 
 use rustls::pki_types::pem;
 

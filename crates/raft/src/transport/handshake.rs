@@ -1,10 +1,10 @@
 //! Both sides of the node handshake, which runs after TLS and before HTTP/2.
 //!
 //! ```text
-//! who connected          who listens
+//!      dialler           listener
 //!      Hello      ---->
-//!                 <----  Answer: a welcome with a Hello, or a refusal
-//!      Answer     ---->                                        and then HTTP/2, if both welcome each other
+//!                 <----  Answer: the listener's Hello, or a refusal
+//!      Answer     ---->  HTTP/2 follows, if both sides accepted
 //! ```
 
 use std::io;
@@ -24,14 +24,14 @@ use super::socket::is_broken;
 use crate::NodeId;
 use crate::wire::{Answer, Hello};
 
-/// Why there is no connection.
+/// Why a connection attempt failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Failure {
-    /// Nothing listens there.
+    /// Nothing listens at the address (`ECONNREFUSED`).
     NobodyThere(String),
     /// The connection was closed or reset during the handshake.
     Broke(String),
-    /// One of the two does not want to talk to the other.
+    /// One side rejected the other.
     Refused(String),
     Other(String),
 }
@@ -46,7 +46,7 @@ impl Failure {
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-            // With TLS 1.3 the one who connects hears of it only behind his handshake.
+            // In TLS 1.3, the client learns that its certificate was rejected only after its own handshake has completed.
             Some(rustls::Error::AlertReceived(alert)) => {
                 return Self::Refused(format!(
                     "the peer rejected this node's certificate, or is not a Conclave node (TLS alert {alert:?}): check \
@@ -66,7 +66,7 @@ impl From<io::Error> for Failure {
     }
 }
 
-/// Greets the node that we called.
+/// Runs the dialling side of the handshake.
 pub(super) async fn greet<S>(
     local: &Local,
     node: NodeId,
@@ -91,7 +91,7 @@ where
     }
 }
 
-/// Answers who called us, and says who that is.
+/// Runs the listening side of the handshake, and returns the authenticated peer.
 pub(super) async fn answer<S>(
     local: &Local,
     peers: &Peers,
@@ -143,7 +143,7 @@ fn expected<'a>(
     Expected { cluster: &local.cluster, us: local.node, dialled, certified, absent, remembered: None }
 }
 
-/// What the other said of us.
+/// Interprets the peer's answer to our `Hello`. A permanent rejection also marks this node as failed.
 fn answered(local: &Local, node: NodeId, answer: Answer) -> Result<Option<Hello>, Failure> {
     if answer.refusal.is_empty() {
         return Ok(answer.hello);
@@ -155,7 +155,7 @@ fn answered(local: &Local, node: NodeId, answer: Answer) -> Result<Option<Hello>
     Err(Failure::Refused(reason))
 }
 
-/// Tells the other why; that it hears it is not certain.
+/// Sends the reason for a rejection to the peer, on a best-effort basis, and closes the stream.
 async fn refuse<S>(stream: &mut S, refusal: &Refusal) -> Failure
 where
     S: AsyncRead + AsyncWrite + Unpin,

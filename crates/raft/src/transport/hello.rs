@@ -1,4 +1,4 @@
-//! What nodes say first, and the rules by which one lets another in.
+//! The handshake's framing, and the rules by which a node accepts a peer's `Hello`.
 
 use std::io;
 
@@ -11,7 +11,7 @@ use super::refusal::Refusal;
 use crate::NodeId;
 use crate::wire::Hello;
 
-/// Version of everything that nodes say to each other. Another one is refused.
+/// The version of the peer protocol. A peer with another version is rejected.
 pub(super) const PROTOCOL: u32 = 1;
 
 /// The maximum size of a handshake message, which holds names, numbers and one sentence.
@@ -20,9 +20,9 @@ const FRAME_BYTES_MAX: u32 = 4096;
 /// Why a node is not among the peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Absence {
-    /// It may be a member that is not known here so far.
+    /// The node may be a new member that this node has not learned of yet.
     Unknown,
-    /// It was a member, or was invited, and is no more: no number is given twice.
+    /// The node was removed, or its invitation expired. That is permanent, because ids are never reused.
     Removed,
 }
 
@@ -40,16 +40,16 @@ impl Absence {
 pub(super) struct Expected<'a> {
     pub cluster: &'a str,
     pub us: NodeId,
-    /// Whom we called, if it was we who called.
+    /// The node that we dialled; `None` for an incoming connection.
     pub dialled: Option<NodeId>,
-    /// Its certificate says that it is the node that it claims to be.
+    /// Whether the peer's certificate is valid for the node id that it claims.
     pub certified: bool,
-    /// It is no peer.
+    /// Why the node is not in the peer table; `None` if it is.
     pub absent: Option<Absence>,
     pub remembered: Option<Remembered>,
 }
 
-/// The rules, in this order. Returns what is to be remembered of the node.
+/// Checks a `Hello` against the rules, in order. Returns the record to remember for the node.
 pub(super) fn check(hello: &Hello, expected: &Expected<'_>) -> Result<Remembered, Refusal> {
     let node = NodeId(hello.node);
     if hello.protocol != PROTOCOL {
@@ -77,7 +77,7 @@ pub(super) fn check(hello: &Hello, expected: &Expected<'_>) -> Result<Remembered
     }
 }
 
-/// Whether it is still the one that it was.
+/// Compares a peer with our earlier record of it, and rejects a replaced, copied or rolled-back data directory.
 fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered, Refusal> {
     if now.storage != before.storage {
         return Err(Refusal::Storage { node, theirs: hex(&now.storage), ours: hex(&before.storage) });
@@ -113,7 +113,7 @@ fn hex(bytes: &[u8; 16]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Four bytes of length (big-endian), then the message.
+/// Writes a message with a 4-byte big-endian length prefix.
 pub(super) async fn write_frame(stream: &mut (impl AsyncWrite + Unpin), message: &impl Message) -> io::Result<()> {
     let body = message.encode_to_vec();
     let length = u32::try_from(body.len()).ok().filter(|length| *length <= FRAME_BYTES_MAX);
@@ -124,7 +124,7 @@ pub(super) async fn write_frame(stream: &mut (impl AsyncWrite + Unpin), message:
     stream.flush().await
 }
 
-/// Reads such a frame and not a byte more, because HTTP/2 follows it. An invalid message is [`io::ErrorKind::InvalidData`].
+/// Reads exactly one length-prefixed message, because HTTP/2 follows it. An invalid one is [`io::ErrorKind::InvalidData`].
 pub(super) async fn read_frame<M: Message + Default>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<M> {
     let length = stream.read_u32().await?;
     if length > FRAME_BYTES_MAX {

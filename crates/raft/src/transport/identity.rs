@@ -1,4 +1,4 @@
-//! Who a node is, and how it proves that: its name in a certificate of the cluster's own authority.
+//! A node's identity and its TLS configuration. A certificate from the cluster CA proves the node's name.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,19 +19,19 @@ use crate::NodeId;
 /// HTTP/2 is the only protocol after the handshake.
 const ALPN: &[u8] = b"h2";
 
-/// Who a node is, and how it proves that to its peers.
+/// A node's id, and the TLS credentials that prove it to peers.
 #[derive(Clone)]
 pub struct Identity {
-    /// The cluster's name, the same on all nodes, as a DNS name can be: a UUID, say. Nodes of other clusters are refused.
+    /// The cluster's name, such as a UUID. It must be valid in a DNS name. Nodes of other clusters are rejected.
     pub cluster: String,
-    /// Which node of it.
+    /// The node's id.
     pub node: NodeId,
     /// The certificates of the cluster CA, in PEM. No other CA is trusted.
     pub ca: Vec<u8>,
-    /// The node's certificate, followed by intermediate ones if there are any, PEM. It names `node-<id>.<cluster>` as a DNS name among its subject
-    /// alternative names, and may be used by clients and servers.
+    /// The node's certificate and any intermediates, in PEM. It must list the DNS name `node-<id>.<cluster>` as a subject
+    /// alternative name, and allow both client and server authentication.
     pub certificate: Vec<u8>,
-    /// Its private key, PEM.
+    /// The node's private key, in PEM.
     pub key: Vec<u8>,
 }
 
@@ -47,25 +47,25 @@ pub(super) fn name(cluster: &str, node: NodeId) -> String {
     format!("node-{node}.{cluster}")
 }
 
-/// The same for TLS. None if the cluster's name cannot be a DNS name.
+/// The node's name as a TLS server name. `None` if the cluster's name is not valid in a DNS name.
 pub(super) fn server_name(cluster: &str, node: NodeId) -> Option<ServerName<'static>> {
     ServerName::try_from(name(cluster, node)).ok()
 }
 
-/// Whether a certificate says that its holder is that node.
+/// Whether a certificate is valid for this node's DNS name.
 pub(super) fn says(certificate: &CertificateDer<'_>, cluster: &str, node: NodeId) -> bool {
     let (Ok(parsed), Some(name)) = (ParsedCertificate::try_from(certificate), server_name(cluster, node)) else { return false };
     verify_server_name(&parsed, &name).is_ok()
 }
 
-/// Both sides of TLS.
+/// The TLS configurations for outgoing and incoming connections.
 pub(super) struct Credentials {
     pub client: Arc<ClientConfig>,
     pub server: Arc<ServerConfig>,
 }
 
 impl Credentials {
-    /// Reads the files' contents, and checks what peers would check.
+    /// Parses the PEM data, and verifies the node's certificate as its peers will.
     pub fn new(identity: &Identity) -> Result<Self, TransportError> {
         let name = name(&identity.cluster, identity.node);
         let server_name = server_name(&identity.cluster, identity.node).ok_or_else(|| TransportError::Name(name.clone()))?;
@@ -89,7 +89,7 @@ impl Credentials {
     }
 }
 
-/// What every peer would say to our certificate.
+/// Verifies our own certificate as a client and as a server certificate, as every peer will.
 fn acceptable(
     chain: &[CertificateDer<'static>],
     clients: &dyn ClientCertVerifier,

@@ -1,51 +1,51 @@
-//! How much, and how long: every bound of the connections between nodes.
+//! The size limits and timeouts of the connections between nodes.
 
 use std::time::Duration;
 
-/// Groups that a node can have: as many shards as a cluster may have, 1,024, and meta.
+/// The maximum number of groups on a node: 1,024 shards and meta.
 pub(super) const GROUPS_MAX: usize = 1025;
 
-/// Calls that a group can have under way to one peer at the same time: entries or a piece of a snapshot, a sign of life, a question before a vote and a vote;
-/// and the stream by which the other services of the node follow the group at its leader, which stands as long as the connection.
+/// The calls that one group can have in flight to one peer: an append or snapshot chunk, a heartbeat, a pre-vote, a vote, and the
+/// long-lived stream by which the node's other services subscribe to the group's leader.
 pub(super) const CALLS_PER_GROUP: usize = 5;
 
-/// The bounds. The defaults are for nodes in one data centre.
+/// The transport's limits. The defaults suit nodes in one data centre.
 #[derive(Debug, Clone)]
 pub(crate) struct TransportLimits {
-    /// Connections that have not said yet who they are. Further ones are closed at once: strangers must not take all memory.
+    /// The maximum number of unauthenticated connections. Further ones are closed at once, to bound the memory.
     pub handshakes_max: usize,
-    /// From the accepted connection to the end of both greetings. Ample, since a peer may have to write to its disk in between.
+    /// The timeout for the TLS and node handshakes together. It is generous, because a peer may have to sync its disk in between.
     pub handshake_max: Duration,
-    /// Until TCP connects to one address. A machine that lives answers in a fraction of it, and one that does not is only unreachable, not dead.
+    /// The TCP connect timeout for one address. A live host answers much sooner. A timeout means unreachable, never dead.
     pub connect_max: Duration,
     /// How long a call waits for a connection that is being made before it fails.
     pub wait_max: Duration,
-    /// Bytes of one message of a call, in either direction. Snapshots go in smaller pieces.
+    /// The maximum bytes of one gRPC message, in either direction. Snapshots are sent in smaller chunks.
     pub message_bytes_max: usize,
-    /// Calls under way to one peer, and from one peer.
+    /// The maximum number of calls in flight to one peer, and likewise from one peer.
     pub calls_max: usize,
-    /// Bytes that one call may send before the receiver has read them: a whole message, so that none waits for a round trip.
+    /// The HTTP/2 flow-control window of one call. It fits a whole message, so that no message waits for a window update.
     pub call_window_bytes: u32,
-    /// The same for all calls of a connection together.
+    /// The HTTP/2 flow-control window of a whole connection.
     pub connection_window_bytes: u32,
-    /// Bytes of long messages that are under way between us and one peer by our own calls; further ones wait for their turn. If all groups sent theirs at
-    /// once over a narrow line, none would arrive in time. Two of the longest, so that the line is busy while one is being taken.
+    /// The maximum bytes of long messages in flight in our calls to one peer; further ones wait. If all groups sent at once on a
+    /// slow link, every call would time out. Two of the longest appends fit, so the link stays busy while the peer handles one.
     pub long_bytes_max: usize,
-    /// A message is long from this size on. Shorter ones wait for nothing.
+    /// Messages of at least this size count against `long_bytes_max`. Shorter ones never wait.
     pub long_bytes_min: usize,
-    /// Bytes that the kernel takes before it can send them. What it has taken goes before every ping and every sign of life.
+    /// The limit of unsent bytes in the kernel (`TCP_NOTSENT_LOWAT`). Pings and heartbeats queue behind those bytes.
     pub unsent_bytes_max: u32,
-    /// A connection is pinged this often...
+    /// The interval between HTTP/2 pings.
     pub ping_interval: Duration,
-    /// ... and closed when a ping has not been answered for this long. Longer than a busy machine stalls; shorter than anybody wants to wait.
+    /// Closes a connection whose ping is unanswered this long: longer than a busy machine stalls, but short for callers.
     pub ping_max: Duration,
     /// What was sent must be acknowledged by the peer's machine within this time, or TCP gives up (`TCP_USER_TIMEOUT`).
     pub silence_max: Duration,
-    /// Between two attempts to connect, at first...
+    /// The initial backoff between connection attempts.
     pub retry_min: Duration,
-    /// ... and after many.
+    /// The maximum backoff between connection attempts.
     pub retry_max: Duration,
-    /// What a peer has on disk is written to our own no more often than this.
+    /// The minimum interval between writes of a peer's last synced frame number to our disk.
     pub remember_interval: Duration,
     /// The same complaint about the same peer is logged no more often than this.
     pub complaint_interval: Duration,

@@ -16,10 +16,10 @@ use super::{Death, Identity, Life, Memory, TransportError, TransportLimits};
 use crate::NodeId;
 use crate::wire::Hello;
 
-/// Deaths that may wait for somebody who listens. There are never that many peers.
+/// The capacity of the channel that announces dead peers. It exceeds any real number of peers.
 const DEATHS_MAX: usize = 1024;
 
-/// This node, as far as its connections need to know it.
+/// This node's identity, limits and channels, shared by all its connections.
 pub(super) struct Local {
     pub cluster: String,
     pub node: NodeId,
@@ -29,13 +29,13 @@ pub(super) struct Local {
     pub limits: TransportLimits,
     pub complaints: Complaints,
     pub deaths: broadcast::Sender<Death>,
-    /// What a peer said when it refused us for good.
+    /// The reason that a peer gave when it rejected this node permanently.
     pub unfit: watch::Sender<Option<String>>,
-    /// Who called last of those that are certified, no peers, and perhaps new.
+    /// The last rejected node that has a valid certificate, is not a peer, and may be a new member.
     pub strangers: watch::Sender<Option<NodeId>>,
     /// Ends every connection.
     pub stop: CancellationToken,
-    /// Everything that ends with it.
+    /// The tasks that `stop` ends, tracked so that shutdown can wait for them.
     pub tasks: TaskTracker,
     pub runtime: Handle,
 }
@@ -64,7 +64,7 @@ impl Local {
         }))
     }
 
-    /// What we say of ourselves.
+    /// Builds this node's handshake message for the peer `to`.
     pub fn hello(&self, to: NodeId) -> Hello {
         Hello {
             protocol: PROTOCOL,

@@ -1,4 +1,4 @@
-//! What is remembered of peers over every restart of ours: so that none comes back with less than it had.
+//! Durable records of peers, by which the handshake detects a peer that restarts with lost data.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -12,43 +12,43 @@ use super::refusal::Refusal;
 use crate::NodeId;
 use crate::wire::Hello;
 
-/// What is remembered of a peer.
+/// The durable record of one peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Remembered {
-    /// Of its data directory, made with it.
+    /// The random id of the peer's data directory.
     pub storage: [u8; 16],
-    /// How often that was started.
+    /// The number of starts on that directory.
     pub incarnation: u64,
-    /// Of the start that was last seen.
+    /// The random id of the peer's latest known run.
     pub life: [u8; 16],
-    /// The last frame of its log that it said to have on disk.
+    /// The last log frame that the peer reported as synced.
     pub synced: u64,
 }
 
-/// Where it is remembered.
+/// The durable storage for the records of peers.
 pub(crate) trait Memory: Send + Sync {
-    /// What was last remembered.
+    /// The stored record of a peer, if any.
     fn recall(&self, node: NodeId) -> Option<Remembered>;
-    /// It is on disk when the future is ready.
+    /// Stores a peer's record. The future completes once the record is on disk.
     fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
     /// The last frame of our own log that is on disk.
     fn synced(&self) -> u64;
 }
 
-/// Everybody we have met: what is on disk of them, and what was heard since.
+/// The records of all known peers: the stored ones, plus newer frame numbers that are not written yet.
 pub(super) struct Acquaintances {
     memory: Arc<dyn Memory>,
     interval: Duration,
     heard: Mutex<BTreeMap<NodeId, Heard>>,
-    /// Whoever writes to the memory holds it, so that no older record replaces a newer one.
+    /// Held during each write of a record, so that an older record cannot replace a newer one.
     writing: tokio::sync::Mutex<()>,
 }
 
-/// What was heard since it was last written.
+/// A peer's latest reported frame number, and when its record was last written.
 struct Heard {
     synced: u64,
     written: Instant,
-    /// Somebody will write it.
+    /// A task is already scheduled to write the record.
     due: bool,
 }
 
@@ -57,7 +57,7 @@ impl Heard {
         Self { synced, written: Instant::now(), due: false }
     }
 
-    /// What is heard from here on has to be written again.
+    /// Notes that the record is being written now, so that a later report schedules another write.
     fn write(&mut self, synced: u64) {
         *self = Self::written(self.synced.max(synced));
     }
@@ -73,7 +73,7 @@ impl Acquaintances {
         self.memory.synced()
     }
 
-    /// Checks a greeting, and remembers whom it lets in before it does.
+    /// Checks a peer's `Hello`. If it is accepted, stores the peer's record before returning.
     pub async fn admit(&self, hello: &Hello, mut expected: Expected<'_>) -> Result<Remembered, Refusal> {
         let node = NodeId(hello.node);
         let writing = self.writing.lock().await;
@@ -88,7 +88,7 @@ impl Acquaintances {
         Ok(now)
     }
 
-    /// A peer said what it has on disk. Known at once; written some time within the interval.
+    /// Records a peer's last synced frame. It takes effect at once, and is written to disk within the interval.
     pub fn observe(self: &Arc<Self>, node: NodeId, synced: u64) {
         let Some(written) = self.raise(node, synced) else { return };
         let all = self.clone();
@@ -101,10 +101,10 @@ impl Acquaintances {
         });
     }
 
-    /// When it was last written, if it has to be written now and nobody does yet.
+    /// Raises a peer's frame number. If the caller must schedule a write, returns the time of the previous write.
     fn raise(&self, node: NodeId, synced: u64) -> Option<Instant> {
         let mut heard = self.heard();
-        // Only who was let in is listened to.
+        // Ignore peers that have not passed a handshake.
         let entry = heard.get_mut(&node)?;
         if synced <= entry.synced {
             return None;

@@ -1,4 +1,4 @@
-//! The table of peers: who may speak to us, and where they are reached.
+//! The peer table: the nodes that may connect to us, and their addresses.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -19,7 +19,7 @@ pub(super) struct Peers {
 #[derive(Default)]
 struct Table {
     peers: BTreeMap<NodeId, Arc<Peer>>,
-    /// The highest number that anybody had by then.
+    /// The highest node id assigned when the table was set, if known.
     last: Option<NodeId>,
 }
 
@@ -32,7 +32,7 @@ impl Peers {
         self.find(node).ok()
     }
 
-    /// The same, or why it is not there.
+    /// Returns the peer, or the reason why the node is not in the table.
     pub fn find(&self, node: NodeId) -> Result<Arc<Peer>, Absence> {
         let table = self.read();
         match table.peers.get(&node) {

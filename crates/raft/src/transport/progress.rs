@@ -1,5 +1,5 @@
-//! Timeouts for messages of any length. A message passes in chunks, and each chunk restarts the timeout, so a slow line is told
-//! from a silent peer. The peer sees an ordinary gRPC message.
+//! Timeouts for messages of any length. A message passes in chunks, and each chunk restarts the timeout, which distinguishes a
+//! slow link from a silent peer. The peer sees an ordinary gRPC message.
 
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, Weak};
@@ -24,7 +24,7 @@ const CHUNK_BYTES: usize = 16 * 1024;
 /// megabit per second.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// When a chunk of some calls last passed, in either direction. Dropping it cancels the messages that they are still sending.
+/// When the tracked calls last sent or received a chunk. Dropping this cancels the messages that they are still sending.
 #[derive(Debug)]
 pub struct Progress(Arc<Mutex<Instant>>);
 
@@ -35,13 +35,13 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// The same channel, whose calls count as progress.
+    /// Wraps a channel so that the chunks of its calls update this progress.
     pub fn track(&self, channel: Channel) -> TrackedChannel {
         TrackedChannel { channel, passed: Arc::downgrade(&self.0) }
     }
 
-    /// Waits for a call on a tracked channel. `None` if no chunk has passed for `patience`. The last chunks wait in buffers, where
-    /// their progress cannot be seen, so the call also gets as much time again as its chunks have taken so far.
+    /// Waits for a call on a tracked channel. `None` if no chunk has passed for `patience`. The last chunks wait in buffers,
+    /// where their progress is invisible, so the timeout is extended by the time that the chunks have taken so far.
     pub async fn timeout<T>(&self, patience: Duration, call: impl Future<Output = T>) -> Option<T> {
         let (began, mut call) = (Instant::now(), pin!(call));
         let deadline = || {

@@ -1,4 +1,4 @@
-//! Why a node does not talk to another: a sentence for the logs of both.
+//! The reasons for rejecting a handshake. Both nodes log the message.
 
 use crate::NodeId;
 

@@ -1,4 +1,4 @@
-//! A TCP connection that says how it ended, at once, and that can be cut.
+//! A TCP connection that reports at once how it ended, and that a cancellation token can close.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,17 +17,17 @@ use super::TransportLimits;
 /// How a connection ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum End {
-    /// The other side closed or reset it (EOF, RST): it may be gone.
+    /// The other side closed or reset the connection (EOF, RST), so its process may be dead.
     Broken,
-    /// It failed in another way, that says nothing about the other process.
+    /// The connection failed in another way, which says nothing about the other process.
     Failed(String),
-    /// It was cut from this side: by the token.
+    /// This node cancelled the connection's token.
     Cut,
-    /// Its owner closed it.
+    /// The socket's owner dropped it.
     Closed,
 }
 
-/// Below TLS, so that nothing but TCP itself tells how it ended.
+/// Wraps the TCP stream below TLS, so that only TCP events decide how the connection ended.
 pub(super) struct Socket {
     tcp: TcpStream,
     cut: Pin<Box<WaitForCancellationFutureOwned>>,
@@ -35,7 +35,7 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// Sets the options of a new connection. It breaks when `cut` is cancelled. The receiver gets its end.
+    /// Sets the socket options. Cancelling `cut` closes the connection. The returned receiver reports how it ended.
     pub fn new(tcp: TcpStream, cut: CancellationToken, limits: &TransportLimits) -> io::Result<(Self, oneshot::Receiver<End>)> {
         tcp.set_nodelay(true)?;
         let socket = SockRef::from(&tcp);
@@ -60,7 +60,7 @@ impl Socket {
         self.ended(if is_broken(error) { End::Broken } else { End::Failed(error.to_string()) });
     }
 
-    /// An error once the connection has been cut.
+    /// Fails once the connection's token is cancelled.
     fn poll_cut(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         if self.cut.as_mut().poll(context).is_pending() {
             return Ok(());
@@ -125,7 +125,7 @@ pub(super) fn is_broken(error: &io::Error) -> bool {
     matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof)
 }
 
-/// Connects to one address, within the limit.
+/// Connects to one address, with the timeout `connect_max`.
 pub(super) async fn connect(address: SocketAddr, limits: &TransportLimits) -> io::Result<TcpStream> {
     let limited = tokio::time::timeout(limits.connect_max, TcpStream::connect(address)).await;
     let tcp = limited.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no response from the host")))?;

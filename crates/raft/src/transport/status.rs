@@ -1,31 +1,31 @@
-//! How a peer is reached, for people and metrics.
+//! The connection status of a peer, for operators and metrics.
 
 use crate::NodeId;
 
 /// A peer, as this node sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// Which one.
+    /// The peer's id.
     pub node: NodeId,
-    /// Where it is looked for, `host:port`.
+    /// The peer's configured address, as `host:port`.
     pub address: String,
-    /// Whether it is reached.
+    /// The state of our connection to the peer.
     pub state: PeerState,
-    /// Its latest start that was let in. None: it was not met since this node started.
+    /// The incarnation in the peer's latest accepted handshake. `None` if there was none since this node started.
     pub incarnation: Option<u64>,
 }
 
-/// Whether a peer is reached, by the connection that this node makes to it.
+/// The state of this node's outgoing connection to a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PeerState {
-    /// It is.
+    /// The connection is up.
     Connected,
     /// A connection is being made, for the first time or because one has just broken.
     Connecting,
-    /// One of the two does not want to talk to the other; the sentence says which, why, and what to do.
+    /// One side rejected the other. The string says which side, why, and what to do.
     Refused(String),
-    /// Not at present, for this reason. It may live.
+    /// The peer cannot be reached, for the given reason. It may still be alive.
     Unreachable(String),
-    /// Its process is gone for certain.
+    /// The peer's process is proven dead.
     Dead,
 }

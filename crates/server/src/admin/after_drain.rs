@@ -7,7 +7,7 @@ use super::cluster::{ClusterStatus, GroupLine, NodeStands, named};
 pub enum AfterDrain {
     /// The other nodes can do without it.
     Safe,
-    /// No other node takes clients, so nobody needs this one.
+    /// No other node takes clients, so stopping this one harms no client.
     NobodyServes,
     /// Stopping it would do harm now, but may be safe later.
     Wait(Vec<String>),

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 /// The delay before this node retries reporting that it is drained.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// Waits until this node is to be drained, and drains it.
+/// Waits until meta marks this node as draining, then drains it.
 pub async fn follow(node: Arc<Node>) {
     let mut meta = node.cluster.meta();
     let me = node.cluster.me();

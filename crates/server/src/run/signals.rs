@@ -8,7 +8,8 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Signals that terminate a process without a handler. SIGHUP makes a node reload its certificate; it ignores the other two.
+/// Signals that would terminate the process by default, but must not. On SIGHUP a node reloads its certificate; it ignores the
+/// other two.
 const HARMLESS: [fn() -> SignalKind; 3] = [SignalKind::hangup, SignalKind::user_defined1, SignalKind::user_defined2];
 
 /// Keeps the harmless signals from ending the process. Their handler stays in place when no task listens any more.
@@ -16,7 +17,6 @@ pub(super) fn outlive_harmless() -> io::Result<()> {
     HARMLESS.into_iter().try_for_each(|kind| signal(kind()).map(drop))
 }
 
-/// The signals that end a node.
 pub struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -41,7 +41,7 @@ pub(super) fn stdin_pipe() -> io::Result<pipe::Receiver> {
     pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)
 }
 
-/// Returns when the other end of standard input is closed. The system also closes it when the process there is killed.
+/// Returns when the other end of standard input is closed, which also happens when the parent process is killed.
 pub(super) async fn closed(stdin: Option<pipe::Receiver>) {
     let Some(mut stdin) = stdin else { return pending().await };
     let mut ignored = [0; 64];

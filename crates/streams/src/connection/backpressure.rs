@@ -1,8 +1,8 @@
-//! An IQ waits until the session's queue has room for its answer (I24). Later stanzas wait behind it, and the connection goes on
+//! An IQ waits until the session's queue has space for its answer (I24). Later stanzas wait behind it, and the connection keeps
 //! writing.
 //!
-//! Without stream management the connection reads nothing meanwhile, so TCP makes the client wait. With it, the room also depends on
-//! acknowledgements, which come behind the IQ. So the connection reads ahead, and takes them out of turn.
+//! Without stream management the connection reads nothing meanwhile, so TCP makes the client wait. With it, the space also
+//! depends on acknowledgements, which arrive after the IQ. So the connection reads ahead, and handles them out of order.
 
 use std::time::Duration;
 
@@ -12,22 +12,22 @@ use tokio::time::Instant;
 
 use super::Connection;
 
-/// Bytes that the connection reads ahead, at most: about a thousand queries. Beyond them it hears no acknowledgement, and waits for
-/// none.
+/// The most bytes that the connection reads ahead: about a thousand queries. At this limit it can receive no more
+/// acknowledgements, so queries stop waiting for them.
 const AHEAD_BYTES_MAX: usize = 256 * 1024;
 
 /// How long a query waits for the next acknowledgement. A client that sends none still gets its pages, but may be unable to resume.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(5);
 
-/// What a connection with stream management knows of the actions that wait.
+/// The read-ahead state of a connection with stream management, while a stanza is held back.
 #[derive(Default)]
 pub(super) struct Ahead {
-    /// Bytes that were read since the first of them had to wait.
+    /// The bytes read since the first stanza was held back.
     bytes: usize,
     patience: Patience,
 }
 
-/// The wait for the client's next acknowledgement.
+/// The state of the timeout for the client's next acknowledgement.
 #[derive(Default)]
 enum Patience {
     #[default]
@@ -37,12 +37,11 @@ enum Patience {
 }
 
 impl Ahead {
-    /// The client has acknowledged something.
     pub fn note_acknowledgement(&mut self) {
         self.patience = Patience::Unused;
     }
 
-    /// It has not, in time.
+    /// Call when the wait for an acknowledgement has timed out.
     pub fn lose_patience(&mut self) {
         self.patience = Patience::Over;
     }
@@ -51,7 +50,7 @@ impl Ahead {
         self.bytes += bytes;
     }
 
-    /// No action waits any more.
+    /// Call when no action is held back any more.
     pub fn end(&mut self) {
         self.bytes = 0;
         if let Patience::Until(_) = self.patience {
@@ -59,7 +58,7 @@ impl Ahead {
         }
     }
 
-    /// When the wait is over. It begins with the first call.
+    /// The deadline for the client's next acknowledgement; `None` once it has timed out. The first call starts the timeout.
     pub fn deadline(&mut self) -> Option<Instant> {
         if let Patience::Unused = self.patience {
             self.patience = Patience::Until(Instant::now() + ACKNOWLEDGED_WITHIN);
@@ -74,7 +73,6 @@ pub(super) fn asks_for_page(stanza: &Stanza) -> bool {
 }
 
 impl Connection {
-    /// The next action that may be carried out.
     pub(super) fn next_action(&mut self) -> Option<Action> {
         if !self.is_held() {
             return self.actions.pop_front();
@@ -84,7 +82,7 @@ impl Connection {
         self.actions.retain(|action| {
             match action {
                 Action::Manage(Managing::Request) => managed.request(stanzas),
-                // A later count covers an earlier one.
+                // Counts are cumulative, so only the last acknowledgement matters.
                 Action::Manage(Managing::Acknowledged(has)) => acknowledged = Some(*has),
                 Action::Stanza(_) | Action::Refused(_) => stanzas += 1,
                 _ => {}
@@ -106,7 +104,8 @@ impl Connection {
         (!has_room || self.paced_until().is_some()) && session.is_heard()
     }
 
-    /// The rate limit works by not reading. Stanzas that were read ahead have passed it, and wait here instead.
+    /// Until when the rate limit holds back stanzas that were read ahead. The limit usually pauses reading, but these stanzas are
+    /// already read.
     pub(super) fn paced_until(&self) -> Option<Instant> {
         self.managed.as_ref().filter(|managed| managed.ahead.bytes > 0).and_then(|_| self.meter.pause())
     }

@@ -1,4 +1,4 @@
-//! The answers that the stream machine needs for a login.
+//! Supplies what the stream machine needs for a login: the account's credentials, and the login delay's verdict.
 
 use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::Attempt;
@@ -13,15 +13,16 @@ impl Connection {
     pub(super) fn look_up(&mut self, account: &BareJid) {
         let found = (self.terms.look_up)(account);
         self.generation = found.as_ref().map_or(0, |found| found.generation);
-        // Checking a PLAIN password derives keys, which takes milliseconds.
+        // `block_in_place`, because checking a PLAIN password derives keys, which takes milliseconds.
         self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out)));
     }
 
-    /// Nothing is read during a delay, so a guesser that hangs up still occupies its place.
+    /// Applies the login delay to an attempt. Nothing is read during the delay, so a password guesser that hangs up still
+    /// occupies its connection slot.
     pub(super) async fn admit(&mut self, attempt: Attempt) -> Result<(), StreamError> {
         let (began, admitted) = (Instant::now(), self.terms.logins.admit(self.client, &attempt));
         let is_admitted = self.terms.shutdown.run_until_cancelled(admitted).await.ok_or_else(shutting_down)?;
-        // Otherwise the delay could lock an owner out by the login timeout.
+        // The delay does not count towards the login timeout, or it could lock out the account's owner.
         self.deadline += began.elapsed();
         self.answer(|stream, out| stream.admitted(is_admitted, out));
         Ok(())

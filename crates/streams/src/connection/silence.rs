@@ -1,7 +1,8 @@
-//! A client whose machine or network is gone says nothing. TCP finds that out only while bytes are on their way to it, so the server sends some; otherwise a
-//! ghost would stay in the room.
+//! Detects dead clients. TCP notices a lost machine or network only while bytes are in flight, so the server sends some.
+//! Otherwise the client would stay in its rooms as a ghost.
 //!
-//! The system of a hung client acknowledges those bytes. So after a longer silence the server sends a ping, which the client itself has to answer.
+//! The kernel of a hung client still acknowledges those bytes. So after a longer silence the server sends a ping, which the
+//! client itself must answer.
 
 use std::io;
 use std::time::Duration;
@@ -11,43 +12,45 @@ use socket2::SockRef;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-/// Bytes that stay unacknowledged for so long end the connection. A phone that changes networks is back sooner. Linux by itself would wait about 15 minutes, in
-/// which the others in the room talk to an absent person.
+/// The connection ends when sent bytes stay unacknowledged by TCP for this long. A phone that changes networks is back sooner.
+/// Linux's default is about 15 minutes, during which the other occupants would talk to an absent user.
 pub const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(60);
 
-/// After so long a silence of the client the server sends a blank (RFC 6120 §4.6.1), which the client's system has to acknowledge. Sooner would wake sleeping
-/// phones for nothing.
+/// After this much silence the server sends a whitespace keepalive (RFC 6120 §4.6.1), which the client's TCP must acknowledge.
+/// Sooner would wake sleeping phones for nothing.
 ///
-/// A keepalive of TCP would not do: with [`UNACKNOWLEDGED_MAX`] set, Linux ends the connection when a single keepalive is lost, while it repeats a lost blank.
+/// A TCP keepalive would not do: with [`UNACKNOWLEDGED_MAX`] set, Linux ends the connection when a single one is lost, whereas it
+/// retransmits lost whitespace.
 pub(crate) const BLANK_AFTER: Duration = Duration::from_secs(120);
 
-/// The same for WebSocket, where the blank is a ping frame: nginx cuts a connection after a quiet minute.
+/// Like `BLANK_AFTER`, for WebSocket, where the keepalive is a ping frame. It is shorter, because nginx closes a connection that
+/// is idle for a minute.
 pub(crate) const WEB_BLANK_AFTER: Duration = Duration::from_secs(45);
 
 pub(super) fn bound_it(tcp: &TcpStream) -> io::Result<()> {
-    // Other systems have no such bound; they are for trials.
+    // Only Linux has `TCP_USER_TIMEOUT`. Other systems are supported only for trying the server out.
     #[cfg(target_os = "linux")]
     SockRef::from(tcp).set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX))?;
     Ok(())
 }
 
-/// When the server pings a silent client.
 #[derive(Clone, Copy, Debug)]
 pub struct Pings {
-    /// The silence before a ping.
+    /// How long a client may be silent before the server pings it.
     pub after: Duration,
-    /// How long the client may stay silent after it. Any byte counts as an answer.
+    /// How long the client has to answer a ping. Any byte counts as an answer.
     pub answer_max: Duration,
 }
 
 impl Pings {
-    /// Behind a proxy, TCP tells nothing about the client. So a web client is given up after two pings: the frame, and one of XMPP.
+    /// Shortens the timeouts for WebSocket, because TCP reveals nothing about a client behind a proxy. A web client is dropped
+    /// after two unanswered pings: a WebSocket ping frame, and an XMPP ping.
     pub(crate) fn over_web(self) -> Pings {
         Pings { after: self.after.min(2 * WEB_BLANK_AFTER), answer_max: self.answer_max.min(WEB_BLANK_AFTER) }
     }
 }
 
-/// A step of the server against the silence of a client.
+/// What the server does next about a silent client: send a keepalive, send a ping, or drop the connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Measure {
     Blank,
@@ -55,12 +58,9 @@ pub(super) enum Measure {
     GiveUp,
 }
 
-/// The present silence of a client.
 pub(super) struct Silence {
     began: Instant,
-    /// When the client got its last blank.
     pub blank: Option<Instant>,
-    /// When the client got a ping.
     pub ping: Option<Instant>,
 }
 
@@ -80,7 +80,7 @@ impl Silence {
     }
 }
 
-/// XEP-0199 §4.1.
+/// A ping from the server to a client (XEP-0199 §4.1).
 pub(super) fn ping(domain: &BareJid, number: u64) -> Encoded {
     StanzaWriter::new(StanzaName::Iq)
         .attribute("from", domain.as_str())

@@ -9,17 +9,19 @@ const RSA_PSS: &[u64] = &[1, 2, 840, 113549, 1, 1, 10];
 /// An `AlgorithmIdentifier` (RFC 5280 §4.1.1.2).
 struct Algorithm {
     oid: Vec<u64>,
-    /// In DER; empty if there are none.
+    /// The DER-encoded parameters; empty if the algorithm has none.
     parameters: Vec<u8>,
 }
 
-/// `None` if the signature has no hash function, as with Ed25519, or several: the RFC leaves the binding undefined then.
+/// The binding data of a DER certificate. `None` if its signature uses no hash function, as with Ed25519, or several: the RFC
+/// leaves the binding undefined then.
 pub(super) fn of(certificate: &[u8]) -> Option<Vec<u8>> {
     let signature = signature_algorithm(certificate).ok()?;
     let oid = if signature.oid == RSA_PSS { pss_hash(&signature.parameters)? } else { signature.oid };
-    // Each arm: with RSA (RFC 4055 §5), with ECDSA (RFC 5758 §3.2), and the bare function (RFC 4055 §2.1).
+    // Each arm lists the OIDs of one hash function: with RSA (RFC 4055 §5), with ECDSA (RFC 5758 §3.2), and alone (RFC 4055
+    // §2.1).
     Some(match oid[..] {
-        // SHA-256 stands in for MD5 and SHA-1.
+        // RFC 5929 §4.1 replaces MD5 and SHA-1 with SHA-256.
         [1, 2, 840, 113549, 1, 1, 4 | 5] | [1, 2, 840, 10045, 4, 1] | [1, 3, 14, 3, 2, 26] => hashed::<Sha256>(certificate),
         [1, 2, 840, 113549, 1, 1, 14] | [1, 2, 840, 10045, 4, 3, 1] | [2, 16, 840, 1, 101, 3, 4, 2, 4] => {
             hashed::<Sha224>(certificate)
@@ -41,7 +43,7 @@ fn hashed<Hash: Digest>(certificate: &[u8]) -> Vec<u8> {
     Hash::digest(certificate).to_vec()
 }
 
-/// RFC 5280 §4.1: a certificate is its content, the algorithm, and the signature.
+/// Reads the second of a certificate's three fields: content, signature algorithm, and signature (RFC 5280 §4.1).
 fn signature_algorithm(certificate: &[u8]) -> ASN1Result<Algorithm> {
     yasna::parse_der(certificate, |reader| {
         reader.read_sequence(|fields| {
@@ -60,7 +62,8 @@ fn algorithm(reader: BERReader<'_, '_>) -> ASN1Result<Algorithm> {
     })
 }
 
-/// RFC 4055 §3.1: RSASSA-PSS names one hash function for the message and one for the mask. Both are SHA-1 by default.
+/// The OID of the hash function in RSASSA-PSS parameters (RFC 4055 §3.1). They name one function for the message and one for the
+/// mask, both SHA-1 by default. `None` if the two differ.
 fn pss_hash(parameters: &[u8]) -> Option<Vec<u64>> {
     let read = yasna::parse_der(parameters, |reader| {
         reader.read_sequence(|fields| {
@@ -91,7 +94,7 @@ mod tests {
         assert_eq!(of(&p256.der()[..100]), None);
     }
 
-    /// The identifiers are cut from certificates that OpenSSL made.
+    /// The algorithm identifiers in this test are copied from certificates that OpenSSL generated.
     #[test]
     fn weak_hashes_are_replaced_and_pss_names_its_own() {
         for (name, identifier, bytes) in [

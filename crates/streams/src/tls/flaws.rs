@@ -6,49 +6,49 @@ use std::time::SystemTime;
 use super::Tls;
 use super::lifetime::{Warnings, day_of, start_of, time_of};
 
-/// The flaws of one certificate at one moment. They read as the rest of a sentence that begins with the certificate.
+/// The reasons why clients would reject a certificate at a given time. `Display` writes a predicate, such as "expired on …", to
+/// follow "the certificate".
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Flaws {
-    /// Its end, if that has passed.
+    /// The expiry time, if it has passed.
     expired: Option<SystemTime>,
-    /// Its start, if that is yet to come.
+    /// The start of the validity period, if it is in the future.
     pub(super) starts: Option<SystemTime>,
-    /// The domain, if the certificate is not for it.
+    /// The server's domain, if the certificate is not valid for it.
     pub(super) lacks: Option<String>,
 }
 
 impl Tls {
-    /// Judges the certificate as a client of this domain would, but for its issuer.
+    /// Checks the certificate as a client of this domain would, except for its issuer.
     pub fn flaws(&self, domain: &str, now: SystemTime) -> Flaws {
         Flaws {
             expired: self.end().filter(|end| *end < now),
             starts: start_of(&self.leaf).filter(|start| *start > now),
-            // A certificate has an internationalised name in Punycode, so such a domain cannot be compared.
+            // A non-ASCII domain is not checked, because a certificate stores such a name in Punycode.
             lacks: (domain.is_ascii() && !self.is_for(domain)).then(|| domain.to_owned()),
         }
     }
 
-    /// Says when the certificate expires, if that is soon.
+    /// A warning text if the certificate expires soon or has expired; otherwise `None`.
     pub fn expiry_warning(&self, now: SystemTime) -> Option<String> {
         Warnings::of(self.end()).due(now)
     }
 
-    /// The day on which the certificate expires, as the end of a sentence.
+    /// The suffix "; it expires on DAY" for a message; empty if the date cannot be read.
     pub fn until(&self) -> String {
         self.end().map(|end| format!("; it expires on {}", day_of(end))).unwrap_or_default()
     }
 }
 
 impl Flaws {
-    /// Whether there is no flaw.
     pub fn is_empty(&self) -> bool {
         *self == Flaws::default()
     }
 
-    /// Whether clients would lose by a change from `current` to this. A flaw that both share is no loss: a node whose certificate
-    /// has always been for another name still needs its renewals.
+    /// Whether a certificate with these flaws is worse for clients than the `current` one. A flaw that both share does not count:
+    /// a node whose certificate has always been for another name still needs its renewals.
     pub(super) fn are_worse_than(&self, current: &Flaws) -> bool {
-        // A certificate that is yet to start is better than one that has expired.
+        // The tuple order ranks an expired certificate as worse than one that is not valid yet.
         let dates = |flaws: &Flaws| (flaws.expired.is_some(), flaws.starts.is_some());
         dates(self) > dates(current) || (self.lacks.is_some() && current.lacks.is_none())
     }

@@ -11,14 +11,13 @@ use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long before the end of a certificate the log warns of it. Programs renew their certificates earlier, and a person needs
-/// some working days.
+/// How long before a certificate expires the log starts to warn. Automatic renewals happen earlier, and a manual one needs some
+/// working days.
 const WARN_BEFORE: Duration = DAY.saturating_mul(14);
 
-/// How often the log warns of it.
+/// How often the expiry warning is repeated.
 const WARN_EVERY: Duration = DAY;
 
-/// Whether a certificate is for this domain, by its subject alternative names.
 pub(super) fn is_for(certificate: &CertificateDer<'_>, domain: &str) -> bool {
     match (ParsedCertificate::try_from(certificate), ServerName::try_from(domain)) {
         (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
@@ -26,18 +25,18 @@ pub(super) fn is_for(certificate: &CertificateDer<'_>, domain: &str) -> bool {
     }
 }
 
-/// The last moment at which a certificate holds.
+/// The certificate's `notAfter`.
 pub(super) fn end_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     bound_seen_from(certificate, u64::MAX)
 }
 
-/// The first moment at which a certificate holds.
+/// The certificate's `notBefore`.
 pub(super) fn start_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     bound_seen_from(certificate, 0)
 }
 
-/// rustls tells a bound of the validity period only when it refuses a certificate for it. So this asks it about a moment before any
-/// start or after any end, in seconds since 1970, which saves a second parser.
+/// Reads a bound of the validity period without a second X.509 parser. rustls reveals a bound only in the error for a violation
+/// of it. So this validates at an extreme time, in `seconds` since 1970: 0 yields the start, and `u64::MAX` the end.
 fn bound_seen_from(certificate: &CertificateDer<'_>, seconds: u64) -> Option<SystemTime> {
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
     let moment = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
@@ -51,18 +50,17 @@ fn bound_seen_from(certificate: &CertificateDer<'_>, seconds: u64) -> Option<Sys
     }
 }
 
-/// A moment to the second, in UTC.
+/// Formats a time in UTC, to the second.
 pub(super) fn time_of(moment: SystemTime) -> String {
     let since = moment.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Timestamp(since.as_secs().saturating_mul(1000)).to_string().replace(".000", "")
 }
 
-/// The day of a moment, in UTC.
+/// Formats the UTC date of a time.
 pub(super) fn day_of(moment: SystemTime) -> String {
     time_of(moment).split('T').next().unwrap_or_default().to_owned()
 }
 
-/// Remembers when the log last warned of a certificate.
 #[derive(Debug)]
 pub(super) struct Warnings {
     end: Option<SystemTime>,

@@ -1,6 +1,6 @@
 //! Bytes that were pushed and not yet consumed.
 
-/// What an idle session may keep allocated, so that most sessions that say a little now and then need not allocate anew.
+/// The capacity that an empty buffer keeps, so that an occasional short stanza needs no allocation.
 const KEPT_BYTES_MAX: usize = 256;
 
 #[derive(Default)]
@@ -11,7 +11,7 @@ pub(super) struct Buffer {
 
 impl Buffer {
     pub fn push(&mut self, bytes: &[u8]) {
-        // Moving no more than was consumed keeps the cost of all moves below that of all pushes.
+        // Compact only when the consumed part is at least as long as the rest. That keeps the amortised cost linear.
         if self.start > 0 && self.start >= self.unread().len() {
             self.bytes.drain(..self.start);
             self.start = 0;

@@ -1,22 +1,22 @@
 //! The characters of XML (XML 1.0, fifth edition, §2.2 and §2.3) and of names with a prefix (Namespaces in XML 1.0, §4).
 
-/// `Char`: what may stand in a document, also as a reference.
+/// The production `Char`: whether a document may contain this character, literally or as a reference.
 pub(super) fn is_char(c: char) -> bool {
     matches!(c, '\t' | '\n' | '\r' | ' '..='\u{D7FF}' | '\u{E000}'..='\u{FFFD}' | '\u{10000}'..)
 }
 
-/// `S`
+/// The production `S`: white space.
 pub(super) fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
 }
 
-/// How many bytes of blanks `text` begins with.
+/// The length of the leading white space, in bytes.
 pub(super) fn blanks_len(text: &[u8]) -> usize {
     text.iter().take_while(|byte| is_blank(**byte)).count()
 }
 
-/// Bytes of the name that `text` begins with, prefix and colon included; none if there is no such name. A second colon
-/// is not part of it.
+/// The length in bytes of the qualified name (`local` or `prefix:local`) at the start of `text`; `None` if there is no such name.
+/// A second colon ends the name.
 pub(super) fn qualified_name_len(text: &str) -> Option<usize> {
     let first = name_len(text)?;
     match text[first..].strip_prefix(':') {
@@ -25,7 +25,7 @@ pub(super) fn qualified_name_len(text: &str) -> Option<usize> {
     }
 }
 
-/// Bytes of the name without a colon (`NCName`) that `text` begins with; none if it begins with something else.
+/// The length in bytes of the `NCName` (a name without a colon) at the start of `text`; `None` if there is no such name.
 pub(super) fn name_len(text: &str) -> Option<usize> {
     let first = text.chars().next().filter(|c| is_name_start(*c))?;
     let rest = &text[first.len_utf8()..];

@@ -1,14 +1,14 @@
-//! What is wrong, and where: the way from a rule to the stream error.
+//! Parse errors, and their conversion to stream errors.
 
 use std::borrow::Cow;
 
 use crate::stream_error::{StreamCondition, StreamError};
 
-/// A rule that was broken. Texts never repeat what the peer wrote, so that they are fit for any stream and short.
+/// A parse error. Its message never quotes the peer's input, so it is short and safe to send on any stream.
 #[derive(Debug)]
 pub(super) struct Fault {
     condition: StreamCondition,
-    /// Bytes between the beginning of the stanza or header and the place, where there is one.
+    /// The error's byte offset in the stanza or header; `None` for an exceeded limit.
     at: Option<usize>,
     what: Cow<'static, str>,
     is_too_big: bool,
@@ -27,17 +27,17 @@ impl Fault {
         Fault::new(StreamCondition::RestrictedXml, at, what)
     }
 
-    /// A limit was passed.
+    /// The fault for an exceeded limit.
     pub fn limit(what: String) -> Fault {
         Fault { condition: StreamCondition::PolicyViolation, at: None, what: Cow::Owned(what), is_too_big: false }
     }
 
-    /// An item has more bytes than there is room for.
+    /// The fault for a stanza or header that exceeds a size limit.
     pub fn too_big(what: String) -> Fault {
         Fault { is_too_big: true, ..Fault::limit(what) }
     }
 
-    /// Counts the place from `start` bytes earlier on.
+    /// Adds `start` to the offset, to make it relative to the enclosing text.
     #[must_use]
     pub fn within(mut self, start: usize) -> Fault {
         self.at = self.at.map(|at| at + start);

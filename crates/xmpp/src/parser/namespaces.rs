@@ -7,11 +7,11 @@ use compact_str::CompactString;
 use super::fault::Fault;
 use crate::ns;
 
-/// All declarations that hold, innermost last.
+/// The namespace declarations in scope, innermost last.
 pub(super) struct Namespaces {
     bindings: Vec<Binding>,
     level: usize,
-    /// How many may hold at once.
+    /// The most declarations that may be in scope at once.
     max: usize,
 }
 
@@ -23,7 +23,6 @@ struct Binding {
 }
 
 impl Namespaces {
-    /// No declarations yet; at most `max` may be in scope at once.
     pub fn new(max: usize) -> Namespaces {
         Namespaces { bindings: Vec::new(), level: 0, max }
     }
@@ -41,7 +40,7 @@ impl Namespaces {
         self.level -= 1;
     }
 
-    /// Declares a prefix, or with an empty one the default namespace, on the element that was entered last.
+    /// Declares a prefix on the current element. An empty prefix declares the default namespace.
     pub fn declare(&mut self, prefix: &str, namespace: &str) -> Result<(), Fault> {
         check(prefix, namespace).map_err(|what| Fault::malformed(0, what))?;
         let own = self.bindings.iter().rev().take_while(|binding| binding.level == self.level);
@@ -55,12 +54,11 @@ impl Namespaces {
         Ok(())
     }
 
-    /// The namespace in force where no prefix is written; empty if there is none.
+    /// The namespace of unprefixed elements; empty if none is declared.
     pub fn default_namespace(&self) -> &str {
         self.find("").unwrap_or_default()
     }
 
-    /// The namespace of a prefix.
     pub fn of_prefix(&self, prefix: &str) -> Result<&str, Fault> {
         match prefix {
             "xml" => Ok(ns::XML),
@@ -78,7 +76,7 @@ impl Namespaces {
     }
 }
 
-/// §2.2 and §3: what may be declared at all.
+/// Rejects the declarations that §2.2 and §3 forbid.
 fn check(prefix: &str, namespace: &str) -> Result<(), &'static str> {
     match (prefix, namespace) {
         ("xml", ns::XML) => Ok(()),

@@ -1,10 +1,10 @@
-//! The elements of a stanza that were opened and not closed.
+//! The stack of a stanza's unclosed elements.
 
 use std::ops::Range;
 
 use super::fault::Fault;
 
-/// Names, as places in the item, outermost first.
+/// The byte ranges of the open elements' names within the stanza, outermost first.
 #[derive(Default)]
 pub(super) struct OpenElements {
     names: Vec<Range<usize>>,
@@ -15,7 +15,7 @@ impl OpenElements {
         self.names.is_empty()
     }
 
-    /// Begins an element whose name stands there.
+    /// Pushes an element. `name` is the byte range of its name within the stanza.
     pub fn open(&mut self, name: Range<usize>, depth_max: usize) -> Result<(), Fault> {
         if self.names.len() >= depth_max {
             return Err(Fault::limit(format!("elements are nested more than {depth_max} deep")));
@@ -24,7 +24,7 @@ impl OpenElements {
         Ok(())
     }
 
-    /// Ends the innermost element, if that is its name.
+    /// Pops the innermost element. Fails if the end tag's `name` does not match it.
     pub fn close(&mut self, item: &[u8], name: &str) -> Result<(), Fault> {
         match self.names.pop() {
             Some(open) if item[open.clone()] == *name.as_bytes() => Ok(()),
@@ -32,7 +32,7 @@ impl OpenElements {
         }
     }
 
-    /// Forgets all, and what they took.
+    /// Empties the stack, and frees most of its memory.
     pub fn clear(&mut self) {
         self.names.clear();
         self.names.shrink_to(8);

@@ -1,4 +1,4 @@
-//! Makes a complete stanza into an [`Element`]. quick-xml reads it; what it would let pass was checked before.
+//! Builds an [`Element`] from a complete stanza with quick-xml. Earlier steps have made the checks that quick-xml omits.
 
 use quick_xml::XmlVersion;
 use quick_xml::escape::resolve_xml_entity;
@@ -10,7 +10,7 @@ use super::namespaces::Namespaces;
 use crate::element::{Attribute, Element};
 use crate::ns;
 
-/// Reads a stanza where the stream's `namespaces` are in force. `namespace_bytes_max` bounds what prefixes stand for.
+/// Parses a stanza within the stream's `namespaces`. `namespace_bytes_max` limits the total size of its expanded namespaces.
 pub(super) fn read(stanza: &str, namespaces: &mut Namespaces, namespace_bytes_max: usize) -> Result<Element, Fault> {
     let mut tree = Tree { open: Vec::new(), namespaces, namespace_bytes: 0, namespace_bytes_max };
     let mut reader = Reader::from_str(stanza);
@@ -23,7 +23,7 @@ pub(super) fn read(stanza: &str, namespaces: &mut Namespaces, namespace_bytes_ma
     }
 }
 
-/// Reads a start tag by itself: the header's.
+/// Parses a lone start tag, which is the stream header.
 pub(super) fn read_start_tag(tag: &str, namespaces: &mut Namespaces) -> Result<Element, Fault> {
     match Reader::from_str(tag).read_event() {
         Ok(Event::Start(start)) => element(&start, namespaces),
@@ -32,7 +32,7 @@ pub(super) fn read_start_tag(tag: &str, namespaces: &mut Namespaces) -> Result<E
 }
 
 struct Tree<'a> {
-    /// Outermost first.
+    /// The unclosed elements, outermost first.
     open: Vec<Element>,
     namespaces: &'a mut Namespaces,
     namespace_bytes: usize,
@@ -40,7 +40,7 @@ struct Tree<'a> {
 }
 
 impl Tree<'_> {
-    /// The element that this event completes, if it is the outermost.
+    /// Handles one event. Returns the stanza if the event completes it.
     fn event(&mut self, event: Event<'_>) -> Result<Option<Element>, Fault> {
         match event {
             Event::Start(tag) => {
@@ -100,10 +100,10 @@ impl Tree<'_> {
     }
 }
 
-/// Enters the element of a start tag.
+/// Builds the element of a start tag, and opens its namespace scope.
 fn element(tag: &BytesStart<'_>, namespaces: &mut Namespaces) -> Result<Element, Fault> {
     namespaces.enter();
-    // Declarations hold for attributes that precede them.
+    // Read the declarations first, because they also apply to attributes that precede them.
     if tag.attributes_raw().contains("xmlns") {
         each_attribute(tag, |prefix, name, value| match (prefix, name) {
             (None, "xmlns") => namespaces.declare("", value),
@@ -124,7 +124,7 @@ fn element(tag: &BytesStart<'_>, namespaces: &mut Namespaces) -> Result<Element,
     Ok(element)
 }
 
-/// Shows prefix, local name and normalised value (XML 1.0 §3.3.3) of each attribute.
+/// Calls `each` with the prefix, the local name and the normalised value (XML 1.0 §3.3.3) of every attribute.
 fn each_attribute(
     tag: &BytesStart<'_>,
     mut each: impl FnMut(Option<&str>, &str, &str) -> Result<(), Fault>,
@@ -154,7 +154,7 @@ fn add_attribute(
     Ok(())
 }
 
-/// The scanner and the checks have let something pass that quick-xml refuses.
+/// The fault for input that passed the scanner and the checks, but that quick-xml rejects.
 fn unreadable(at: usize) -> Fault {
     Fault::malformed(at, "invalid XML")
 }

@@ -1,4 +1,4 @@
-//! What quick-xml accepts and XML 1.0 does not, one complete tag or piece of text after the other.
+//! The well-formedness checks of XML 1.0 that quick-xml omits. Each function checks one complete token.
 
 use super::characters::{blanks_len, is_char, name_len, qualified_name_len};
 use super::fault::Fault;
@@ -6,7 +6,7 @@ use crate::stream_error::StreamCondition;
 
 const NOT_ALLOWED: &str = "this character is not allowed in XML";
 
-/// Bytes that need no second look: most of what is ever sent.
+/// True for the bytes that are valid in any context, which covers most input.
 const PLAIN: [bool; 256] = {
     let mut plain = [true; 256];
     let mut control = 0;
@@ -20,7 +20,7 @@ const PLAIN: [bool; 256] = {
     plain
 };
 
-/// Checks a start tag or an empty one, from `<` to `>`; bytes of the element's name.
+/// Checks a start tag or an empty-element tag, from `<` to `>`. Returns the length of the element's name.
 pub(super) fn start_tag(tag: &str) -> Result<usize, Fault> {
     let name = qualified_name_len(&tag[1..]).ok_or_else(|| Fault::malformed(1, "invalid name"))?;
     let end = tag.len() - if tag.ends_with("/>") { 2 } else { 1 };
@@ -28,7 +28,7 @@ pub(super) fn start_tag(tag: &str) -> Result<usize, Fault> {
     Ok(name)
 }
 
-/// Checks an end tag, from `</` to `>`; the element's name.
+/// Checks an end tag, from `</` to `>`. Returns the element's name.
 pub(super) fn end_tag(tag: &str) -> Result<&str, Fault> {
     let inner = &tag[2..tag.len() - 1];
     let name = qualified_name_len(inner).ok_or_else(|| Fault::malformed(2, "invalid name"))?;
@@ -43,7 +43,7 @@ pub(super) fn text(text: &str) -> Result<(), Fault> {
     characters(text, true)
 }
 
-/// Checks a CDATA section, brackets and all.
+/// Checks a CDATA section, including its delimiters.
 pub(super) fn cdata(section: &str) -> Result<(), Fault> {
     match section.char_indices().find(|(_, c)| !is_char(*c)) {
         Some((at, _)) => Err(Fault::malformed(at, NOT_ALLOWED)),
@@ -67,12 +67,12 @@ pub(super) fn declaration(declaration: &str) -> Result<(), Fault> {
     rest.next().map_or(Ok(()), |_| Err(malformed()))
 }
 
-/// `VersionNum`: a reader of 1.0 reads all of these as if they were 1.0.
+/// The production `VersionNum`. An XML 1.0 parser treats every 1.x as 1.0.
 fn is_version(value: &str) -> bool {
     value.strip_prefix("1.").is_some_and(|minor| !minor.is_empty() && minor.bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// Checks a list of attributes, each with white space before it, and shows names and raw values.
+/// Checks a list of attributes, each preceded by white space. Calls `seen` with each name and raw value.
 fn attributes<'a>(tag: &'a str, mut at: usize, end: usize, mut seen: impl FnMut(&'a str, &'a str)) -> Result<(), Fault> {
     let bytes = &tag.as_bytes()[..end];
     loop {
@@ -95,7 +95,7 @@ fn attributes<'a>(tag: &'a str, mut at: usize, end: usize, mut seen: impl FnMut(
     }
 }
 
-/// Where the quote is that must follow a name, behind a `=`.
+/// Skips the `=` after an attribute's name, and returns the offset of the opening quote.
 fn opening_quote(bytes: &[u8], mut at: usize) -> Result<usize, Fault> {
     at += blanks_len(&bytes[at..]);
     if bytes.get(at) != Some(&b'=') {
@@ -109,7 +109,8 @@ fn opening_quote(bytes: &[u8], mut at: usize) -> Result<usize, Fault> {
     }
 }
 
-/// Checks what stands between tags or in a value: characters, references, and that text has no `]]>`. A `<` cannot come.
+/// Checks the characters and references in text or in an attribute value. In text (`content` is true), also rejects `]]>`. The
+/// scanner has already ruled out `<`.
 fn characters(text: &str, content: bool) -> Result<(), Fault> {
     let bytes = text.as_bytes();
     let mut at = 0;
@@ -122,14 +123,14 @@ fn characters(text: &str, content: bool) -> Result<(), Fault> {
                 return Err(Fault::malformed(at, "]]> is not allowed in text"));
             }
             Some(b']') => 1,
-            // U+FFFE and U+FFFF.
+            // 0xEF starts U+FFFE and U+FFFF, which XML forbids.
             Some(0xEF) if !matches!(bytes[at..], [_, 0xBF, 0xBE | 0xBF, ..]) => 1,
             Some(_) => return Err(Fault::malformed(at, NOT_ALLOWED)),
         }
     }
 }
 
-/// Checks the reference that `text` begins with (XML 1.0 §4.1); its bytes.
+/// Checks the reference at the start of `text` (XML 1.0 §4.1). Returns its length in bytes.
 fn reference(text: &str) -> Result<usize, Fault> {
     let inner = text[1..].split_once(';').map(|(inner, _)| inner).unwrap_or_default();
     if let Some(number) = inner.strip_prefix('#') {

@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-/// Buckets that are remembered, at most; they take about 2.5 MB. The emptiest is forgotten first, so a flood of new keys does not
-/// empty a full one.
+/// The most buckets kept, which take about 2.5 MB. The emptiest is evicted first, so a flood of new keys cannot reset a full one.
 const BUCKETS_MAX: usize = 32_768;
 
-/// The level of a bucket is the time that it needs to drain. `now` is the time since any fixed moment.
+/// Leaky buckets by key. A bucket's level is the time that it needs to drain. In all methods, `now` is monotonic time.
 #[derive(Default)]
 pub struct Buckets {
-    /// When each bucket is empty, by the hash of its key. Keys with the same hash only fill their bucket sooner.
+    /// When each bucket will be empty, by the hash of its key. Colliding keys share a bucket, which merely fills sooner.
     empty_at: BTreeMap<u64, Duration>,
     emptiest_first: BTreeSet<(Duration, u64)>,
 }

@@ -1,9 +1,9 @@
-//! What ties a login to the TLS connection it travels on (RFC 5929, RFC 9266).
+//! Channel binding, which ties a login to its TLS connection (RFC 5929, RFC 9266).
 
 /// The data of each type of channel binding that a TLS connection offers. The default offers none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ChannelBinding {
-    /// `tls-exporter` (RFC 9266 §2): 32 bytes of this very connection, which a thief of the certificate's key cannot forge.
+    /// `tls-exporter` (RFC 9266 §2): 32 bytes unique to this connection. Even a stolen certificate key cannot forge them.
     pub exporter: Option<Vec<u8>>,
     /// `tls-server-end-point` (RFC 5929 §4.1): the hash of the certificate that the client was shown.
     pub server_end_point: Option<Vec<u8>>,
@@ -16,7 +16,7 @@ impl ChannelBinding {
         all.into_iter().filter_map(|(name, data)| Some((name, data.as_deref()?)))
     }
 
-    /// Whether there is any type, and so the -PLUS mechanisms are offered.
+    /// Whether any type is available. The -PLUS mechanisms are offered only then.
     pub(crate) fn is_offered(&self) -> bool {
         self.types().next().is_some()
     }

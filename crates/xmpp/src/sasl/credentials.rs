@@ -1,4 +1,4 @@
-//! What is kept of a password: SCRAM keys (RFC 5802 §3), from which it cannot be read.
+//! The stored form of a password: SCRAM keys (RFC 5802 §3), from which the password cannot be recovered.
 
 use std::fmt;
 
@@ -13,20 +13,19 @@ pub const ITERATIONS_MIN: u32 = 4096;
 
 /// The iterations that new accounts get.
 ///
-/// More than the floor of RFC 7677, and few enough that a phone derives its keys in well under a second: the client pays
-/// for SCRAM, the server for PLAIN.
+/// Above the minimum of RFC 7677, but low enough that a phone derives its keys in well under a second. With SCRAM the client does
+/// the derivation; with PLAIN the server does.
 pub const ITERATIONS_DEFAULT: u32 = 10_000;
 
-/// Bytes of salt that new accounts get: 128 random bits never repeat (RFC 5802 §5.1 asks for uniqueness).
+/// The salt length for new accounts. RFC 5802 §5.1 asks for a unique salt, and 128 random bits do not collide.
 pub const SALT_BYTES: usize = 16;
 
-/// What an account stores: one salt, and the keys of both hashes made with it.
+/// An account's stored credentials: one salt, and the keys derived from it for SHA-1 and SHA-256.
 ///
-/// The same salt for both is no loss: the two hashes have nothing in common, and the salt is what a client that changes
-/// between them may keep.
+/// Sharing the salt is safe, because the two hashes are unrelated. A client that switches between them can keep its cached salt.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
-    /// Random, and known to everybody who knows the name; usually [`SALT_BYTES`] long.
+    /// Random but public: SCRAM sends it to any client that names the account. Usually [`SALT_BYTES`] long.
     pub salt: Vec<u8>,
     /// Rounds of PBKDF2.
     pub iterations: u32,
@@ -39,27 +38,27 @@ pub struct Credentials {
 /// The two keys of RFC 5802 §3.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramKeys {
-    /// `H(ClientKey)`: checks a client's proof, and makes none.
+    /// `H(ClientKey)`. It can verify a client's proof, but cannot create one.
     pub stored_key: Vec<u8>,
-    /// Signs what the server says last.
+    /// Signs the server's final message.
     pub server_key: Vec<u8>,
 }
 
 /// Why a password cannot be stored.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CredentialsError {
-    /// The password has characters that not every client can send alike (SASLprep, RFC 4013).
+    /// SASLprep (RFC 4013) rejects the password, so clients might encode it differently.
     Unpreparable(String),
-    /// The password is empty, or prepares to nothing.
+    /// The password is empty, before or after SASLprep.
     EmptyPassword,
-    /// There is no salt.
+    /// The salt is empty.
     EmptySalt,
     /// Fewer iterations than [`ITERATIONS_MIN`].
     TooFewIterations(u32),
 }
 
 impl Credentials {
-    /// Derives the keys of both hashes; takes as long as `iterations` say.
+    /// Derives the keys for both hashes. The running time is proportional to `iterations`.
     pub fn derive(password: &str, salt: &[u8], iterations: u32) -> Result<Credentials, CredentialsError> {
         if salt.is_empty() {
             return Err(CredentialsError::EmptySalt);
@@ -75,7 +74,7 @@ impl Credentials {
         Ok(Credentials { salt: salt.to_vec(), iterations, sha1: keys(Hash::Sha1), sha256: keys(Hash::Sha256) })
     }
 
-    /// Whether this is the password (RFC 4616 §4). The time it takes says nothing about the answer.
+    /// Whether the password is correct (RFC 4616 §4). The comparison takes constant time.
     pub fn verify_plain(&self, password: &str) -> bool {
         // A string that is not a valid password fails for every account alike, so it may fail at once.
         let Ok(password) = saslprep(password) else { return false };
@@ -101,17 +100,17 @@ impl ScramKeys {
     }
 }
 
-/// Makes the credentials of accounts that do not exist, so that they answer as those that do.
+/// Generates fake credentials for unknown accounts, so that their logins look like those of real accounts.
 #[derive(Clone, Copy)]
 pub struct Decoy {
-    /// Kept over restarts: a salt that changed would tell a decoy from an account.
+    /// Must survive restarts, because a changing salt would reveal that the account does not exist.
     pub secret: [u8; 32],
-    /// The count that new accounts get.
+    /// The PBKDF2 iterations that new accounts get.
     pub iterations: u32,
 }
 
 impl Decoy {
-    /// The same for the same name, and nothing that any password fits.
+    /// Fake credentials for an unknown account: stable per name, and no password matches them.
     pub fn credentials(&self, account: &BareJid) -> Credentials {
         let derive = |label: &str| Hash::Sha256.hmac(&self.secret, format!("{label}\0{account}").as_bytes());
         let keys = |hash: Hash, label: &str| ScramKeys::of(hash, &derive(label));
@@ -121,7 +120,7 @@ impl Decoy {
     }
 }
 
-/// Says nothing of the keys: they let anybody who has them play the server.
+/// Omits the keys, because they would let a reader impersonate the server.
 impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Credentials").field("iterations", &self.iterations).finish_non_exhaustive()

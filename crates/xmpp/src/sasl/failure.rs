@@ -6,30 +6,30 @@ use crate::ns;
 /// Content of a `<failure/>`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Failure {
-    /// Which of the defined conditions.
+    /// The defined condition.
     pub condition: FailureCondition,
-    /// What the client did wrong; never anything that depends on whether the account exists.
+    /// Explains the client's mistake. It never depends on whether the account exists.
     pub text: Option<&'static str>,
 }
 
-/// The conditions of RFC 6120 §6.5 that are used.
+/// The conditions of RFC 6120 §6.5 that this server sends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FailureCondition {
-    /// The client gave up.
+    /// The client aborted the exchange.
     Aborted,
-    /// Not without TLS.
+    /// The mechanism requires TLS.
     EncryptionRequired,
-    /// No canonical base64.
+    /// The data is not canonical base64.
     IncorrectEncoding,
-    /// To act for somebody else is not possible.
+    /// The client asked to act as another account.
     InvalidAuthzid,
-    /// Not offered.
+    /// The server does not offer the mechanism.
     InvalidMechanism,
-    /// The message breaks its grammar.
+    /// The message is malformed or out of order.
     MalformedRequest,
-    /// Wrong name, wrong password, or a connection that is not what it seems.
+    /// The name, the password or the channel binding is wrong.
     NotAuthorized,
-    /// The server cannot take the client now.
+    /// The server cannot accept the login now, and the client may retry later.
     TemporaryAuthFailure,
 }
 
@@ -50,10 +50,9 @@ impl FailureCondition {
 }
 
 impl Failure {
-    /// The only thing that is ever said of a name or a password.
+    /// The one failure for both a wrong name and a wrong password. It has no text, so it does not reveal which.
     pub(crate) const REJECTED: Failure = Failure { condition: FailureCondition::NotAuthorized, text: None };
 
-    /// `malformed-request`.
     pub(crate) fn malformed(text: &'static str) -> Failure {
         Failure::new(FailureCondition::MalformedRequest, text)
     }

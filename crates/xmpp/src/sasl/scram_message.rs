@@ -1,33 +1,33 @@
-//! The messages of SCRAM (RFC 5802 §7), read strictly.
+//! A strict parser for the client's SCRAM messages (RFC 5802 §7).
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::failure::{Failure, FailureCondition};
 
-/// What a client says about channel binding (RFC 5802 §6).
+/// The client's channel binding flag (RFC 5802 §6).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum BindingFlag<'a> {
-    /// `n`: it knows of none.
+    /// `n`: the client does not support channel binding.
     Unsupported,
-    /// `y`: it knows of some, and believes that the server does not.
+    /// `y`: the client supports channel binding, but believes that the server does not.
     NotOffered,
-    /// `p=name`: it uses this one.
+    /// `p=name`: the client uses this type of channel binding.
     Used(&'a str),
 }
 
-/// client-first-message.
+/// A parsed client-first-message.
 #[derive(Debug)]
 pub(super) struct ClientFirst<'a> {
     pub(super) flag: BindingFlag<'a>,
-    /// Unescaped.
+    /// The authorization identity, unescaped; empty if absent.
     pub(super) authzid: String,
-    /// Unescaped.
+    /// The user name, unescaped.
     pub(super) name: String,
     pub(super) nonce: &'a str,
-    /// gs2-header: what comes before `bare`.
+    /// gs2-header: the part of the message before `bare`.
     pub(super) header: &'a str,
-    /// client-first-message-bare.
+    /// client-first-message-bare: the message without its gs2-header.
     pub(super) bare: &'a str,
 }
 
@@ -49,14 +49,14 @@ impl<'a> ClientFirst<'a> {
     }
 }
 
-/// client-final-message.
+/// A parsed client-final-message.
 pub(super) struct ClientFinal<'a> {
     /// gs2-header and channel binding data, decoded.
     pub(super) binding: Vec<u8>,
     pub(super) nonce: &'a str,
-    /// Decoded.
+    /// The client's proof, decoded from base64.
     pub(super) proof: Vec<u8>,
-    /// client-final-message-without-proof.
+    /// client-final-message-without-proof, which is part of the signed data.
     pub(super) without_proof: &'a str,
 }
 
@@ -103,7 +103,7 @@ fn authorization(attribute: &str) -> Result<String, Failure> {
     }
 }
 
-/// RFC 5802 §5.1: a comma is `=2C`, an equals sign `=3D`, and no other `=` may stand.
+/// Unescapes a name (RFC 5802 §5.1): `=2C` is a comma, `=3D` is an equals sign, and any other `=` is an error.
 fn saslname(escaped: &str) -> Result<String, Failure> {
     let mut parts = escaped.split('=');
     let mut name = parts.next().unwrap_or_default().to_owned();
@@ -119,7 +119,7 @@ fn saslname(escaped: &str) -> Result<String, Failure> {
     if name.is_empty() { Err(Failure::malformed("a name is empty")) } else { Ok(name) }
 }
 
-/// Printable ASCII without a comma, at least one.
+/// Checks that a nonce is non-empty printable ASCII without a comma.
 fn nonce(nonce: &str) -> Result<&str, Failure> {
     if !nonce.is_empty() && nonce.bytes().all(|b| b.is_ascii_graphic() && b != b',') {
         Ok(nonce)
@@ -128,14 +128,14 @@ fn nonce(nonce: &str) -> Result<&str, Failure> {
     }
 }
 
-/// Optional extensions are ignored (RFC 5802 §5.1), as long as they are attributes.
+/// Checks that optional extensions have the form `x=value`. Their content is ignored (RFC 5802 §5.1).
 fn extensions<'a>(mut attributes: impl Iterator<Item = &'a str>) -> Result<(), Failure> {
     let is_attribute =
         |text: &str| text.starts_with(|c: char| c.is_ascii_alphabetic()) && text[1..].starts_with('=') && text.len() > 2;
     if attributes.all(is_attribute) { Ok(()) } else { Err(Failure::malformed("an extension is not of the form x=value")) }
 }
 
-/// Canonical base64 only (RFC 4648 §3.5): two texts for the same proof are one too many.
+/// Accepts only canonical base64 (RFC 4648 §3.5), so that a proof has exactly one encoding.
 fn decode(text: &str) -> Result<Vec<u8>, Failure> {
     STANDARD.decode(text).map_err(|_| Failure::new(FailureCondition::IncorrectEncoding, "an attribute is not base64"))
 }

@@ -1,4 +1,4 @@
-//! From an element of a client's stream to a stanza, or to the error that answers it.
+//! Validates an element from a client's stream, and converts it to a stanza or to an error reply.
 
 use std::borrow::Cow;
 
@@ -15,21 +15,21 @@ use crate::stanza_error::{Condition, StanzaError};
 /// The three parts of a JID have up to 1,023 bytes each (RFC 7622 §3.1). Rooms and errors repeat `to` as the client wrote it.
 const TO: Limit = Limit::bytes("to", 3071);
 
-/// A stanza may grow to this multiple of the size limit when the server writes it. Escapes and namespace prefixes could make it
-/// over twenty times as long, and logs and queues hold it in the written form.
+/// A stanza may grow to this multiple of the size limit when the server serializes it. Escapes and namespace prefixes could make
+/// it over twenty times as long, and logs and queues store the serialized form.
 const GROWTH_MAX: usize = 2;
 
 /// A top-level element that is not a valid stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StanzaFault {
-    /// No stanza at all: the stream ends with `unsupported-stanza-type` (RFC 6120 §4.9.3.24).
+    /// The element is not a stanza. The stream ends with `unsupported-stanza-type` (RFC 6120 §4.9.3.24).
     Unsupported,
-    /// A stanza with a fault. The answer is ready to be sent to its sender; errors and results get none.
+    /// The stanza is invalid. Holds the error reply for its sender, or `None` if the stanza was an error or a result.
     Faulty(Option<Encoded>),
 }
 
 impl Stanza {
-    /// Reads an element of a client's stream.
+    /// Validates an element, and converts it to a stanza.
     pub fn from_element(element: Element) -> Result<Stanza, StanzaFault> {
         let Some(name) = stanza_name(&element) else {
             return Err(StanzaFault::Unsupported);
@@ -40,7 +40,8 @@ impl Stanza {
         }
     }
 
-    /// Does the same within the limits for clients. They do not apply between nodes, where older versions pass on longer stanzas.
+    /// Like `from_element`, but also enforces the size limits for clients. Those do not apply between nodes, because older
+    /// versions forward longer stanzas.
     pub(crate) fn from_client(element: Element, stanza_bytes_max: usize) -> Result<Stanza, StanzaFault> {
         let written = Limit::xml_bytes("a stanza with its escapes and namespaces", stanza_bytes_max.saturating_mul(GROWTH_MAX));
         let error = match (TO.check(element.attribute("to").unwrap_or_default()), written.check_len(element.to_string().len())) {
@@ -156,7 +157,7 @@ fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Opti
         return None;
     }
     let children: Vec<Element> = element.children().cloned().collect();
-    // Of an address that is too long, the bare JID tells the client which room has refused.
+    // If `to` is too long, reply from its bare JID, so that the client knows which room refused.
     let to = element
         .attribute("to")
         .into_iter()
@@ -172,7 +173,7 @@ fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Opti
     Some(error_stanza(name, from.as_deref(), id, &children, &error))
 }
 
-/// The address that a faulty stanza names, prepared as other stanzas have it. What cannot be prepared stays as it was written.
+/// Normalises as much as possible of an invalid stanza's `to`, and leaves the rest as the client wrote it.
 fn as_far_as_prepared<'a>(written: &'a str, bare: Option<&Jid>) -> Cow<'a, str> {
     match (Jid::parse(written), bare, written.split_once('/')) {
         (Ok(whole), ..) => whole.as_str().to_owned().into(),

@@ -1,4 +1,4 @@
-//! What a stream asks of its connection.
+//! The actions that a stream asks its connection to perform.
 
 use super::Managing;
 #[cfg(doc)]
@@ -8,44 +8,45 @@ use crate::jid::BareJid;
 use crate::sasl::Attempt;
 use crate::stanza::Stanza;
 
-/// What has to be done next, in order.
+/// What the connection must do next. It must perform actions in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action {
-    /// Write this XML, by [`Framing::element`](crate::web_socket::Framing::element).
+    /// Write this XML, framed by [`Framing::element`](crate::web_socket::Framing::element).
     Send(Vec<u8>),
-    /// Write this control frame of WebSocket as it is.
+    /// Write this WebSocket control frame unchanged.
     Frame(Vec<u8>),
-    /// The client ends its connection without closing its stream (RFC 7395 §3.6).
+    /// The client is closing its WebSocket without closing its stream (RFC 7395 §3.6).
     Broken,
-    /// Once everything is written, begin the TLS handshake; then [`Stream::tls_established`].
+    /// Flush all output, run the TLS handshake, then call [`Stream::tls_established`].
     StartTls,
-    /// Find what is stored of this account; then [`Stream::credentials`].
+    /// Look up the account's credentials, then call [`Stream::credentials`].
     LookUp {
         /// The account may not exist.
         account: BareJid,
     },
-    /// Ask the brake whether the client may learn the result; then [`Stream::admitted`]. Only after [`Stream::with_brake`].
+    /// Ask the brake whether the client may get the login's result, then call [`Stream::admitted`]. Only a stream made with
+    /// [`Stream::with_brake`] asks this.
     Admit(Attempt),
-    /// The client is who it says; from now on the limits of authenticated clients hold.
+    /// The client has logged in. The limits for authenticated clients now apply.
     Authenticated {
-        /// Who that is.
+        /// The authenticated account.
         account: BareJid,
     },
-    /// Make a session; then [`Stream::bound`].
+    /// Create a session, then call [`Stream::bound`].
     Bind {
-        /// Prepared: the client's wish, or one that nobody can guess.
+        /// The normalised resource: the one that the client requested, or a generated one that cannot be guessed.
         resource: String,
     },
-    /// Handle this stanza. Its `from` is the session.
+    /// Route this stanza. Its `from` is the session's JID.
     Stanza(Stanza),
-    /// A stanza of a managed stream was faulty. Count it, and queue its answer, which counts, too.
+    /// The client sent an invalid stanza under stream management. Count it as handled, and queue its error reply like any stanza.
     Refused(Option<Encoded>),
-    /// XEP-0198.
+    /// Handle a step of stream management (XEP-0198).
     Manage(Managing),
     /// XEP-0352: whether the client is in active use.
     Active(bool),
-    /// The client has said its last word. Commit what its leaving means; then [`Stream::close`].
+    /// The client has closed its stream. Commit the end of its session, then call [`Stream::close`].
     Closing,
-    /// Write what is left, then close the connection. Nothing follows.
+    /// Flush all output, then close the connection. This is the last action.
     Close,
 }

@@ -10,14 +10,14 @@ use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
 use crate::stream_error::{StreamCondition, StreamError};
 
-/// Every stanza to a session repeats its resource, and a presence in a room those of all sessions of the nick. Clients use a name
-/// and a random suffix.
+/// A resource is limited because every stanza to its session repeats it, and a room presence lists the resources of all sessions
+/// with that nick. Clients typically use a name and a random suffix.
 const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
 
-/// A request that is not answered yet.
+/// A bind request that is not answered yet.
 pub(super) struct PendingBind {
     id: String,
-    /// Whom the client asked; the answer comes from there.
+    /// The request's `to`, which becomes the reply's `from`.
     to: Option<Jid>,
 }
 
@@ -26,7 +26,7 @@ impl PendingBind {
         PendingBind { id: iq.head.id.as_deref().unwrap_or_default().to_owned(), to: iq.head.to.clone() }
     }
 
-    /// The client has no address yet, so the answer names none in `to`.
+    /// The reply has no `to`, because the client has no full JID yet.
     fn answer(&self, kind: &str, content: Element) -> Action {
         let iq = Element::new("iq", ns::CLIENT).with_some("from", self.to.as_ref().map(Jid::as_str));
         send(&iq.with("id", &self.id).with("type", kind).with_child(content))
@@ -44,7 +44,7 @@ impl Stream {
         if element.namespace() != ns::CLIENT {
             return Err(unknown(&element));
         }
-        // RFC 6120 §8.1.2.1: what it says of itself does not count, before it has an address least of all.
+        // RFC 6120 §8.1.2.1: ignore the client's `from`. It has no full JID yet.
         element.remove("from");
         match Stanza::from_element(element) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, account) => self.bind(account, &iq, out),
@@ -80,7 +80,7 @@ impl Stream {
         }
     }
 
-    /// Passes the server's answer on.
+    /// Sends the result of the bind request to the client.
     pub(super) fn answer_bind(&mut self, result: Result<FullJid, StanzaError>, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let Some(pending) = self.negotiation.as_mut().and_then(|negotiation| negotiation.bind.take()) else {
             return Ok(());
@@ -118,12 +118,12 @@ pub(super) fn asks_to_bind(iq: &Iq, account: &BareJid) -> bool {
     ours && iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| payload.is("bind", ns::BIND))
 }
 
-/// The resource as it is bound, or why it cannot be.
+/// Normalises a requested resource and checks its length. The error is a message for the client.
 pub(super) fn prepared(account: &BareJid, wish: &str) -> Result<String, String> {
     let check = |resource: &str| RESOURCE.check(resource).map_err(|long| long.to_string());
     check(wish)?;
     let jid = account.with_resource(wish).map_err(|cause| format!("resource: {cause}"))?;
-    // Preparation can make a text longer.
+    // Check again, because normalisation can lengthen the resource.
     let resource = jid.resource().unwrap_or_default();
     check(resource).map(|()| resource.to_owned())
 }

@@ -1,18 +1,18 @@
-//! `<stream:features/>`: what may come next (RFC 6120 §4.3.2), and nothing that may not.
+//! Builds `<stream:features/>`, which offers exactly the steps that the client may take next (RFC 6120 §4.3.2).
 
 use super::{StreamSettings, TlsPolicy, inline};
 use crate::element::Element;
 use crate::ns;
 use crate::sasl::{ChannelBinding, Mechanism};
 
-/// The features of a client that has logged in. One that did so by XEP-0388 may have taken further steps already.
+/// The features after login. A SASL2 login (XEP-0388) may already have bound a resource and enabled stream management.
 pub(super) fn after_login(settings: &StreamSettings, is_bound: bool, is_managed: bool, limits: Element) -> String {
     let bind = (!is_bound).then(|| Element::new("bind", ns::BIND));
     let management = (settings.offers_management && !is_managed).then(|| Element::new("sm", ns::SM));
     written(bind.into_iter().chain([Element::new("csi", ns::CSI)]).chain(management).chain([limits]))
 }
 
-/// XEP-0478: the size of the largest element that the client may send next, and the silence after which it is pinged.
+/// The limits feature (XEP-0478): the maximum size of the client's next element, and the idle time after which it is pinged.
 pub(super) fn limits(bytes_max: usize, idle_seconds: Option<u32>) -> Element {
     let limit = |name, value: String| Element::new(name, ns::STREAM_LIMITS).with_text(&value);
     Element::new("limits", ns::STREAM_LIMITS)
@@ -37,7 +37,7 @@ pub(super) fn mechanisms(settings: &StreamSettings, tls: Option<&ChannelBinding>
     Mechanism::ALL.into_iter().filter(usable).collect()
 }
 
-/// The features of a stream with or without TLS, before the login.
+/// The features before login. `tls` is `None` on a plaintext stream.
 pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>, limits: Element) -> String {
     let mut features = Vec::new();
     if tls.is_none() && settings.tls != TlsPolicy::Unavailable {

@@ -1,4 +1,4 @@
-//! Stream headers (RFC 6120 §4.7): the client's is judged, ours is written.
+//! Validates the client's stream header and writes the server's (RFC 6120 §4.7).
 
 use compact_str::CompactString;
 
@@ -12,22 +12,22 @@ use crate::stanza::LANG_BYTES_MAX;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::Framing;
 
-/// The language of our own texts.
+/// The language of the server's own messages.
 const OUR_LANG: &str = "en";
 
-/// Every stanza without a language of its own inherits that of the stream.
+/// The stream's language is limited like a stanza's, because stanzas inherit it.
 const LANG: Limit = Limit::bytes("xml:lang", LANG_BYTES_MAX);
 
-/// What a good header tells.
+/// The attributes that the stream keeps from a valid header.
 #[derive(Debug)]
 pub(super) struct Greeting {
-    /// Who the client says it is; ours names it in `to`.
+    /// The JID that the client claims. The server's header echoes it in `to`.
     pub(super) from: Option<BareJid>,
-    /// What its stanzas inherit.
+    /// The `xml:lang` that the client's stanzas inherit.
     pub(super) lang: Option<CompactString>,
 }
 
-/// Judges a client's header; `account` is who has logged in.
+/// Validates a client's header. `account` is the authenticated account; `None` before login.
 pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJid>) -> Result<Greeting, StreamError> {
     if header.default_namespace != ns::CLIENT {
         return Err(error(StreamCondition::InvalidNamespace, "the content namespace of a client stream must be jabber:client"));
@@ -46,8 +46,8 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
     Ok(Greeting { from, lang })
 }
 
-/// Writes our header. `lang` is the client's: it is repeated if it is the language that we speak (RFC 6120 §4.7.4), since the
-/// attribute says in which language our own texts are.
+/// Writes the server's header. Its `xml:lang` names the language of the server's messages (RFC 6120 §4.7.4), so it echoes the
+/// client's `lang` only if that is a form of English.
 pub(super) fn write(framing: Framing, id: &str, domain: &str, to: Option<&BareJid>, lang: Option<&str>) -> String {
     let ours = lang.filter(|lang| lang.split('-').next().is_some_and(|primary| primary.eq_ignore_ascii_case(OUR_LANG)));
     let (mut out, end) = match framing {
@@ -66,7 +66,7 @@ pub(super) fn write(framing: Framing, id: &str, domain: &str, to: Option<&BareJi
     out + end
 }
 
-/// Our closing tag. Strophe knows that of RFC 7395 only by these very bytes.
+/// The server's closing tag. Strophe recognises the `<close/>` of RFC 7395 only in exactly this spelling.
 pub(super) fn closing(framing: Framing) -> &'static str {
     match framing {
         Framing::Stream => "</stream:stream>",
@@ -82,7 +82,7 @@ fn attribute(out: &mut String, name: &str, value: &str) {
     out.push('\'');
 }
 
-/// RFC 6120 §4.7.5: a stream without a version, or with one before 1.0, knows no features and so can neither log in nor bind.
+/// Requires version 1.0 or later. Older streams have no features (RFC 6120 §4.7.5), so they could neither log in nor bind.
 fn check_version(version: Option<&str>) -> Result<(), StreamError> {
     let major = version.and_then(|version| version.split_once('.')).and_then(|(major, minor)| {
         minor.parse::<u32>().ok()?;
@@ -94,8 +94,8 @@ fn check_version(version: Option<&str>) -> Result<(), StreamError> {
     }
 }
 
-/// RFC 6120 §4.7.2: a client MUST say whom it wants. One that does not cannot have checked our certificate against it, so
-/// we do not guess; the condition is that of addresses which are not there or are none (§4.9.3.7).
+/// RFC 6120 §4.7.2: the client must name the domain in `to`. Without one it cannot have verified our certificate, so the server
+/// assumes no default. A missing or invalid address is `improper-addressing` (§4.9.3.7).
 fn check_to(to: Option<&str>, domain: &str) -> Result<(), StreamError> {
     let to = to.ok_or_else(|| error(StreamCondition::ImproperAddressing, format!("to: missing; this server serves {domain}")))?;
     let jid = Jid::parse(to).map_err(|e| error(StreamCondition::ImproperAddressing, format!("to: {e}")))?;

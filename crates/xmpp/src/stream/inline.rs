@@ -1,5 +1,6 @@
-//! A login that also resumes a session, or binds a resource and enables stream management (XEP-0388, XEP-0386, XEP-0198 §9). The
-//! steps are the actions of the classic way. One `<success/>` has all their outcomes, and the stream does not begin again.
+//! A SASL2 login, which can also resume a session, or bind a resource and enable stream management (XEP-0388, XEP-0386,
+//! XEP-0198 §9). It emits the same actions as a classic login. One `<success/>` reports all outcomes, and the stream does not
+//! restart.
 
 use super::management::Managing;
 use super::{Action, Installation, Question, Stage, Stream, features, send};
@@ -28,7 +29,7 @@ impl Inline {
     }
 }
 
-/// The feature that offers these mechanisms.
+/// The SASL2 stream feature, which offers these mechanisms and the inline steps.
 pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_management: bool) -> Element {
     let with_binding = [ns::CSI].into_iter().chain(offers_management.then_some(ns::SM));
     let with_binding = with_binding.map(|var| Element::new("feature", ns::BIND2).with("var", var));
@@ -38,7 +39,7 @@ pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_mana
     Element::new("authentication", ns::SASL2).with_children(mechanisms).with_child(inline.with_child(bind))
 }
 
-/// A failure as XEP-0388 §2.6.2 writes it.
+/// The `<failure/>` in the format of XEP-0388 §2.6.2.
 pub(super) fn failure(failure: Failure) -> Element {
     let text = failure.text.map(|text| Element::new("text", ns::SASL2).with_text(text));
     Element::new("failure", ns::SASL2).with_child(Element::new(failure.condition.as_str(), ns::SASL)).with_children(text)
@@ -50,7 +51,7 @@ impl Stream {
         self.negotiation.as_ref().is_some_and(|negotiation| negotiation.inline.is_some())
     }
 
-    /// The client has proved who it is. `additional` is the last word of the mechanism, in base64.
+    /// Starts the inline steps after authentication. `additional` is the mechanism's final message, in base64.
     pub(super) fn begin_inline(&mut self, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(inline) = self.inline() else { return Ok(()) };
         inline.outcomes.extend(additional.map(|data| Element::new("additional-data", ns::SASL2).with_text(&data)));
@@ -60,7 +61,7 @@ impl Stream {
         Ok(())
     }
 
-    /// The session is resumed, or the client gets a new one.
+    /// Completes the login if the resumption succeeded. If `session` is `None`, continues with the inline bind.
     pub(super) fn resumed_inline(&mut self, outcome: Element, session: Option<FullJid>, out: &mut Vec<Action>) -> Done {
         self.inline().into_iter().for_each(|inline| inline.outcomes.push(outcome.clone()));
         if session.is_none() {
@@ -72,8 +73,8 @@ impl Stream {
         Ok(())
     }
 
-    /// The installation for which [`Action::Bind`] is open, if the client has named it. Its earlier sessions are to end (XEP-0386
-    /// §3.2).
+    /// During [`Action::Bind`], the client's installation, if it sent a user agent id. The caller must end the installation's
+    /// earlier sessions (XEP-0386 §3.2).
     pub fn installation(&self) -> Option<Installation> {
         let agent = self.negotiation.as_ref()?.inline.as_ref()?.request.child("user-agent", ns::SASL2)?;
         let id = agent.attribute("id").filter(|id| !id.is_empty())?;
@@ -93,7 +94,7 @@ impl Stream {
         Ok(())
     }
 
-    /// The resource is bound. If it is not, the whole login has failed (XEP-0386 §3.3).
+    /// Continues after the inline bind. If `session` is `None`, the bind has failed, and so does the whole login (XEP-0386 §3.3).
     pub(super) fn bound_inline(&mut self, session: Option<FullJid>, out: &mut Vec<Action>) -> Done {
         if session.is_none() {
             self.negotiation.iter_mut().for_each(|negotiation| negotiation.account = None);

@@ -1,13 +1,13 @@
-//! The installation of a client, which names itself by the id of its user agent (XEP-0388 §2.3).
+//! A client installation, identified by its user agent id (XEP-0388 §2.3).
 
 use crate::jid::BareJid;
 use crate::keyed_hash;
 
-/// Bytes of the hash: too many for two installations of an account to get the same by chance.
+/// The length of the hash: long enough that two installations of an account do not collide by chance.
 const HASH_BYTES: usize = 9;
 
-/// One installation of one account. All its resources end alike, whatever their tags, and nobody can tell its id from them
-/// (XEP-0386 §3.2.1).
+/// One client installation of one account. All its resources end in the same hash, whatever their tags. The hash does not reveal
+/// the user agent id (XEP-0386 §3.2.1).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Installation(String);
 
@@ -17,7 +17,7 @@ impl Installation {
         Installation(hash[..HASH_BYTES].iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// Its resource without a tag.
+    /// The installation's resource, without a tag.
     pub(super) fn into_resource(self) -> String {
         self.0
     }

@@ -9,7 +9,7 @@ const TOO_MANY_FAILURES: Failure = Failure {
 };
 
 impl Stream {
-    /// Makes the stream ask [`Action::Admit`] after each check of a password.
+    /// Makes the stream emit [`Action::Admit`] after each password check.
     #[must_use]
     pub fn with_brake(mut self) -> Stream {
         self.negotiation.iter_mut().for_each(|negotiation| negotiation.has_brake = true);

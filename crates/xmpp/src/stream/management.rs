@@ -9,21 +9,21 @@ use crate::ns;
 use crate::stanza_error::Condition;
 use crate::stream_error::{StreamCondition, StreamError};
 
-/// A step of stream management that the client has taken.
+/// A stream management request from the client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Managing {
-    /// Count from here on; then [`Stream::enabled`].
+    /// Start counting stanzas, then call [`Stream::enabled`].
     Enable {
-        /// For how long the client wants to be waited for, at most; 0 if it does not resume.
+        /// The longest resumption timeout that the client wants; 0 if it does not want resumption.
         seconds: u32,
     },
     /// The client asks how many of its stanzas are handled.
     Request,
     /// The client has received this many stanzas.
     Acknowledged(u32),
-    /// Find the session; then [`Stream::resumed`].
+    /// Find the session, then call [`Stream::resumed`].
     Resume {
-        /// The token may not match any session.
+        /// The client's `previd`. It may match no session.
         token: String,
         /// The number of stanzas that the client has received.
         has: u32,
@@ -43,7 +43,7 @@ impl Managing {
 }
 
 impl Stream {
-    /// Takes an element of this namespace. One that comes too early fails, and the stream goes on (§3, §5).
+    /// Handles a stream management element. An `<enable/>` or `<resume/>` out of order fails, but the stream stays open (§3, §5).
     pub(super) fn manage(&mut self, element: &Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let step = match (element.name(), self.session.is_some(), self.is_managed) {
             ("enable", true, false) => {
@@ -57,7 +57,7 @@ impl Stream {
             }
             ("r", _, true) => Managing::Request,
             ("a", _, true) => Managing::Acknowledged(count(element)?),
-            // Strophe goes on asking in a new session, and forgets to enable.
+            // Ignore these: Strophe keeps sending them in a new session without enabling stream management.
             ("r" | "a", ..) => return Ok(()),
             ("enable" | "resume", ..) => {
                 out.push(send(&failed(Condition::UnexpectedRequest)));
@@ -79,8 +79,8 @@ impl Stream {
         self.go_on(answered, out);
     }
 
-    /// Answers [`Managing::Resume`] with the session, and with the number of its stanzas that are handled. An error has that number
-    /// if it is still known; the client may then bind a resource.
+    /// Answers [`Managing::Resume`]. `Ok` holds the session, and how many of its stanzas were handled. `Err` holds that count if
+    /// it is still known; the client may then bind a resource instead.
     pub fn resumed(&mut self, token: &str, result: Result<(FullJid, u64), Option<u64>>, out: &mut Vec<Action>) {
         if self.stage != Stage::Waiting(Question::Resume) {
             return;
@@ -106,7 +106,7 @@ impl Stream {
     }
 }
 
-/// §4: the client says that it has more stanzas than it was sent.
+/// The stream error for a client that acknowledges more stanzas than it was sent (§4).
 pub fn count_too_high(has: u32, sent: u64) -> StreamError {
     let specific = Element::new("handled-count-too-high", ns::SM).with("h", &has.to_string()).with("send-count", &h(sent));
     let text = format!("you acknowledged {has} stanzas, but only {} were sent", h(sent));

@@ -1,11 +1,11 @@
-//! Texts that nobody can guess, made from a seed: the machine draws no random numbers.
+//! Derives unguessable strings from a seed, so that the stream needs no random number generator.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use crate::sasl::Hash;
 
-/// Bytes that go into each: 144 bits cannot be guessed, and make 24 characters.
+/// 144 bits cannot be guessed, and encode to 24 characters.
 const NONCE_BYTES: usize = 18;
 
 pub(super) struct Nonces {
@@ -18,7 +18,7 @@ impl Nonces {
         Nonces { seed, made: 0 }
     }
 
-    /// Never the same twice, and none tells anything about another. Letters, digits, `-` and `_`.
+    /// A unique nonce in URL-safe base64. It reveals nothing about other nonces.
     pub(super) fn make(&mut self, purpose: &str) -> String {
         self.made += 1;
         let made = Hash::Sha256.hmac(&self.seed, format!("{purpose} {}", self.made).as_bytes());

@@ -12,7 +12,7 @@ use crate::stanza_error::{Condition, StanzaError};
 use crate::stream_error::{StreamCondition, StreamError};
 
 impl Stream {
-    /// Takes an element of a session.
+    /// Handles an element from a client that has bound a resource.
     pub(super) fn of_session(
         &mut self,
         session: &FullJid,
@@ -22,7 +22,7 @@ impl Stream {
         if element.namespace() != ns::CLIENT {
             return Err(unknown(&element));
         }
-        // RFC 6120 §8.1.2.1: a client speaks for itself, whatever it says. Some take their address in a room for their own.
+        // RFC 6120 §8.1.2.1: the server sets `from`. A wrong one is ignored, because some clients send their occupant JID.
         element.remove("from");
         match Stanza::from_client(element, self.settings.authenticated.stanza_bytes_max) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, &session.to_bare()) => out.extend(self.refuse(second_bind(iq), session)),
@@ -47,7 +47,7 @@ impl Stream {
         }
     }
 
-    /// RFC 6120 §8.1.2.1 and §8.1.5: whoever gets the stanza sees who sent it and in which language.
+    /// Sets `from` to the session's JID, and defaults `xml:lang` to the stream's (RFC 6120 §8.1.2.1, §8.1.5).
     fn complete(&self, head: &mut Head, session: &FullJid) {
         head.from = Some(Jid::from(session.clone()));
         if head.lang.is_none() {
@@ -56,7 +56,7 @@ impl Stream {
     }
 }
 
-/// RFC 6120 §7 binds one resource to a stream.
+/// Refuses a second bind request: RFC 6120 §7 binds one resource per stream.
 fn second_bind(iq: Iq) -> Option<Encoded> {
     let refusal = StanzaError::new(Condition::NotAllowed).text("this stream already has a resource; open another stream");
     Stanza::Iq(iq).error_reply(&refusal)

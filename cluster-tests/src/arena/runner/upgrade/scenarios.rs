@@ -19,9 +19,9 @@ pub const CONTACTS: (&str, &str) = ("CONCLAVE_CONTACTS", "admin=xmpp:admin@local
 
 const NODES: u32 = 3;
 
-/// Plays the scenarios that both versions promise while one of three nodes has the program under test and the others the released one,
-/// once for each way to spread the clients over the nodes. `source` is that of the released version. Prints what failed, and returns
-/// whether all passed.
+/// Plays the scenarios that both versions support while one of three nodes has the program under test and the others the released
+/// one, once for each way to spread the clients over the nodes. `source` is that of the released version. Prints what failed, and
+/// returns whether all passed.
 pub fn hold_on_two_versions(programs: &Programs, source: &Path) -> Result<bool, String> {
     let released = programs.released.as_ref().ok_or("there is no released program")?;
     let scripts = promised_by_both(&source.join("spec"))?;

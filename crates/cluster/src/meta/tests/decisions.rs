@@ -96,11 +96,11 @@ fn what_is_so_already_is_not_logged_again() {
         (after(3, &[register(2)]), end(2, 1)),
         (after(3, &[]), end(9, 1)),
         (after(2, &[drain(1)]), drain(1)),
-        // This is a repeat. It would be refused if it were new.
+        // A retry succeeds, although the same request would now be refused.
         (after(2, &[drain(1), end(2, 1)]), drain(1)),
         (after(3, &[remove(1)]), remove(1)),
         (after(3, &[]), made(0, &[3, 1, 2, 2])),
-        // If this were logged, no node would make the group any more.
+        // If this were logged, no node would ever create the group.
         (after(3, &[]), made(0, &[])),
         (after(3, &[]), made(8, &[1])),
         (after(1, &[register_at(1, 9), raise(9)]), raise(9)),

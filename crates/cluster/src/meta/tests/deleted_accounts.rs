@@ -30,7 +30,7 @@ fn a_name_is_free_when_the_last_shard_has_cleared_it() {
     for shard in 0..8 {
         assert_eq!(meta.deleted_accounts(shard), [DeletedAccount { account: ann(), number: 1, here: true }]);
         assert_eq!(add(&mut meta, b"second"), Err(MetaRefusal::Account(AccountRefusal::BeingDeleted(ann()))));
-        // The home of a shard may say this twice.
+        // The home of a shard may report this twice.
         for _ in 0..2 {
             clear(&mut meta, 1, shard);
             assert!(meta.deleted_accounts(shard).iter().all(|deleted| !deleted.here));
@@ -39,7 +39,7 @@ fn a_name_is_free_when_the_last_shard_has_cleared_it() {
     assert_eq!(add(&mut meta, b"second"), Ok(MetaDone::Account(ann())));
 }
 
-/// Programs of the first level stop at a change that they do not know.
+/// Versions of the first feature level stop when they read an unknown change.
 #[test]
 fn a_cluster_of_the_first_level_logs_the_deletion_alone() {
     let mut meta = cluster_of(1);

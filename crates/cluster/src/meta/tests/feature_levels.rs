@@ -8,7 +8,7 @@ fn raise(meta: &mut Meta) -> Result<MetaDone, MetaRefusal> {
     ask(meta, MetaRequest::RaiseFeatureLevel { to })
 }
 
-/// A cluster that was made by a program of the first level.
+/// A cluster created by a version of the first feature level.
 fn old_cluster_of(nodes: u32) -> Meta {
     let mut meta = cluster_of(nodes);
     meta.feature_level = 0;
@@ -32,12 +32,12 @@ fn the_level_rises_when_the_last_node_is_new() {
     ask(&mut meta, register_at(1, 3)).unwrap();
     assert_eq!(raise(&mut meta), behind(&[2, 3], 3));
     ask(&mut meta, register_at(3, 2)).unwrap();
-    // Node 2 does not run, but it has its log, and will go on reading there.
+    // Node 2 is down but still counts, because it must be able to read the log when it returns.
     ask(&mut meta, MetaRequest::End { incarnation: Incarnation { node: 2, number: 1 }, why: EndReason::Silent }).unwrap();
     assert_eq!(raise(&mut meta), behind(&[2, 3], 3));
     assert_eq!(meta.feature_level(), FEATURE_LEVEL_FIRST);
     ask(&mut meta, register_at(2, 3)).unwrap();
-    // All nodes speak level 2, but not all speak level 3.
+    // All nodes support level 2, but not all support level 3.
     assert_eq!((raise(&mut meta), meta.feature_level()), (Ok(MetaDone::Done), 2));
     assert_eq!(raise(&mut meta), behind(&[3], 3));
     ask(&mut meta, register_at(3, 3)).unwrap();
@@ -60,7 +60,7 @@ fn an_old_program_does_not_come_back_behind_the_level() {
 
 #[test]
 fn who_says_no_level_speaks_the_first() {
-    // A program that knows no levels registers like this: the last field is missing.
+    // A version from before feature levels omits the field, which encodes like 0.
     let bytes = wire::meta::encode_request(&register_at(1, 0));
     assert_eq!(wire::meta::decode_request(&bytes).unwrap(), register_at(1, FEATURE_LEVEL_FIRST));
 }

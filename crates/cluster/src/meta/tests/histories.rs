@@ -163,7 +163,7 @@ proptest! {
     }
 }
 
-/// How many shards have another home than before.
+/// How many shards have changed their home.
 fn moved(before: &BTreeMap<u16, u32>, after: &BTreeMap<u16, u32>) -> usize {
     before.iter().filter(|(shard, home)| after.get(shard) != Some(home)).count()
 }

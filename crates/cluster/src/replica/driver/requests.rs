@@ -1,13 +1,13 @@
-//! The requests of edges, which wait here for room in the log.
+//! Requests from edges, which wait here until the log has capacity.
 
 use conclave_muc::{ClockTime, Context};
 
 use super::{Moment, ReplicaDriver};
 
 impl<O: Copy + PartialEq> ReplicaDriver<O> {
-    /// Has the home decide requests until the log is full.
+    /// Passes queued requests to the home until it reaches its limit of entries in flight.
     pub(super) fn pass_requests_to_home(&mut self, at: Moment) {
-        // The home knows the clock of the shard.
+        // A placeholder: the home fills in the shard clock.
         let clock = ClockTime::default();
         let context =
             Context { now: at.time, clock, service: self.service.clone(), rooms_full: at.rooms_full, disk_full: at.disk_full };
@@ -17,7 +17,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             if !self.has_subscriber(stream_id) {
                 continue;
             }
-            // Only the session's next request may make an update of its presence superfluous.
+            // A presence update can be superseded only by the very next request of its session.
             let mut later = self.requests.iter().map(|(_, _, later)| later);
             if request.may_be_superseded()
                 && let Some(next) = later.find(|later| later.session == request.session)

@@ -1,4 +1,4 @@
-//! The answers to requests, as a frame has them.
+//! The encoding of the answers in a frame.
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, StanzaName, Timestamp};
 

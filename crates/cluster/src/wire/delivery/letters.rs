@@ -1,4 +1,4 @@
-//! Letters of rooms in answers.
+//! The encoding of the letters in an answer.
 
 use conclave_muc::Letter;
 use conclave_xmpp::{BareJid, Head, Message, Stanza};

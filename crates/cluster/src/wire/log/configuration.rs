@@ -6,8 +6,8 @@ use conclave_xmpp::BareJid;
 
 use super::{Decoded, lacks, proto};
 
-/// This function does not need to know the feature level. Below the level of a field, rooms have its default, so that default must
-/// be a value that is not written. The test `levels` finds a field that is written too early.
+/// This needs no feature level. Below the level that introduced a field, rooms have its default value, so protobuf must omit that
+/// default. The test `levels` detects a field that is written too early.
 pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
     let allow_pm = match config.allow_pm {
         AllowPm::Anyone => proto::AllowPm::Anyone,

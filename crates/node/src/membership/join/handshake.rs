@@ -15,7 +15,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use super::secret::{Secrets, Side, proof};
 use super::wire;
 
-/// The most bytes of a message: a token with the addresses of a thousand nodes fits.
+/// The maximum size of a message. A token with the addresses of a thousand nodes fits.
 const MESSAGE_BYTES_MAX: u32 = 256 * 1024;
 
 const EXPORTED: &[u8] = b"EXPORTER-conclave-entering";
@@ -23,7 +23,7 @@ const EXPORTED: &[u8] = b"EXPORTER-conclave-entering";
 /// The server name that callers send in the TLS handshake. It is ignored.
 const NAME: &str = "conclave";
 
-/// Creates a certificate that is used for the lifetime of the process.
+/// Creates a TLS acceptor with a self-signed certificate, which lasts for the lifetime of the process.
 pub(super) fn acceptor() -> io::Result<TlsAcceptor> {
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).map_err(io::Error::other)?;
     let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()));
@@ -53,7 +53,7 @@ pub(super) async fn call(seed: &str, secrets: &Secrets) -> Result<client::TlsStr
     }
 }
 
-/// Takes a connection. Returns nothing if the caller does not know the secret, after it was told so.
+/// Accepts a connection. If the caller does not know the secret, sends it a refusal and returns `None`.
 pub(super) async fn take(
     tcp: TcpStream,
     acceptor: &TlsAcceptor,
@@ -101,7 +101,7 @@ fn connector() -> Result<TlsConnector, String> {
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Takes any certificate. Who is in the middle has other bytes of the exporter, so the proofs do not pass through.
+/// Accepts any certificate. A man in the middle gets other bytes from the TLS exporter, so it cannot relay the proofs.
 #[derive(Debug)]
 struct Anybody(Arc<CryptoProvider>);
 

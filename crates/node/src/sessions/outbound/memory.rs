@@ -1,16 +1,17 @@
-//! The memory of a queue, as the budget of its account counts it.
+//! Measures the memory of a session's queue, for the memory budget of its account.
 
 use super::{Outbound, Queue, Stage};
 
-/// Bytes that a queue takes for each stanza beside its XML.
+/// The overhead of each stanza in a queue.
 const ENTRY_BYTES: usize = 64;
 
-/// The account's queues are added up each time one of them has taken so many bytes. Doing that for each stanza would slow delivery.
+/// The memory of all queues of an account is checked each time this many bytes have been pushed to one of them. A check for each
+/// stanza would slow delivery.
 const STEP_BYTES: usize = 32 * 1024;
 
 impl Outbound {
-    /// The bytes that the queue holds, and whether it still takes stanzas. With stream management they count twice, because the
-    /// standby has a copy.
+    /// Returns the queue's memory in bytes, and whether the queue is still open. With stream management the bytes count twice,
+    /// because the standby has a copy.
     pub(crate) fn memory(&self) -> (u64, bool) {
         let queue = self.queue();
         let held = queue.unread().plus(queue.backlog.unacknowledged());
@@ -18,7 +19,7 @@ impl Outbound {
         (copies * (held.bytes + held.stanzas * ENTRY_BYTES) as u64, !matches!(queue.stage, Stage::Closed))
     }
 
-    /// Takes no more stanzas, and keeps those that it has.
+    /// Refuses further stanzas, and keeps the queued ones.
     pub(crate) fn shut(&self) {
         self.queue().stage = Stage::Closed;
     }
@@ -30,7 +31,7 @@ impl Queue {
         self.step_bytes += length + ENTRY_BYTES;
         let is_complete = self.step_bytes >= STEP_BYTES;
         self.step_bytes %= STEP_BYTES;
-        // An ordinary queue is nearly empty, however much passes through it.
+        // Skips the check for a short queue, which is the usual case even under heavy traffic.
         is_complete && self.unread().plus(self.backlog.unacknowledged()).bytes >= STEP_BYTES
     }
 }

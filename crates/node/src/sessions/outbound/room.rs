@@ -1,10 +1,10 @@
-//! Who gets the room in a session's queue (I24). The shares are parts of the queue's limits:
+//! Admission to a session's queue (I24). The fuller the queue is, the fewer kinds of stanzas it accepts:
 //!
-//! | Up to | The queue takes |
+//! | Share of the limits | Accepted up to that share |
 //! |---|---|
-//! | a half | stanzas of other users, and the client's next IQ. Its queries to archives wait until their pages fit in here |
-//! | three quarters | long replies, and stanzas whose refusal nobody would hear of |
-//! | the limits | short replies, and the talk of rooms |
+//! | a half | stanzas from other users, and the client's next IQ; an archive query waits until its page fits in this half |
+//! | three quarters | long replies, and stanzas that cannot bounce |
+//! | all | short replies, and the traffic of rooms |
 
 use std::time::Duration;
 
@@ -14,14 +14,14 @@ use tokio::time::Instant;
 use super::Outbound;
 use crate::planted::{self, Bug};
 
-/// The room that is reserved for a page of an archive: 250 messages of 256 KiB together, and the result, with room to spare.
+/// The space reserved for an archive page: 250 messages of 256 KiB in total, the result, and a margin.
 const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
 
-/// How long a reservation lasts. A query that takes longer waits for a home, and must not hold up the client's other stanzas until
-/// the edge gives it up.
+/// How long a reservation lasts. A query that takes longer is waiting for a home, and must not delay the client's other stanzas
+/// until the edge times out.
 const RESERVED_MAX: Duration = Duration::from_millis(1500);
 
-/// A reply up to this size in bytes is never refused, because an error that repeats a long id would be no shorter.
+/// A reply of at most this many bytes is never refused, because the error in its place, which repeats the id, may be as long.
 const SHORT_BYTES_MAX: usize = 4096;
 
 impl Outbound {
@@ -30,29 +30,30 @@ impl Outbound {
         !self.queue().unread().is_within(self.share(1, 2))
     }
 
-    /// Whether the queue takes a stanza whose sender cannot be told of a refusal.
+    /// Whether a stanza of `bytes` bytes that cannot bounce still fits. Such stanzas may fill three quarters of the queue.
     pub(crate) fn has_reserve_for(&self, bytes: usize) -> bool {
         self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
     }
 
-    /// Whether the queue takes the reply to a request of its client. A reply that is too long for the limits needs a short queue.
+    /// Whether the queue accepts a reply to a request of its client. A long reply must fit within three quarters of the limits,
+    /// unless the queue is at most half full.
     pub(crate) fn takes_reply(&self, reply: Amount) -> bool {
         let unread = self.queue().unread();
         reply.bytes <= SHORT_BYTES_MAX || unread.plus(reply).is_within(self.share(3, 4)) || unread.is_within(self.share(1, 2))
     }
 
-    /// Whether the client's next IQ may begin.
+    /// Whether the queue has enough space for the connection to route the client's next IQ.
     pub fn has_room_for_iq(&self) -> bool {
         !self.is_crowded() || planted::is(Bug::PageTorn)
     }
 
-    /// Whether its next query to an archive may. With `keeps_all`, the page must not push an unacknowledged stanza out of the
-    /// backlog, after which the client could not resume.
+    /// Whether the client's next archive query may begin. With `keeps_all`, the page must not push an unacknowledged stanza out
+    /// of the backlog, because the client could then not resume.
     pub fn has_room_for_page(&self, keeps_all: bool) -> bool {
         let queue = self.queue();
         let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
         let pages = (0..=reserved).fold(Amount::default(), |pages, _| pages.plus(PAGE));
-        // Small limits have room for no page, so pages come one at a time.
+        // The limits may be too small for even one page. Then one query at a time may run, while at most a quarter is used.
         let fits = |used: Amount, max| used.plus(pages).is_within(max) || (reserved == 0 && used.is_within(self.share(1, 4)));
         let (unread, unacknowledged) = (queue.unread(), queue.backlog.unacknowledged());
         let has_room = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
@@ -62,18 +63,18 @@ impl Outbound {
     /// Waits until a reservation may have ended. Cancel-safe.
     pub async fn reservation_ends(&self) {
         let ends = self.queue().reserved.iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
-        // If the last one has run out since the caller looked, the caller looks again after a pause.
+        // If the last reservation has expired since the caller checked, the caller checks again after a pause.
         let _ = tokio::time::timeout_at(ends.unwrap_or_else(|| Instant::now() + RESERVED_MAX), self.released.notified()).await;
     }
 
-    /// Reserves room for a page. Returns the time, which names the reservation.
+    /// Reserves space for a page. The returned time identifies the reservation.
     pub(crate) fn reserve(&self) -> Instant {
         let now = Instant::now();
         self.queue().reserved.push(now);
         now
     }
 
-    /// The query has its answer.
+    /// Ends a reservation, because its query is answered.
     pub(crate) fn release(&self, since: Instant) {
         let mut queue = self.queue();
         if let Some(at) = queue.reserved.iter().position(|other| *other == since) {

@@ -5,7 +5,6 @@ use bytes::{Buf, BufMut, Bytes};
 use tonic::Status;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-/// Passes messages on unchanged.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BytesCodec;
 

@@ -4,9 +4,8 @@ pub mod bytes_codec;
 pub mod edge_end;
 pub mod replica_end;
 
-/// How many words may be on their way to one edge. All frames that a replica keeps fit, for an edge that missed them, and some
-/// more words. If an edge takes words more slowly than they come, its stream ends; the edge attends again, and is sent what it
-/// missed.
+/// How many messages may be in flight to one edge. That is more than a replica's ring holds, so a full replay fits. If an edge
+/// reads too slowly, its stream ends; it subscribes again, and is sent what it missed.
 pub const SUBSCRIBED_MAX: usize = 20_000;
 
 /// The calling node, as authenticated by its connection.

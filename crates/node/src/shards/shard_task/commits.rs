@@ -8,11 +8,11 @@ use tracing::error;
 use super::ShardTask;
 use crate::planted::{self, Bug};
 
-/// How many steps the task takes at once before it looks at other events.
+/// How many Raft steps the task applies in a row before it handles other events.
 const STEPS_AT_ONCE: usize = 256;
 
 impl ShardTask {
-    /// Takes this step and all others that have come by now, up to a limit.
+    /// Applies `first`, and up to `STEPS_AT_ONCE` further steps that are already waiting.
     pub(super) fn follow(&mut self, first: Step, applied: &mut Applied) {
         let mut next = Some(first);
         for _ in 0..STEPS_AT_ONCE {
@@ -49,7 +49,8 @@ impl ShardTask {
                 if planted::is(Bug::CheckpointAhead) {
                     return answer.give(changes);
                 }
-                // The log forgets what a checkpoint has. Until then it can bring the messages to the archive once more.
+                // A checkpoint lets Raft truncate the log, so the archive must be synced first. Only the log can restore unsynced
+                // messages.
                 self.shared.archives.synced(self.shard, || answer.give(changes));
             }
             Step::Freeze(answer) => {
@@ -59,7 +60,7 @@ impl ShardTask {
         }
     }
 
-    /// Ends the process. To go on would skip a change that the other replicas make.
+    /// Exits the process because a log entry cannot be decoded. Continuing would skip a change that the other replicas apply.
     fn stop(&self, index: u64, undecodable: &dyn std::fmt::Display) -> ! {
         error!(
             shard = self.shard,

@@ -6,16 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use conclave_cluster::wire::delivery::ToEdge;
 use tokio::sync::mpsc;
 
-/// The replica's end of an edge's stream.
 #[derive(Debug)]
 pub struct EdgeStream {
-    /// Tells this stream from all others of the process.
+    /// Unique within the process.
     pub stream_id: u64,
     said: mpsc::Sender<ToEdge>,
 }
 
 impl EdgeStream {
-    /// Makes a stream with room for `room` words. Returns the replica's end and the edge's end.
+    /// Creates a stream that buffers `room` messages. Returns the replica's end and the edge's end.
     pub fn new(room: usize) -> (EdgeStream, mpsc::Receiver<ToEdge>) {
         static STREAM_IDS: AtomicU64 = AtomicU64::new(1);
         let (said, receiver) = mpsc::channel(room);
@@ -23,7 +22,6 @@ impl EdgeStream {
     }
 }
 
-/// All open streams.
 #[derive(Debug, Default)]
 pub(super) struct EdgeStreams(BTreeMap<u64, mpsc::Sender<ToEdge>>);
 
@@ -32,7 +30,7 @@ impl EdgeStreams {
         self.0.insert(stream.stream_id, stream.said);
     }
 
-    /// Says something to an edge, and returns whether the edge still listens. A stream that is full or closed is dropped.
+    /// Sends a message to an edge, and returns whether the edge still listens. A stream that is full or closed is dropped.
     pub fn say(&mut self, stream_id: u64, said: ToEdge) -> bool {
         let listens = self.0.get(&stream_id).is_some_and(|stream| stream.try_send(said).is_ok());
         if !listens {
@@ -45,7 +43,7 @@ impl EdgeStreams {
         self.0.remove(&stream_id);
     }
 
-    /// Drops the streams whose edges do not listen any more, and names them.
+    /// Drops the streams that their edges have closed, and returns their ids.
     pub fn sweep(&mut self) -> Vec<u64> {
         let closed: Vec<u64> = self.0.iter().filter(|(_, stream)| stream.is_closed()).map(|(stream_id, _)| *stream_id).collect();
         closed.iter().for_each(|stream_id| self.close(*stream_id));

@@ -1,5 +1,5 @@
-//! The writer's work that frees space: it wipes the rooms that have ended, and evicts what exceeds `archive_bytes_max`. Both can
-//! take long, so they are done in slices between the jobs.
+//! The writer's cleanup: it wipes the messages of rooms that have ended, and evicts messages above `archive_bytes_max`. Both can
+//! take long, so they run in slices between the jobs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,29 +13,29 @@ use tracing::info;
 
 use super::files::Files;
 
-/// An eviction frees one of so many parts of the limit more than it must, so that the next message does not cause another.
+/// An eviction frees an extra `limit / SLACK_PARTS`, so that the next message does not cause another.
 const SLACK_PARTS: u64 = 10;
 
-/// If nothing could be evicted, the next attempt waits until the archives have grown by so many bytes.
+/// If nothing could be evicted, the next attempt waits until the archives have grown by this many bytes.
 const RETRY_BYTES: u64 = 64 * 1024;
 
-/// The bytes of a record's head and of its row in an index.
+/// The overhead of a record on disk: its header and its index row.
 const RECORD_BYTES: u64 = 84;
 
-/// Work that waits for its turn.
+/// Queued cleanup work.
 pub(super) enum Pending {
     Wipe(OwnerWipe),
-    /// A checkpoint, which must not pass the end of a room that is not wiped yet.
+    /// A sync for a checkpoint. It waits behind the shard's wipes, because a checkpoint must not pass an unfinished wipe.
     Sync(Box<dyn FnOnce() + Send>),
 }
 
 #[derive(Default)]
 pub(super) struct Freeing {
-    /// The log bounds this: none of a shard's checkpoints passes it.
+    /// The log's size bounds this queue, because a shard's checkpoints wait for its pending work.
     pub pending: VecDeque<(u16, Pending)>,
     /// The bytes on disk by shard, as last measured, plus those that were appended since.
     bytes: BTreeMap<u16, u64>,
-    /// Their sum.
+    /// The sum of `bytes`.
     pub total: Arc<AtomicU64>,
     /// `archive_bytes_max`.
     bytes_max: u64,
@@ -83,7 +83,7 @@ impl Files {
         true
     }
 
-    /// Calls `then` when all that a shard has kept and wiped so far is on disk.
+    /// Calls `then` when all of the shard's appends and wipes so far are on disk.
     pub fn sync_then(&mut self, shard: u16, then: Box<dyn FnOnce() + Send>) {
         if self.freeing.pending.iter().any(|(of, _)| *of == shard) {
             return self.freeing.pending.push_back((shard, Pending::Sync(then)));
@@ -92,8 +92,8 @@ impl Files {
         then();
     }
 
-    /// Deletes the files that are older than so many days. A clock that is ahead must not delete anything, so the time of the
-    /// newest message counts, too.
+    /// Deletes the files that are older than `archive_days`. `now` is capped at the time of the newest message, so that a clock
+    /// that runs ahead deletes nothing early.
     pub fn expire(&mut self, archive_days: u32, now: Timestamp) {
         let newest = self.shards.values().filter_map(Archive::newest_ms).max().unwrap_or(0);
         let service = Service { archive_days, ..Service::default() };

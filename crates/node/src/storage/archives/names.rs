@@ -1,5 +1,5 @@
-//! The room of each archive, in a text file beside the segments. Only `conclave disk` reads it: the records do not name their
-//! rooms, and a running node keeps its state database locked.
+//! Maps archive numbers to room JIDs, in a text file beside the segments. Only `conclave disk` needs it: the records do not name
+//! their rooms, and a running node keeps its state database locked.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,10 +11,9 @@ use conclave_raft::Pair;
 use conclave_xmpp::BareJid;
 use tracing::debug;
 
-/// An archive, and its room; `None`: the archive has ended.
+/// An archive's number and its room; `None` if the room has ended.
 pub(super) type Named = (u64, Option<BareJid>);
 
-/// The rooms of one shard.
 pub(crate) struct RoomNames {
     path: PathBuf,
     pub rooms: BTreeMap<u64, BareJid>,
@@ -22,7 +21,7 @@ pub(crate) struct RoomNames {
 }
 
 impl RoomNames {
-    /// Reads them in the directory of a shard's archive. A line without a valid JID is left out.
+    /// Reads the file in the directory of a shard's archive. Skips lines without a valid JID.
     pub fn read(dir: &Path) -> RoomNames {
         let path = dir.join("rooms");
         let line = |line: &str| {
@@ -42,7 +41,7 @@ impl RoomNames {
         }
     }
 
-    /// Needs no sync, and may fail: the next start notes all rooms again.
+    /// Writes the file if it has changed. It needs no sync and may fail, because the next start records all rooms again.
     pub(super) fn save(&mut self) {
         if !std::mem::take(&mut self.is_changed) {
             return;
@@ -64,7 +63,7 @@ pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
     archived.iter().filter_map(named).collect()
 }
 
-/// The rooms of a state, which was read from these pairs. `proto/room.proto` describes their keys.
+/// The rooms in `state`, which was read from `pairs`. `proto/room.proto` describes the keys.
 pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
     let named = |(key, _): &Pair| {
         let jid = std::str::from_utf8(key.strip_prefix(b"room/")?.strip_suffix(b"\0head")?).ok()?;

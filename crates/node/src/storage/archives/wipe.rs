@@ -1,4 +1,4 @@
-//! How the records that wipe others are carried out. A message that cannot be read is wiped when a good copy has come.
+//! Executes wipe records. A message in a damaged segment is wiped once an intact copy has been fetched.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -7,7 +7,7 @@ use conclave_archive::{Archive, OwnerWipe};
 
 use super::records::{WIPES, Wipe, tombstones_of};
 
-/// Carries out all such records of an archive.
+/// Executes all wipe records of an archive again.
 pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
     for records in archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX) {
         for mut room in wipe(archive, records?.iter().filter_map(Wipe::of))? {
@@ -33,7 +33,7 @@ pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>)
             }
         }
     }
-    // Tombstones have nicks and reasons, so they go with their room.
+    // Tombstones contain nicks and reasons, so they are wiped with their room.
     if let Some(&first) = ended.first() {
         for tombstones in archive.records_of_owners(tombstones_of(first)..=tombstones_of(last), first..=last) {
             records.extend(tombstones?.into_iter().filter(|tombstone| ended.contains(&tombstone.id_hash)));

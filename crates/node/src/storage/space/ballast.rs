@@ -1,4 +1,5 @@
-//! A file that only takes space. When something else fills the disk to the last byte, the node deletes it, and can go on or start.
+//! The ballast: a file that only occupies space. If the disk fills up completely, the node deletes it, so that it can still run
+//! or start.
 
 use std::fs::{self, File};
 use std::io;
@@ -11,10 +12,10 @@ use tracing::{debug, warn};
 
 use crate::membership::raft_dir;
 
-/// In bytes: for the files of a start, and for the small segments that the log takes on a full disk.
+/// The size of the ballast. It covers the files written at startup, and the small segments that the log uses on a full disk.
 const BYTES_MAX: u64 = 8 * 1024 * 1024;
 
-/// The ballast is at most one of so many parts of a tiny disk.
+/// On a tiny disk, the ballast is at most `size / DISK_PARTS`.
 const DISK_PARTS: u64 = 16;
 
 /// Deletes the ballast if the disk is too full for a start. Call it before anything is written to the data directory.
@@ -24,7 +25,7 @@ pub fn make_room_to_start(dir: &Path) {
     }
 }
 
-/// Deletes the ballast when less is free than it takes, and creates it when that leaves `enough` bytes free.
+/// Deletes the ballast when the free space is less than the ballast's size. Creates it when `enough` bytes would remain free.
 pub(super) fn adjust(dir: &Path, volume: Volume, enough: u64) {
     let (path, bytes) = (path(dir), BYTES_MAX.min(volume.size / DISK_PARTS));
     if volume.free < bytes {

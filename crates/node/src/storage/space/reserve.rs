@@ -1,4 +1,4 @@
-//! How much of a disk stays free.
+//! The disk reserve: how much space the node keeps free.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,19 +9,19 @@ use crate::membership::raft_dir;
 
 const MIB: u64 = 1024 * 1024;
 
-/// The derived reserve is one of so many parts of the disk. The status and the alerts warn before that, at 15 %.
+/// The derived reserve is `size / DISK_PARTS`. The status and the alerts warn before that, at 15 %.
 const DISK_PARTS: u64 = 10;
 
-/// In bytes: for the requests in flight when the alarm is raised, and for the log, the checkpoints and a snapshot afterwards.
+/// Covers the requests in flight when the alarm is raised, and the log, the checkpoints and a snapshot afterwards.
 const DERIVED_MIN: u64 = 64 * MIB;
 
-/// In bytes. The log throttles itself below the reserve, so a faster disk needs no larger one.
+/// The log throttles itself below the reserve, so even a fast disk needs no larger reserve.
 const DERIVED_MAX: u64 = 1024 * MIB;
 
-/// The derived reserve is at most one of so many parts of a tiny disk.
+/// On a tiny disk, the derived reserve is at most `size / TINY_DISK_PARTS`.
 const TINY_DISK_PARTS: u64 = 3;
 
-/// The alarm lasts until the reserve and one of so many parts of it are free, so that it does not flap.
+/// The alarm lasts until an extra `reserve / HYSTERESIS_PARTS` is free, so that it does not flap.
 const HYSTERESIS_PARTS: u64 = 4;
 
 #[derive(Clone, Copy)]
@@ -41,7 +41,7 @@ impl Reserve {
         self.bytes + self.bytes / HYSTERESIS_PARTS
     }
 
-    /// Whether the alarm is to be raised, or to stay so.
+    /// Whether the alarm should be on. `is_raised` is its current state.
     pub fn is_short(self, free: u64, is_raised: bool) -> bool {
         free < if is_raised { self.enough() } else { self.bytes }
     }
@@ -51,7 +51,7 @@ fn path(dir: &Path) -> PathBuf {
     raft_dir(dir).join("reserve")
 }
 
-/// Leaves the node's `disk_reserve_bytes` in its directory, which is all that `conclave disk` knows of the node.
+/// Stores `disk_reserve_bytes` in the data directory, because `conclave disk` reads only that directory, not the settings.
 pub(super) fn note_setting(dir: &Path, setting: u64) {
     if setting != noted_setting(dir)
         && let Err(cause) = fs::write(path(dir), setting.to_string())

@@ -1,4 +1,5 @@
-//! Messages and fields may quote users. In the text format, no such text may begin a line, steer a terminal, or name an event.
+//! Escapes the text format of the log. Messages and fields may quote user input, which must not be able to start a new line,
+//! control a terminal, or forge an event name.
 
 use std::fmt;
 
@@ -6,7 +7,7 @@ use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 
-/// The usual form of the message and the fields, escaped.
+/// Formats the message and the fields as `DefaultFields` does, then escapes them.
 pub(super) struct EscapedFields;
 
 impl<'writer> FormatFields<'writer> for EscapedFields {
@@ -17,8 +18,8 @@ impl<'writer> FormatFields<'writer> for EscapedFields {
     }
 }
 
-/// Writes control characters, line breaks and bidi controls as `\n` or `\u{1b}`. A backslash stays, because JIDs contain it
-/// (XEP-0106), and so escaping twice changes nothing.
+/// Escapes control characters, line breaks and bidi controls, as in `\n` or `\u{1b}`. Backslashes are not escaped, because JIDs
+/// contain them (XEP-0106). Escaping twice therefore changes nothing.
 pub fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {

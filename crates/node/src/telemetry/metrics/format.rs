@@ -3,17 +3,15 @@
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Format {
-    /// Prometheus 0.0.4.
     Prometheus,
-    /// OpenMetrics 1.0.0.
     OpenMetrics,
 }
 
 const OPEN_METRICS: &str = "application/openmetrics-text";
 
 impl Format {
-    /// The format that the Accept headers of a request ask for: OpenMetrics if they name it and do not prefer plain text. In all
-    /// other cases it is the Prometheus text format.
+    /// Chooses the format from a request's Accept headers: OpenMetrics if they list it and do not prefer plain text, otherwise
+    /// the Prometheus text format.
     pub fn wanted<'a>(accept: impl Iterator<Item = &'a str>) -> Format {
         let ranges: Vec<(String, u16)> = accept.flat_map(|value| value.split(',')).filter_map(range).collect();
         let liked = |kind: &str| ranges.iter().filter(|(name, _)| name == kind).map(|(_, quality)| *quality).max().unwrap_or(0);
@@ -21,7 +19,6 @@ impl Format {
         if open_metrics > 0 && open_metrics >= liked("text/plain") { Format::OpenMetrics } else { Format::Prometheus }
     }
 
-    /// The value of Content-Type.
     pub fn content_type(self) -> &'static str {
         match self {
             Format::Prometheus => "text/plain; version=0.0.4; charset=utf-8",
@@ -46,8 +43,8 @@ fn range(text: &str) -> Option<(String, u16)> {
     Some((name, quality))
 }
 
-/// Turns OpenMetrics into the Prometheus text format. They differ in the lines that describe a metric: the Prometheus format
-/// describes a counter by its full name, calls an info a gauge, and has no lines for units and for the end.
+/// Converts OpenMetrics to the Prometheus text format. Only the metadata lines differ: the Prometheus format describes a counter
+/// by its full name, types an info metric as a gauge, and has no UNIT or EOF lines.
 pub(super) fn prometheus(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
     // The HELP line comes before the TYPE line, but its name depends on the type.

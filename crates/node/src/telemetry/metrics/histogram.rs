@@ -1,4 +1,4 @@
-//! Durations in atomic counts, by upper bound.
+//! A lock-free histogram of durations.
 
 use std::fmt;
 use std::sync::Arc;
@@ -42,8 +42,7 @@ impl EncodeMetric for Histogram {
         let counts = self.0.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed));
         let buckets: Vec<(f64, u64)> = bounds.zip(counts).collect();
         let sum = seconds(self.0.micros.load(Ordering::Relaxed));
-        // This is the sum of the buckets and no count of its own, so that both agree even if another duration is counted
-        // meanwhile.
+        // Derive the count from the buckets, so that the two agree even if a duration is observed concurrently.
         let count = buckets.iter().map(|(_, count)| count).sum();
         encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
     }

@@ -1,5 +1,4 @@
-//! What the system says of this process, by the names that the client libraries of Prometheus use. Only Linux has `/proc`; other
-//! systems, which are for trials, lack these figures.
+//! Process metrics, under the names that the Prometheus client libraries use. They come from `/proc`, so only Linux has them.
 
 use std::fmt;
 use std::fs;
@@ -14,18 +13,18 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 use rustix::process::{Resource, getrlimit};
 
-/// Linux counts processor time for `/proc` in hundredths of a second, whatever its own clock does.
+/// `/proc` reports CPU time in hundredths of a second, whatever the kernel's tick rate.
 const TICKS_A_SECOND: f64 = 100.0;
 
-/// When the system started, in seconds since the Unix epoch. `ProcSubset=pid` of systemd hides `/proc/stat` and `/proc/uptime`,
-/// but the start of a new thread is the uptime, too.
+/// The boot time, in seconds since the Unix epoch. systemd's `ProcSubset=pid` hides `/proc/stat` and `/proc/uptime`, so this uses
+/// the start time of a new thread, which equals the uptime.
 static BOOTED: LazyLock<Option<f64>> = LazyLock::new(|| {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let stat = thread::Builder::new().spawn(|| fs::read_to_string("/proc/thread-self/stat")).ok()?.join().ok()?.ok()?;
     Some(now.as_secs_f64() - Stat::parse(&stat)?.started)
 });
 
-/// The figures of this process, read at each reading.
+/// The figures of this process, sampled at each scrape.
 #[derive(Debug)]
 pub(super) struct Process;
 
@@ -34,13 +33,14 @@ pub(super) struct Process;
 struct Stat {
     cpu_seconds: f64,
     threads: u64,
-    /// In seconds after the system's own start.
+    /// The start time, in seconds since boot.
     started: f64,
     virtual_bytes: u64,
 }
 
 impl Stat {
-    /// The name of the program comes second, in parentheses, and may have blanks and parentheses itself.
+    /// Splits at the last `)`, because the second field is the program's name in parentheses, and may itself contain spaces and
+    /// parentheses.
     fn parse(text: &str) -> Option<Stat> {
         let fields: Vec<&str> = text.rsplit_once(") ")?.1.split_whitespace().collect();
         // The first field after the name is number 3 in the manual.
@@ -73,7 +73,7 @@ impl Collector for Process {
             one("process_start_time", "Start time of the process since unix epoch in seconds.", Some(Unit::Seconds), &started)?;
         }
         let resident = line(&read("/proc/self/status"), "VmRSS:").unwrap_or(0) * 1024;
-        // The reading itself has one more file open.
+        // Do not count the descriptor that `read_dir` itself holds.
         let open = fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1)) as u64;
         for (name, help, unit, value) in [
             ("process_resident_memory", "Resident memory size in bytes.", Some(Unit::Bytes), Some(resident)),

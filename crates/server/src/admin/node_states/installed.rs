@@ -1,6 +1,6 @@
 //! Whether the file of the running program was replaced, and by which version.
 //!
-//! A package is upgraded while the node runs, and the node goes on with the old program until somebody restarts it. The program
+//! A package is upgraded while the node runs, and the node runs the old program until it is restarted. The program
 //! starts no other processes, so it does not ask the new one for its version: it looks for a mark in the file.
 
 use std::ffi::OsStr;
@@ -11,26 +11,26 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-/// What stands before the version in the file of each program.
+/// The prefix of the version mark in every Conclave executable.
 const BEFORE: &[u8] = b"this is conclave, version=";
 
 /// The mark of this program. The attribute keeps it in the file although no code reads it.
 #[used]
 static MARK: &str = concat!("this is conclave, version=", env!("CARGO_PKG_VERSION"), ";");
 
-/// The most bytes of a version. Cargo allows more, but nobody writes them.
+/// The maximum length of a version. Cargo allows longer ones, but they do not occur in practice.
 const VERSION_BYTES_MAX: usize = 64;
 
 /// How much of a file is in memory at one time.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// Linux leads to the running program here, also when its file has another name now or none.
+/// A link to the running executable, which works even if the file was renamed or deleted.
 const RUNNING: &str = "/proc/self/exe";
 
-/// Stands behind the old path of a program whose file was deleted (proc_pid_exe(5)).
+/// Linux appends this to the path of a deleted executable (proc_pid_exe(5)).
 const DELETED: &[u8] = b" (deleted)";
 
-/// A file, as long as nobody writes to it.
+/// Identifies a file until it is modified.
 type Identity = (u64, u64, i64, i64);
 
 /// The last file that was searched, and what was found in it.
@@ -84,7 +84,7 @@ fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
     }
 }
 
-/// The code that searches has the beginning of the mark in the file, too, but no version follows there.
+/// The executable also contains the prefix as the search string of this module, where no version follows it.
 fn find(bytes: &[u8]) -> Option<String> {
     let starts = bytes.windows(BEFORE.len()).enumerate().filter(|(_, window)| *window == BEFORE);
     let mut versions = starts.filter_map(|(at, _)| version_at(&bytes[at + BEFORE.len()..]));

@@ -2,7 +2,7 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 
 use super::*;
 
-/// A name, and the years in which the certificate starts and ends.
+/// A test certificate: its domain, and the years in which its validity starts and ends.
 type Issued = (&'static str, i32, i32);
 
 const GOOD: Issued = ("localhost", 2020, 2040);
@@ -42,7 +42,7 @@ fn a_certificate_is_never_replaced_by_a_worse_one() {
     ] {
         let (mut renewal, _dir) = replacing(current, new);
         let before = renewal.current.borrow().leaf.clone();
-        // The regular look may come before the administrator's.
+        // The periodic reload may run before the administrator's.
         for asked in [false, true, true] {
             let said = renewal.look(asked, year(2030)).unwrap_err();
             assert!(said.contains(why), "{said}");
