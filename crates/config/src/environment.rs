@@ -2,19 +2,19 @@
 
 use std::ffi::OsString;
 
-use super::complaint::{Complaint, Place};
+use super::complaint::{Complaint, ValueSource};
 use super::key::Key;
 use super::value::{Given, Value};
 
-/// Variables that are no settings, and are read elsewhere.
+/// Variables that are not settings. Other code reads them.
 const OTHERS: &[&str] = &[
     // The settings file, if no flag names it.
     "CONCLAVE_CONFIG",
     // The password of `conclave user`.
     "CONCLAVE_PASSWORD",
-    // The bug that a build for tests is to have.
+    // The planted bug that a debug build switches on.
     #[cfg(debug_assertions)]
-    crate::planted::VARIABLE,
+    "CONCLAVE_PLANTED",
     // How long the test of a greedy account runs.
     "CONCLAVE_GREEDY_SECONDS",
     // More scenarios for the tests.
@@ -29,7 +29,7 @@ pub(super) fn read(
 ) {
     for (name, value) in environment {
         let Some(name) = name.to_str().filter(|name| name.starts_with("CONCLAVE_") && !OTHERS.contains(name)) else { continue };
-        let place = Place::Variable(name.to_owned());
+        let place = ValueSource::Variable(name.to_owned());
         match (Key::all().find(|key| key.variable() == name), value.into_string()) {
             (None, _) if is_service_link(name) => {}
             (None, _) => complaints.push(Complaint::new(place, unknown(name))),
@@ -44,8 +44,9 @@ pub fn variable_of(name: &str) -> String {
     format!("CONCLAVE_{}", name.to_uppercase())
 }
 
-/// Whether a variable comes from Kubernetes, which tells every container of the services beside it. A service "conclave-clients"
-/// gives `CONCLAVE_CLIENTS_SERVICE_HOST`, `CONCLAVE_CLIENTS_SERVICE_PORT_C2S`, `CONCLAVE_CLIENTS_PORT_5222_TCP_ADDR` and more.
+/// Whether a variable comes from Kubernetes, which sets some for each service of the namespace. A service
+/// "conclave-clients" gives `CONCLAVE_CLIENTS_SERVICE_HOST`, `CONCLAVE_CLIENTS_SERVICE_PORT_C2S`,
+/// `CONCLAVE_CLIENTS_PORT_5222_TCP_ADDR` and more.
 fn is_service_link(name: &str) -> bool {
     name.ends_with("_SERVICE_HOST") || name.ends_with("_PORT") || name.contains("_PORT_")
 }

@@ -6,9 +6,10 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::complaint::{Complaint, Place};
+use super::complaint::{Complaint, ValueSource};
 use super::encoding::decode_text;
-use super::key::{Key, Takes};
+use super::key::Key;
+use super::parser::Kind;
 use super::value::{Given, Value};
 
 /// The tables that a file may have.
@@ -17,7 +18,7 @@ const TABLES: &[&str] = &["limits"];
 /// Reads the settings in the file. Unknown keys and bad TOML are complaints. If the file cannot be read, that is the only
 /// complaint.
 pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Vec<Complaint>) -> Result<(), Complaint> {
-    let complaint = |text: String| Complaint::new(Place::WholeFile(path.to_owned()), text);
+    let complaint = |text: String| Complaint::new(ValueSource::WholeFile(path.to_owned()), text);
     let bytes = std::fs::read(path).map_err(|cause| complaint(format!("this file cannot be read: {cause}")))?;
     let text = decode_text(&bytes).map_err(|cause| complaint(format!("this file {cause}")))?;
     File { path, text: &text, given, complaints }.read();
@@ -52,7 +53,7 @@ impl File<'_> {
     }
 
     fn entry(&mut self, table: Option<&str>, name: &Spanned<std::borrow::Cow<'_, str>>, value: &Spanned<DeValue<'_>>) {
-        let Some(key) = Key::find(table, name.get_ref()) else {
+        let Some(key) = Key::named(name.get_ref()).filter(|key| key.table == table) else {
             return self.complain(name.span(), unknown(table, name.get_ref()));
         };
         let place = self.place(value.span());
@@ -61,8 +62,8 @@ impl File<'_> {
 
     /// A relative path in the file is relative to the file's directory, not to the working directory.
     fn beside_the_file(&self, key: &Key, value: Value) -> Value {
-        match (&key.takes, self.path.parent(), value) {
-            (Takes::Path { .. }, Some(directory), Value::Text(text)) if !text.is_empty() => {
+        match (key.parser.kind, self.path.parent(), value) {
+            (Kind::Path, Some(directory), Value::Text(text)) if !text.is_empty() => {
                 match directory.join(&text).into_os_string().into_string() {
                     Ok(joined) => Value::Text(joined),
                     Err(_) => Value::Text(text),
@@ -77,16 +78,16 @@ impl File<'_> {
         self.complaints.push(Complaint::new(place, text));
     }
 
-    fn place(&self, span: Range<usize>) -> Place {
+    fn place(&self, span: Range<usize>) -> ValueSource {
         let before = self.text.get(..span.start).unwrap_or(self.text);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
         let line = before.matches('\n').count() + 1;
-        Place::File { path: self.path.to_owned(), line, column: before[line_start..].chars().count() + 1 }
+        ValueSource::File { path: self.path.to_owned(), line, column: before[line_start..].chars().count() + 1 }
     }
 }
 
 fn unknown(table: Option<&str>, name: &str) -> String {
-    if let Some(elsewhere) = Key::all().find(|key| key.name == name) {
+    if let Some(elsewhere) = Key::named(name) {
         return match elsewhere.table {
             Some(table) => format!("`{name}` belongs in the table [{table}]"),
             None => format!("`{name}` belongs at the top of the file, before any table header"),

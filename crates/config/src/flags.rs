@@ -3,23 +3,28 @@
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use super::complaint::Place;
-use super::key::{Key, Takes};
-use super::service_keys;
+use super::Settings;
+use super::complaint::ValueSource;
+use super::key::Key;
+use super::parser::Kind;
 use super::value::{Given, Value};
 
 /// The settings that were given as flags.
 #[derive(Clone, Debug, Default)]
 pub struct SettingFlags {
-    /// Name of the key, and what was given.
+    /// Each key with its value. Commas join the values of a repeated flag.
     flags: Vec<(&'static str, String)>,
 }
 
 impl SettingFlags {
     pub(super) fn read(&self, given: &mut Vec<Given>) {
         for (name, words) in &self.flags {
-            if let Some(key) = Key::all().find(|key| key.name == *name) {
-                given.push(Given { key, value: Value::Words(words.clone()), place: Place::Flag(format!("--{}", key.flag())) });
+            if let Some(key) = Key::named(name) {
+                given.push(Given {
+                    key,
+                    value: Value::Words(words.clone()),
+                    place: ValueSource::Flag(format!("--{}", key.flag())),
+                });
             }
         }
     }
@@ -59,23 +64,21 @@ impl clap::Args for SettingFlags {
     }
 }
 
-/// Ends the help of a setting of the service.
-const OF_THE_SERVICE: &str = " [service]";
-
 fn flag(key: &'static Key) -> Arg {
-    let (name, action) = match key.takes {
-        Takes::Text { .. } => ("TEXT", ArgAction::Set),
-        Takes::List { .. } => ("LIST", ArgAction::Append),
-        Takes::Path { .. } => ("PATH", ArgAction::Set),
-        Takes::Number { .. } => ("NUMBER", ArgAction::Set),
-        Takes::Switch { .. } => ("BOOLEAN", ArgAction::Set),
+    let (name, action) = match key.parser.kind {
+        Kind::Text => ("TEXT", ArgAction::Set),
+        Kind::List => ("LIST", ArgAction::Append),
+        Kind::Path => ("PATH", ArgAction::Set),
+        Kind::Number { .. } => ("NUMBER", ArgAction::Set),
+        Kind::Switch => ("BOOLEAN", ArgAction::Set),
     };
-    let help = match &key.takes {
-        Takes::Number { default, unit, .. } => format!("{} [default: {default} {unit}]", key.help.trim()),
-        Takes::Switch { default, .. } => format!("{} [default: {default}]", key.help),
-        _ => key.help.to_owned(),
+    let default = || key.show(&Settings::defaults());
+    let help = match key.parser.kind {
+        Kind::Number { unit } => format!("{} [default: {} {unit}]", key.help, default()),
+        Kind::Switch => format!("{} [default: {}]", key.help, default()),
+        Kind::Text | Kind::List | Kind::Path => key.help.to_owned(),
     };
-    let help = if service_keys().any(|name| name == key.name) { help + OF_THE_SERVICE } else { help };
+    let help = if key.is_of_the_service() { help + " [service]" } else { help };
     let heading = if key.table.is_some() { "Limits" } else { "Settings" };
     Arg::new(key.name).long(key.flag()).value_name(name).action(action).help(help).help_heading(heading)
 }

@@ -1,31 +1,29 @@
 //! A range of IP addresses, as `proxy_protocol_from` lists them.
 
+use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// All addresses whose first bits are the same.
+use ipnet::IpNet;
+
+/// An IP network in CIDR notation, or a single address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Network {
-    address: IpAddr,
-    bits: u32,
-}
+pub struct Network(IpNet);
 
 impl Network {
     /// Whether an address belongs to the network. A socket that listens on `[::]` sees IPv4 addresses as `::ffff:10.0.0.5`.
     pub fn contains(&self, address: IpAddr) -> bool {
-        match (self.address, address.to_canonical()) {
-            (IpAddr::V4(ours), IpAddr::V4(theirs)) => same(u32::from(ours).into(), u32::from(theirs).into(), 32 - self.bits),
-            (IpAddr::V6(ours), IpAddr::V6(theirs)) => same(ours.into(), theirs.into(), 128 - self.bits),
-            _ => false,
-        }
+        self.0.contains(&address.to_canonical())
     }
 }
 
-/// Whether two numbers are equal except for their last bits.
-fn same(one: u128, other: u128, last: u32) -> bool {
-    (one ^ other).checked_shr(last).unwrap_or(0) == 0
+impl fmt::Display for Network {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
 }
 
+/// The parser of `IpNet` takes no single address and no spaces, and does not say what is wrong.
 impl FromStr for Network {
     type Err = String;
 
@@ -33,8 +31,10 @@ impl FromStr for Network {
         let (address, bits) = text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
         let address: IpAddr = address.trim().parse().map_err(|_| "is not an IP address".to_owned())?;
         let (address, all) = (address.to_canonical(), if address.to_canonical().is_ipv4() { 32 } else { 128 });
-        let bits = bits.map_or(Ok(all), |bits| bits.trim().parse().map_err(|_| "has an invalid prefix length".to_owned()))?;
-        if bits > all { Err(format!("has a prefix of more than {all} bits")) } else { Ok(Network { address, bits }) }
+        let bits: u32 =
+            bits.map_or(Ok(all), |bits| bits.trim().parse().map_err(|_| "has an invalid prefix length".to_owned()))?;
+        let network = u8::try_from(bits).ok().and_then(|bits| IpNet::new(address, bits).ok());
+        network.map(Network).ok_or_else(|| format!("has a prefix of more than {all} bits"))
     }
 }
 

@@ -1,11 +1,12 @@
 mod combinations;
 mod in_force;
+mod released;
 mod service;
 mod sources;
 mod unreadable;
 mod values;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -40,6 +41,8 @@ impl Loaded {
     }
 }
 
+/// `KEYS` and `LIMITS` stand for the lists of valid keys, so that a new setting changes no test.
 fn check_file(file: &str, expected: Expect) {
-    expected.assert_eq(&load(file, &[], &[]).complaints());
+    let complaints = load(file, &[], &[]).complaints();
+    expected.assert_eq(&complaints.replace(&key::Key::names(None), "KEYS").replace(&key::Key::names(Some("limits")), "LIMITS"));
 }

@@ -2,15 +2,14 @@
 
 use std::fmt;
 
-use super::complaint::Place;
+use super::complaint::ValueSource;
 use super::key::Key;
 
-/// A key, its value, and the place that gives it.
-#[derive(Debug)]
+/// A key, its value, and the source that gives it.
 pub(super) struct Given {
     pub key: &'static Key,
     pub value: Value,
-    pub place: Place,
+    pub place: ValueSource,
 }
 
 /// A value as its source wrote it.
@@ -31,7 +30,6 @@ pub(super) enum Value {
 }
 
 impl Value {
-    /// The string, if the value is one.
     pub(super) fn text(&self) -> Option<String> {
         match self {
             Value::Words(text) | Value::Text(text) => Some(text.clone()),
@@ -39,7 +37,6 @@ impl Value {
         }
     }
 
-    /// Whether it is on, if the value is a switch.
     pub(super) fn switch(&self) -> Option<bool> {
         match self {
             Value::Words(word) => word.parse().ok(),
@@ -48,7 +45,6 @@ impl Value {
         }
     }
 
-    /// The number, if the value is one.
     pub(super) fn number(&self) -> Option<u64> {
         match self {
             Value::Words(digits) | Value::Number(digits) => digits.parse().ok(),

@@ -60,8 +60,8 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
         `detach_grace_ms` cannot be ""; it takes a number from 0 to 3600000 (milliseconds)
         domain = "example.org"
         `log` is a per-node setting: change it in the node's settings file and restart the node
-        unknown setting `limits.rooms_max`; the service settings are domain, service_domain, detach_grace_ms, node_silent_ms, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, room_defaults, groupchat_bytes_max, sessions_per_account_max, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, room_lock_seconds_max, rooms_per_account_max, account_bytes_per_minute, account_memory_bytes_max, archive_bytes_max
-    "#]].assert_eq(&all);
+        unknown setting `limits.rooms_max`; the service settings are KEYS
+    "#]].assert_eq(&all.replace(&service_keys().collect::<Vec<_>>().join(", "), "KEYS"));
 }
 
 #[test]

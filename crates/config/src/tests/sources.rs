@@ -71,14 +71,10 @@ fn what_kubernetes_says_of_services_is_no_setting() {
 #[test]
 fn every_key_can_be_given_in_all_three_ways() {
     for key in key::Key::all() {
-        let word = match &key.takes {
-            key::Takes::Number { range, .. } => range.end().to_string(),
-            _ => "?".to_owned(),
-        };
         let mut given = Vec::new();
         let mut complaints = Vec::new();
-        environment::read([(OsString::from(key.variable()), OsString::from(&word))], &mut given, &mut complaints);
-        SettingFlags::of(&[(key.name, &word)]).read(&mut given);
+        environment::read([(OsString::from(key.variable()), OsString::from("?"))], &mut given, &mut complaints);
+        SettingFlags::of(&[(key.name, "?")]).read(&mut given);
         assert_eq!(given.iter().map(|given| given.key.name).collect::<Vec<_>>(), [key.name, key.name]);
         assert!(complaints.is_empty());
         let twin = key::Key::all().filter(|other| other.name == key.name).count();

@@ -14,7 +14,7 @@ fn an_unknown_key_is_named_with_its_place_and_what_there_is() {
         &format!("{MINIMAL}\n[limits]\nrooms = 3\n"),
         expect![[r#"
         the settings cannot be used
-          conclave.toml:6:1: unknown key `rooms` in [limits]; valid keys: stanza_bytes_max, groupchat_bytes_max, unauthenticated_bytes_max, unauthenticated_seconds_max, depth_max, attributes_max, connections_max, connections_per_address_max, sessions_per_account_max, rooms_per_session_max, ping_after_seconds, ping_answer_seconds_max, outbound_queue_bytes_max, outbound_queue_stanzas_max, session_stanzas_per_second, session_stanzas_burst, room_messages_per_second, rooms_max, occupants_per_room_max, history_max, archive_days, log_entries_kept, resume_seconds_max, room_lock_seconds_max, rooms_per_account_max, account_bytes_per_minute, account_memory_bytes_max, archive_bytes_max, disk_reserve_bytes, login_failures_per_minute"#]],
+          conclave.toml:6:1: unknown key `rooms` in [limits]; valid keys: LIMITS"#]],
     );
     check_file(
         &format!("{MINIMAL}rooms_max = 3\n[limits]\nlog = \"info\"\n"),
@@ -27,7 +27,7 @@ fn an_unknown_key_is_named_with_its_place_and_what_there_is() {
         &format!("{MINIMAL}[tls]\nkey = \"x\"\n"),
         expect![[r#"
             the settings cannot be used
-              conclave.toml:4:2: unknown key `tls`; valid keys: domain, service_domain, dir, c2s, c2s_tls, websocket, websocket_url, websocket_origins, websocket_behind_proxy, http, api, proxy_protocol_from, peer_listen, peer_advertise, seeds, cluster_secret_file, enter_listen, cluster, enter, initial_nodes, shards, detach_grace_ms, node_silent_ms, elect_on_death, certificate, key, plain_without_tls, admins, admins_in_rooms, room_creation, contacts, web_chat, persistent_rooms, public_rooms, room_defaults, password_iterations, log, log_format, and the table [limits]"#]],
+              conclave.toml:4:2: unknown key `tls`; valid keys: KEYS, and the table [limits]"#]],
     );
 }
 

@@ -1,0 +1,79 @@
+//! What is wrong with the settings, and where.
+
+use std::fmt;
+use std::path::PathBuf;
+
+/// Everything that is wrong, one line each. There is at least one complaint.
+#[derive(Debug, thiserror::Error)]
+#[error("the settings cannot be used\n  {}", .complaints.iter().map(Complaint::to_string).collect::<Vec<_>>().join("\n  "))]
+pub struct SettingsError {
+    complaints: Vec<Complaint>,
+}
+
+#[derive(Debug)]
+pub(super) struct Complaint {
+    place: ValueSource,
+    text: String,
+}
+
+/// Where a value was given. The variants sort in the order in which the sources are read.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum ValueSource {
+    /// A line and a column of the file, from 1.
+    File {
+        path: PathBuf,
+        line: usize,
+        column: usize,
+    },
+    WholeFile(PathBuf),
+    Variable(String),
+    /// A flag, with its dashes.
+    Flag(String),
+    /// A setting is missing, or a combination of settings is invalid.
+    Nowhere,
+}
+
+impl SettingsError {
+    pub(super) fn new(mut complaints: Vec<Complaint>) -> SettingsError {
+        complaints.sort_by(|one, other| one.place.cmp(&other.place));
+        SettingsError { complaints }
+    }
+}
+
+impl ValueSource {
+    /// The kind of source, and the place in it.
+    pub(super) fn source(&self) -> String {
+        match self {
+            ValueSource::File { path, line, .. } => format!("file {}:{line}", path.display()),
+            ValueSource::Variable(name) => format!("variable {name}"),
+            ValueSource::Flag(name) => format!("flag {name}"),
+            ValueSource::WholeFile(_) | ValueSource::Nowhere => self.to_string(),
+        }
+    }
+}
+
+impl Complaint {
+    pub(super) fn new(place: ValueSource, text: impl Into<String>) -> Complaint {
+        Complaint { place, text: text.into() }
+    }
+}
+
+impl fmt::Display for Complaint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.place {
+            ValueSource::Nowhere => f.write_str(&self.text),
+            place => write!(f, "{place}: {}", self.text),
+        }
+    }
+}
+
+impl fmt::Display for ValueSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ValueSource::File { path, line, column } => write!(f, "{}:{line}:{column}", path.display()),
+            ValueSource::WholeFile(path) => write!(f, "{}", path.display()),
+            ValueSource::Variable(name) | ValueSource::Flag(name) => f.write_str(name),
+            ValueSource::Nowhere => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! Each setting with its value and its source, as `conclave serve --check` prints them. No setting holds a secret: keys and
+//! the cluster secret are in files of their own.
+
+use conclave_cluster::meta::ServiceSettings;
+
+use super::Settings;
+use super::key::Key;
+
+/// One setting.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct InForce {
+    /// As in a settings file.
+    pub name: &'static str,
+    /// The items of a list are separated by spaces. Empty if the setting has no value.
+    pub value: String,
+    /// Where the value comes from, such as "default" or "flag --log".
+    pub source: String,
+}
+
+impl Settings {
+    /// All settings. `cluster` has the values that the cluster keeps, as far as they are known; they overrule the node's.
+    pub fn in_force(&self, cluster: &ServiceSettings) -> Vec<InForce> {
+        let line = |key: &Key| {
+            let (name, given) = (key.name, self.sources.get(key.name));
+            let own = given.filter(|_| !key.is_of_the_service()).map_or_else(|| key.show(self), |(value, _)| value.clone());
+            let source = given.map_or_else(|| "default".to_owned(), |(_, place)| place.source());
+            match cluster.get(name).filter(|kept| **kept != own) {
+                Some(kept) => InForce { name, value: kept.clone(), source: format!("cluster, overruling {own:?} ({source})") },
+                None => InForce { name, value: own, source },
+            }
+        };
+        Key::all().map(line).collect()
+    }
+}

@@ -1,0 +1,99 @@
+//! One row of the table of settings, at run time.
+
+use crate::Settings;
+use crate::parser::{FieldParser, Kind};
+use crate::table::KEYS;
+use crate::value::Value;
+
+pub(super) struct Key {
+    /// The name in the file. The flag is the name with dashes, and the variable is `CONCLAVE_` with the name in capitals.
+    pub name: &'static str,
+    /// The TOML table that has the key. `None`: it is at the top of the file.
+    pub table: Option<&'static str>,
+    pub help: &'static str,
+    pub scope: Scope,
+    /// The section of the reference, and the key's rank in it.
+    #[cfg(test)]
+    pub topic: (crate::reference::Topic, u8),
+    pub parser: FieldParser,
+}
+
+/// Who keeps the value of a setting.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// Each node has its own.
+    Node,
+    /// The value is used once, when the cluster is created.
+    Creation,
+    /// The cluster keeps one value for all nodes, and `conclave settings set` changes it.
+    Service,
+    /// The cluster keeps one value, which never changes. Each node must be given the same.
+    Domain,
+}
+
+impl Key {
+    /// The key of which `name` may be a misspelling: the closest one within two edits.
+    pub(super) fn similar_to(name: &str) -> Option<&'static Key> {
+        let name = name.to_lowercase();
+        let distances = Key::all().map(|key| (strsim::osa_distance(&name, key.name), key));
+        // Two edits turn any short name into any other.
+        let close = distances.filter(|(distance, _)| *distance <= 2.min(name.len() / 4));
+        close.min_by_key(|(distance, _)| *distance).map(|(_, key)| key)
+    }
+
+    /// All keys, in the order in which `--help` lists them.
+    pub(super) fn all() -> impl Iterator<Item = &'static Key> {
+        KEYS.iter()
+    }
+
+    pub(super) fn named(name: &str) -> Option<&'static Key> {
+        Key::all().find(|key| key.name == name)
+    }
+
+    /// Whether the cluster keeps the value.
+    pub(super) fn is_of_the_service(&self) -> bool {
+        matches!(self.scope, Scope::Service | Scope::Domain)
+    }
+
+    /// The keys of a table, separated by commas.
+    pub(super) fn names(table: Option<&str>) -> String {
+        let names: Vec<&str> = Key::all().filter(|key| key.table == table).map(|key| key.name).collect();
+        names.join(", ")
+    }
+
+    pub(super) fn variable(&self) -> String {
+        super::variable_of(self.name)
+    }
+
+    /// The flag, without its leading dashes.
+    pub(super) fn flag(&self) -> String {
+        self.name.replace('_', "-")
+    }
+
+    /// The value as `conclave settings list` would show it.
+    pub(super) fn text_of(&self, value: &Value) -> String {
+        let text = match self.parser.kind {
+            Kind::List => value.list().map(|list| list.join(" ")),
+            _ => value.text(),
+        };
+        text.unwrap_or_else(|| value.to_string())
+    }
+
+    /// The key's value in these settings, as text.
+    pub(super) fn show(&self, settings: &Settings) -> String {
+        (self.parser.show)(settings)
+    }
+
+    /// Stores the value in the key's field, or says what is wrong with it.
+    pub(super) fn set(&self, value: &Value, settings: &mut Settings) -> Result<(), String> {
+        let (name, allowed) = (self.name, &self.parser.allowed);
+        // A private key must not get into a message.
+        if self.text_of(value).contains("-----BEGIN ") {
+            return Err(format!("`{name}` cannot be the content of a PEM file; it takes {allowed}"));
+        }
+        (self.parser.set)(value, settings).map_err(|why| {
+            let why = if why.is_empty() { why } else { format!(" ({why})") };
+            format!("`{name}` cannot be {value}{why}; it takes {allowed}")
+        })
+    }
+}

@@ -1,0 +1,168 @@
+//! The settings of a node. They come from a TOML file, then from `CONCLAVE_*` variables, then from flags; a later source
+//! overrides an earlier one.
+//!
+//! Every setting is one row in `table.rs`, and can be given in all three ways. `draft.rs` has the checks that involve several
+//! settings. `service_terms.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the start,
+//! and the error lists every invalid one. `reference.rs` generates `docs/configuration.md` from the table.
+
+#[macro_use]
+mod macros;
+
+mod addresses;
+mod complaint;
+mod contradictions;
+mod draft;
+mod encoding;
+mod environment;
+mod file;
+mod flags;
+mod host;
+mod in_force;
+mod key;
+mod log;
+mod network;
+mod parser;
+#[cfg(test)]
+mod reference;
+mod service_terms;
+mod syntax;
+mod table;
+#[cfg(test)]
+mod tests;
+mod value;
+
+use std::ffi::OsString;
+use std::net::{Ipv6Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use draft::Draft;
+
+pub use addresses::Addresses;
+pub use complaint::SettingsError;
+pub use encoding::{EncodingError, decode_text};
+pub use environment::variable_of;
+pub use flags::SettingFlags;
+pub use host::is_host_and_port;
+pub use in_force::InForce;
+pub use log::{LogFormat, check_directives};
+pub use network::Network;
+pub use service_terms::{check as check_service_setting, check_in_cluster, service_keys};
+pub use table::{Limits, ServiceTerms, Settings};
+
+/// The default data directory of a node.
+pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";
+
+/// The ports that clients try first (RFC 6120 §14.7, XEP-0368).
+const C2S_PORT: u16 = 5222;
+const C2S_TLS_PORT: u16 = 5223;
+
+/// The port for joining nodes. It follows 7400, on which nodes usually listen for their peers.
+const ENTER_PORT: u16 = 7401;
+
+/// The wildcard address. On Linux it accepts IPv4 connections too.
+fn everywhere(port: u16) -> SocketAddr {
+    SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port)
+}
+
+/// The WebSocket listener for web clients (RFC 7395).
+#[derive(Clone, Debug, Default)]
+pub struct WebSocket {
+    pub addresses: Vec<SocketAddr>,
+    /// The URL that host-meta advertises (XEP-0156). `None`: it is derived from the request's Host header.
+    pub url: Option<String>,
+    /// The origins of the pages that may connect; empty for all.
+    pub origins: Vec<String>,
+    /// Whether a proxy terminates TLS, so that the node serves plain HTTP.
+    pub is_behind_proxy: bool,
+}
+
+/// The node that a data directory belongs to.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Member {
+    pub cluster: String,
+    pub node: u32,
+    /// The address that the other nodes were given for it, `host:port`.
+    pub address: Option<String>,
+}
+
+/// How new nodes find the cluster, and prove that they belong to it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Entering {
+    /// Where the seeds accept joining nodes, `host:port`. Empty: this node accepts others, but does not join automatically.
+    pub seeds: Vec<String>,
+    /// Each line is a secret. The node uses the first, and accepts all.
+    pub secret_file: PathBuf,
+    /// The address on which the node accepts joining nodes. `None`: the default one.
+    pub listen: Option<SocketAddr>,
+    /// The only cluster that the node may join. `None`: any, and it may create one.
+    pub cluster: Option<String>,
+    /// Whether a node with an empty directory refuses to become a new one.
+    pub never: bool,
+}
+
+impl Entering {
+    /// Where the node accepts joining nodes.
+    pub fn address(&self) -> SocketAddr {
+        self.listen.unwrap_or(everywhere(ENTER_PORT))
+    }
+}
+
+/// Two PEM files.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CertificateFiles {
+    /// The node's certificate, then the intermediate CA certificates.
+    pub certificate: PathBuf,
+    pub key: PathBuf,
+}
+
+/// Whether clients may log in without TLS, which sends their passwords in cleartext.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum PlainWithoutTls {
+    #[default]
+    Never,
+    /// Clients on loopback may, for trials and tests.
+    Loopback,
+}
+
+/// The rights of the service admins in every room.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum AdminsInRooms {
+    #[default]
+    Owners,
+    /// No special rights.
+    Anyone,
+}
+
+/// Who may create rooms, make them persistent, or list them publicly.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum WhoMay {
+    #[default]
+    Anyone,
+    Admins,
+}
+
+impl Settings {
+    /// Reads all three sources. `environment` is that of the process. Variables that do not begin with `CONCLAVE_` are ignored.
+    pub fn load(
+        file: Option<&Path>,
+        environment: impl IntoIterator<Item = (OsString, OsString)>,
+        flags: &SettingFlags,
+    ) -> Result<Settings, SettingsError> {
+        let mut complaints = Vec::new();
+        let mut given = Vec::new();
+        if let Some(path) = file {
+            file::read(path, &mut given, &mut complaints).map_err(|complaint| SettingsError::new(vec![complaint]))?;
+        }
+        environment::read(environment, &mut given, &mut complaints);
+        flags.read(&mut given);
+        let mut draft = Draft::new();
+        for given in given {
+            draft.take(given, &mut complaints);
+        }
+        let settings = draft.finish(&mut complaints);
+        match settings {
+            Some(settings) if complaints.is_empty() => Ok(settings),
+            _ => Err(SettingsError::new(complaints)),
+        }
+    }
+}

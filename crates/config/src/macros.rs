@@ -1,0 +1,108 @@
+//! The macros that turn the rows of `table.rs` into `Settings`, `Limits`, `ServiceTerms` and `KEYS`.
+
+macro_rules! settings {
+    (
+        $($(#[doc = $help:literal])+ $vis:vis $field:ident $(as $key:literal)?: $type:ty = $default:expr,
+            $parser:expr, $scope:ident, $topic:ident $(+ $rank:literal)?;)+
+        [limits]
+        $($(#[doc = $limit_help:literal])+ $limit:ident: $limit_type:ty = $limit_default:expr,
+            $limit_parser:expr, $limit_scope:ident, $limit_topic:ident $(+ $limit_rank:literal)?;)+
+    ) => {
+        /// The settings of a node. All values are checked.
+        #[allow(rustdoc::broken_intra_doc_links, reason = "the help texts have defaults in brackets")]
+        #[derive(Clone, Debug)]
+        pub struct Settings {
+            $($(#[doc = $help])+ $vis $field: $type,)+
+            pub limits: Limits,
+            pub websocket: WebSocket,
+            /// How nodes form a cluster by themselves. `None`: they are invited.
+            pub entering: Option<Entering>,
+            /// `None`: the node listens on loopback only.
+            pub certificate: Option<CertificateFiles>,
+            /// The keys that were given; the others have their defaults.
+            pub given: BTreeSet<&'static str>,
+            /// The value of each given key as text, and the last source that gives it.
+            pub(crate) sources: BTreeMap<&'static str, (String, ValueSource)>,
+        }
+
+        impl Settings {
+            /// The default of each row. These are no valid settings, because `domain` is required.
+            pub(crate) fn defaults() -> Settings {
+                Settings {
+                    $($field: $default,)+
+                    limits: Limits::default(),
+                    websocket: WebSocket::default(),
+                    entering: None,
+                    certificate: None,
+                    given: BTreeSet::new(),
+                    sources: BTreeMap::new(),
+                }
+            }
+        }
+
+        /// The keys of `[limits]`. For rates and for connections per address, 0 means no limit.
+        #[derive(Clone, PartialEq, Eq, Debug)]
+        pub struct Limits {
+            $($(#[doc = $limit_help])+ pub $limit: $limit_type,)+
+        }
+
+        impl Default for Limits {
+            fn default() -> Limits {
+                Limits { $($limit: $limit_default,)+ }
+            }
+        }
+
+        service_terms!([] $($scope $field: $type,)+);
+
+        pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| vec![
+            $(key!(None, [$($key,)? stringify!($field)][0], $field, [$($help)+], $parser, $scope, $topic $($rank)?),)+
+            $(key!(
+                Some("limits"), stringify!($limit), limits.$limit, [$($limit_help)+], $limit_parser, $limit_scope,
+                $limit_topic $($limit_rank)?
+            ),)+
+        ]);
+    };
+}
+
+macro_rules! key {
+    (
+        $table:expr, $name:expr, $($field:ident).+, [$($help:literal)+], $parser:expr, $scope:ident,
+        $topic:ident $($rank:literal)?
+    ) => {
+        Key {
+            name: $name,
+            table: $table,
+            help: concat!($($help),+).trim(),
+            scope: Scope::$scope,
+            #[cfg(test)]
+            topic: (crate::reference::Topic::$topic, [$($rank,)? 0][0]),
+            parser: $parser.into_field(|settings| &settings.$($field).+, |settings| &mut settings.$($field).+),
+        }
+    };
+}
+
+/// Collects the fields whose scope is `Service` in the brackets, and then declares the struct.
+macro_rules! service_terms {
+    ([$($kept:tt)*] Service $field:ident: $type:ty, $($rest:tt)*) => {
+        service_terms!([$($kept)* $field: $type,] $($rest)*);
+    };
+    ([$($kept:tt)*] $scope:ident $field:ident: $type:ty, $($rest:tt)*) => {
+        service_terms!([$($kept)*] $($rest)*);
+    };
+    ([$($field:ident: $type:ty,)+]) => {
+        /// The service settings that all nodes apply, with the same meaning as in [`Settings`]. The domains are missing, because
+        /// each node must be given the right ones itself.
+        #[derive(Clone, PartialEq, Eq, Debug)]
+        pub struct ServiceTerms {
+            $(pub $field: $type,)+
+            /// Only the limits whose scope is the service count.
+            pub limits: Limits,
+        }
+
+        impl ServiceTerms {
+            pub(crate) fn of(settings: Settings) -> ServiceTerms {
+                ServiceTerms { $($field: settings.$field,)+ limits: settings.limits }
+            }
+        }
+    };
+}

@@ -1,0 +1,128 @@
+//! The kinds of values that a setting can take. Each has a parser, a description for errors, and a text form.
+
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+
+use conclave_xmpp::BareJid;
+
+use crate::value::Value;
+use crate::{Settings, syntax};
+
+/// The error says why a value is invalid. It is empty if the description of the allowed values says enough.
+pub(super) type Parsed<T> = Result<T, String>;
+
+type Show<T> = Box<dyn Fn(&T) -> String + Send + Sync>;
+type Parse<T> = Box<dyn Fn(&Value) -> Parsed<T> + Send + Sync>;
+type Set = Box<dyn Fn(&Value, &mut Settings) -> Parsed<()> + Send + Sync>;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Text,
+    List,
+    Path,
+    Number { unit: &'static str },
+    Switch,
+}
+
+pub(super) struct Parser<T> {
+    kind: Kind,
+    allowed: String,
+    parse: Parse<T>,
+    show: Show<T>,
+}
+
+/// A parser that is bound to its field of the settings.
+pub(super) struct FieldParser {
+    pub kind: Kind,
+    /// Describes the allowed values.
+    pub allowed: String,
+    /// Leaves the field unchanged if the value is invalid.
+    pub set: Set,
+    /// The field as the cluster stores it, and as `serve --check` prints it. Spaces separate the items of a list.
+    pub show: Show<Settings>,
+}
+
+impl<T: 'static> Parser<T> {
+    /// `read` returns `None` for a value of the wrong TOML type.
+    fn new<V: 'static>(
+        kind: Kind,
+        allowed: &str,
+        read: fn(&Value) -> Option<V>,
+        parse: impl Fn(V) -> Parsed<T> + Send + Sync + 'static,
+        show: impl Fn(&T) -> String + Send + Sync + 'static,
+    ) -> Parser<T> {
+        let parse = Box::new(move |value: &Value| parse(read(value).ok_or_else(String::new)?));
+        Parser { kind, allowed: allowed.to_owned(), parse, show: Box::new(show) }
+    }
+
+    pub(super) fn into_field(self, get: fn(&Settings) -> &T, get_mut: fn(&mut Settings) -> &mut T) -> FieldParser {
+        let Parser { kind, allowed, parse, show } = self;
+        let set: Set = Box::new(move |value, settings| parse(value).map(|parsed| *get_mut(settings) = parsed));
+        FieldParser { kind, allowed, set, show: Box::new(move |settings| show(get(settings))) }
+    }
+}
+
+pub(super) fn text<T: Display + 'static>(parse: fn(&str) -> Parsed<T>, allowed: &str) -> Parser<T> {
+    Parser::new(Kind::Text, allowed, Value::text, move |text| parse(&text), T::to_string)
+}
+
+/// Any string. A blank one means `None`.
+pub(super) fn text_or_blank(allowed: &str) -> Parser<Option<String>> {
+    let parse = |text: String| Ok(Some(text).filter(|text| !text.trim().is_empty()));
+    Parser::new(Kind::Text, allowed, Value::text, parse, |text| text.clone().unwrap_or_default())
+}
+
+pub(super) fn choice<T: Copy + PartialEq + Sync>(choices: &'static [(&'static str, T)]) -> Parser<T> {
+    let words: Vec<String> = choices.iter().map(|(word, _)| format!("\"{word}\"")).collect();
+    let parse = move |text: String| choices.iter().find(|(word, _)| *word == text).map(|found| found.1).ok_or_else(String::new);
+    let show = move |value: &T| choices.iter().find(|(_, choice)| choice == value).map_or("", |found| found.0).to_owned();
+    Parser::new(Kind::Text, &words.join(" or "), Value::text, parse, show)
+}
+
+pub(super) fn path(allowed: &str) -> Parser<PathBuf> {
+    let parse = |text: String| if text.is_empty() { Err(String::new()) } else { Ok(PathBuf::from(text)) };
+    Parser::new(Kind::Path, allowed, Value::text, parse, |path| path.display().to_string())
+}
+
+pub(super) fn number<T: TryFrom<u64> + Display + 'static>(range: RangeInclusive<u64>, unit: &'static str) -> Parser<T> {
+    let allowed = format!("a number from {} to {} ({unit})", range.start(), range.end());
+    let parse = move |number: u64| T::try_from(number).ok().filter(|_| range.contains(&number)).ok_or_else(String::new);
+    Parser::new(Kind::Number { unit }, &allowed, Value::number, parse, T::to_string)
+}
+
+pub(super) fn switch() -> Parser<bool> {
+    Parser::new(Kind::Switch, "true or false", Value::switch, Ok, bool::to_string)
+}
+
+pub(super) fn list<T: Display + 'static>(item: fn(&str) -> Parsed<T>, allowed: &str) -> Parser<Vec<T>> {
+    let parse = move |list: Vec<String>| list.iter().map(|text| item(text)).collect::<Parsed<Vec<T>>>();
+    Parser::new(Kind::List, allowed, Value::list, parse, |list| list.iter().map(T::to_string).collect::<Vec<_>>().join(" "))
+}
+
+/// A list whose items make one value together.
+pub(super) fn whole_list<T: 'static>(
+    parse: fn(&[String]) -> Parsed<T>,
+    items: fn(&T) -> Vec<String>,
+    allowed: &str,
+) -> Parser<T> {
+    Parser::new(Kind::List, allowed, Value::list, move |list| parse(&list), move |value| items(value).join(" "))
+}
+
+/// The text form is sorted and has no duplicates, so that equal sets of accounts compare equal.
+pub(super) fn accounts(allowed: &str) -> Parser<Vec<BareJid>> {
+    let show: Show<Vec<BareJid>> = Box::new(|accounts| {
+        let mut texts: Vec<String> = accounts.iter().map(ToString::to_string).collect();
+        texts.sort_unstable();
+        texts.dedup();
+        texts.join(" ")
+    });
+    Parser { show, ..list(syntax::account, allowed) }
+}
+
+/// For a setting whose default is `None`.
+pub(super) fn optional<T: 'static>(parser: Parser<T>) -> Parser<Option<T>> {
+    let Parser { kind, allowed, parse, show } = parser;
+    let show: Show<Option<T>> = Box::new(move |value| value.as_ref().map(&show).unwrap_or_default());
+    Parser { kind, allowed, parse: Box::new(move |value| parse(value).map(Some)), show }
+}

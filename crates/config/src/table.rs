@@ -1,0 +1,265 @@
+//! The table of all settings. A setting is one row:
+//!
+//! ```text
+//! /// help
+//! field: type = default, parser, scope, topic;
+//! ```
+//!
+//! - The field's name is the key, unless `as "key"` follows it. Other crates read the `pub(crate)` fields through the structs
+//!   that `draft.rs` builds from them. That file also fills in the defaults that depend on other settings.
+//! - The help ends with `[default: ...]`, except for numbers and switches. If a number may be 0, its unit says what 0 means.
+//! - The parsers are in `parser.rs`, the scopes in `key.rs`, and the topics of the reference in `reference.rs`.
+//! - `--help` and each topic list the settings in the order of the rows. `+ 1` moves a setting to the end of its topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::LazyLock;
+
+use conclave_muc::RoomDefaults;
+use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN};
+use conclave_xmpp::{BareJid, Contacts};
+
+use crate::complaint::ValueSource;
+use crate::key::{Key, Scope};
+use crate::parser::{accounts, choice, list, number, optional, path, switch, text, text_or_blank, whole_list};
+use crate::syntax::{
+    address, domain, host_and_port, log_filter, network, one_address, origin, room_defaults, seed, web_chat, websocket_url,
+};
+use crate::{
+    AdminsInRooms, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network, PlainWithoutTls, WebSocket,
+    WhoMay, everywhere,
+};
+
+const ADDRESSES: &str = "a list of IP addresses with ports, such as \"[::]:5222\" (which includes IPv4) or \"127.0.0.1:5222\"";
+
+const WHO_MAY: &[(&str, WhoMay)] = &[("anyone", WhoMay::Anyone), ("admins", WhoMay::Admins)];
+
+/// Stands for a domain while the sources are read. `Settings::load` replaces it, or fails.
+fn unset() -> BareJid {
+    BareJid::from_stored("invalid")
+}
+
+settings! {
+    /// The XMPP domain of the accounts
+    pub domain: BareJid = unset(), text(domain, "the domain of the accounts, such as \"example.org\""), Domain, Domains;
+    /// The XMPP domain of the rooms [default: "conference." followed by `domain`]
+    pub service_domain: BareJid = unset(),
+        text(domain, "the domain of the rooms, such as \"conference.example.org\""), Domain, Domains;
+    /// The data directory, which also holds the administration socket [default: /var/lib/conclave]
+    pub dir: PathBuf = DIRECTORY_DEFAULT.into(), path("a directory, which is created if it is missing"), Node, Domains;
+    /// Addresses to listen on for clients that use STARTTLS [default: [::]:5222]
+    pub c2s: Vec<SocketAddr> = vec![everywhere(C2S_PORT)], list(address, ADDRESSES), Node, Listeners;
+    /// Addresses to listen on for clients that use direct TLS (XEP-0368) [default: [::]:5223 if `certificate` is set]
+    pub c2s_tls: Vec<SocketAddr> = vec![], list(address, ADDRESSES), Node, Listeners;
+    /// Addresses to listen on for WebSocket clients, with TLS, at the path /xmpp-websocket. The same port serves
+    /// /.well-known/host-meta (XEP-0156) [default: none]
+    pub(crate) websocket_addresses as "websocket": Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"[::]:5281\""), Node, Web;
+    /// The WebSocket URL that /.well-known/host-meta advertises to web clients [default: derived from the request's Host header]
+    pub(crate) websocket_url: Option<String> = None,
+        optional(text(websocket_url, "a ws or wss URL, such as \"wss://chat.example.org/xmpp-websocket\"")), Node, Web;
+    /// Origins whose pages may connect by WebSocket. Clients outside browsers send no Origin header and are always allowed
+    /// [default: all origins]
+    pub(crate) websocket_origins: Vec<String> = vec![],
+        list(origin, "a list of origins without paths, such as \"https://chat.example.org\""), Node, Web;
+    /// Serve `websocket` without TLS, because a reverse proxy terminates it. Make sure that only the proxy can reach these
+    /// addresses
+    pub(crate) websocket_behind_proxy: bool = false, switch(), Node, Web;
+    /// Addresses to serve /metrics, /healthz and /readyz on, from the moment the node starts. There is no TLS: use an address
+    /// that only monitoring can reach. Metrics are in the Prometheus text format, or in OpenMetrics for clients that accept it
+    /// [default: none]
+    pub http: Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"127.0.0.1:9222\""), Node, Monitoring;
+    /// Addresses to serve the HTTP API on. Requests need a token from `conclave token`. On addresses other than loopback the API
+    /// uses TLS, with `certificate` [default: none]
+    pub api: Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"127.0.0.1:9280\" or \"[::]:9280\""), Node, Monitoring + 1;
+    /// Load balancers that send the client's address by the PROXY protocol, version 1 or 2. Connections from these addresses must
+    /// start with a PROXY header; all others must not [default: none]
+    pub proxy_protocol_from: Vec<Network> = vec![],
+        list(network, "a list of IP addresses and networks, such as \"10.0.0.5\" or \"10.0.0.0/24\""), Node, Listeners;
+    /// The address to listen on for other nodes of the cluster. Nodes use mutual TLS 1.3 with certificates from the cluster CA,
+    /// which `cluster invite` and `cluster join` provide; `certificate` and `key` are for clients only [default: the address in
+    /// the node's invitation; otherwise a free port on 127.0.0.1, which is enough for a single node]
+    pub peer_listen: Option<SocketAddr> = None,
+        optional(text(one_address, "an IP address with a port, such as \"10.0.0.1:7400\"")), Node, Forming;
+    /// The HOST:PORT at which other nodes reach this one. The node announces it at every start [default: the address that it
+    /// listens on; if that is a wildcard address, the one in its invitation]
+    pub peer_advertise: Option<String> = None,
+        optional(text(host_and_port, "a host and a port, such as \"node1.example.org:7400\"")), Node, Forming;
+    /// The HOST:PORT at which each seed node accepts joining nodes; use the same list on all nodes. Nodes with empty directories
+    /// then form a cluster automatically, and later ones join it. List a majority of the nodes: if all seeds lose their disks,
+    /// they create a new cluster. A seed's host must be the host of its `peer_advertise` [default: none; the node creates a
+    /// cluster, or joins by invitation]
+    pub(crate) seeds: Vec<String> = vec![],
+        list(seed, "a list of hosts with ports, such as \"node1.example.org:7401\""), Node, Forming;
+    /// The file with the shared secret that authenticates nodes joining through `seeds`. The node uses the first secret and
+    /// accepts any; lines that begin with # are comments. It rereads the file at every use [default: none]
+    pub(crate) cluster_secret_file: Option<PathBuf> = None,
+        optional(path("a file with one secret of at least 32 bytes per line, such as the output of `openssl rand -hex 32`")),
+        Node, Forming;
+    /// The address to listen on for joining nodes, and for members that look for moved ones [default: [::]:7401 if
+    /// `cluster_secret_file` is set]
+    pub(crate) enter_listen: Option<SocketAddr> = None,
+        optional(text(one_address, "an IP address with a port, such as \"[::]:7401\"")), Node, Forming;
+    /// The name of the only cluster that this node may join. If set, the node never creates a cluster, even if all disks of the
+    /// cluster are lost [default: any cluster]
+    pub cluster: Option<String> = None,
+        text_or_blank("the name of a cluster, as `conclave cluster status` shows it"), Node, Forming;
+    /// Whether a node with an empty directory creates a cluster or joins one through `seeds` automatically: always or never. Use
+    /// never so that an unmounted disk does not turn the node into a new one [default: always]
+    pub never_enters as "enter": bool = false, choice(&[("always", false), ("never", true)]), Node, Forming;
+    /// The number of nodes that must have joined before rooms are served. Applies only when the cluster is created. With `seeds`,
+    /// the default is the number of seeds
+    pub initial_nodes: u32 = 1, number(1..=1_000, "nodes"), Creation, Forming;
+    /// The number of shards (Raft groups) that rooms and accounts are divided into. Applies only when the cluster is created, and
+    /// cannot be changed later
+    // With 16, a dozen nodes share the work evenly, and a small machine can still keep all shards.
+    pub shards: u16 = 16, number(1..=1_024, "shards"), Creation, Forming;
+    /// How long the clients of a dead or stopped node keep their seats in rooms. If a client resumes or rejoins in time, through
+    /// any node, other occupants never see it leave
+    // The default gives a client time to notice that its node died, and to reconnect.
+    pub detach_grace_ms: u64 = 30_000, number(0..=3_600_000, "milliseconds"), Service, Failover + 1;
+    /// How long a node may send no heartbeat before it is declared dead; only 1000 ms if its process is known to have exited. A
+    /// node sends five heartbeats in this time
+    // The default is longer than a busy machine stalls.
+    pub node_silent_ms: u64 = 5_000, number(1_000..=600_000, "milliseconds"), Service, Failover;
+    /// Whether a node that refuses connections is treated as crashed. If true, failover starts at once; otherwise after about a
+    /// second of silence. Set it to false on all nodes if something between them, such as a firewall or a service mesh, can
+    /// refuse or reset connections to a running node
+    // If nodes reach each other directly, a refused connection means that the other process has exited.
+    pub elect_on_death: bool = true, switch(), Node, Failover;
+    /// The TLS certificate chain for clients, PEM. The node reloads it when it changes [default: none]
+    pub(crate) certificate_file as "certificate": Option<PathBuf> = None,
+        optional(path("a PEM file with the certificate of `domain` first, then the intermediate CA certificates")), Node, Tls;
+    /// The private key of `certificate`, PEM [default: none]
+    pub(crate) key_file as "key": Option<PathBuf> = None,
+        optional(path("a PEM file with the private key of `certificate`")), Node, Tls;
+    /// Whether clients on loopback may log in without TLS, for testing: never or loopback [default: never]
+    pub plain_without_tls: PlainWithoutTls = PlainWithoutTls::Never,
+        choice(&[("never", PlainWithoutTls::Never), ("loopback", PlainWithoutTls::Loopback)]), Node, Tls;
+    /// The service admins. They may create rooms even if others may not, and manage all rooms [default: none]
+    pub admins: Vec<BareJid> = vec![], accounts("a list of accounts, such as \"admin@example.org\""), Service, Permissions;
+    /// The rights of `admins` in every room: those of owners, or only those of anyone. A change does not affect the roles of
+    /// current occupants [default: owners]
+    pub admins_in_rooms: AdminsInRooms = AdminsInRooms::Owners,
+        choice(&[("owners", AdminsInRooms::Owners), ("anyone", AdminsInRooms::Anyone)]), Service, Permissions;
+    /// Who may create rooms: anyone or admins [default: anyone]
+    pub room_creation: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
+    /// Contact addresses of the service's operators. Any client can query them [default: none]
+    pub contacts: Contacts = Contacts::default(),
+        whole_list(Contacts::parse, Contacts::texts,
+            "a list of PURPOSE=URI entries, such as \"abuse=mailto:abuse@example.org\"; the purposes are abuse, admin, \
+             feedback, sales, security, status and support"),
+        Service, Information;
+    /// The URL of a web client for rooms that are open to everyone; {room} is replaced with the room's address. Any client can
+    /// query it [default: none]
+    pub web_chat: String = String::new(),
+        text(web_chat, "an http or https URL that contains {room}, such as \"https://chat.example.org/#{room}\""),
+        Service, Information;
+    /// Who may make their own rooms persistent: anyone or admins [default: anyone]
+    pub persistent_rooms: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
+    /// Who may list their own rooms in the public room list: anyone or admins [default: anyone]
+    pub public_rooms: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
+    /// The options that new rooms start with. Their owners can change them, and existing rooms are not affected.
+    /// `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and semi-anonymous]
+    pub room_defaults: RoomDefaults = RoomDefaults::default(),
+        whole_list(room_defaults, |defaults| defaults.words().to_vec(),
+            "a list of OPTION=VALUE entries as in `conclave room set`, such as \"persistentroom=1\""),
+        Service, Rooms;
+    /// The PBKDF2 iteration count for new passwords. A higher count makes stolen credentials harder to crack, and logins slower
+    pub password_iterations: u32 = ITERATIONS_DEFAULT, number(ITERATIONS_MIN.into()..=10_000_000, "iterations"), Node, Tls;
+    /// The log level: off, error, warn, info, debug or trace, optionally followed by comma-separated TARGET=LEVEL pairs.
+    /// Libraries log at debug and trace only if a pair names them [default: info]
+    pub log: String = "info".to_owned(),
+        text(log_filter,
+            "off, error, warn, info, debug or trace, optionally followed by TARGET=LEVEL pairs, such as \
+             \"info,conclave_server=debug\""),
+        Node, Monitoring;
+    /// The log format: human or json [default: human]
+    pub log_format: LogFormat = LogFormat::Human,
+        choice(&[("human", LogFormat::Human), ("json", LogFormat::Json)]), Node, Monitoring;
+
+    [limits]
+
+    /// Maximum size of a stanza from a logged-in client. The node buffers up to this much per client. RFC 6120 §13.12 requires at
+    /// least 10000.
+    stanza_bytes_max: usize = 262_144, number(10_000..=16_777_216, "bytes"), Node, Sizes;
+    /// Maximum size of a groupchat stanza. Every occupant gets a copy, and the history stores it.
+    groupchat_bytes_max: usize = 65_536, number(10_000..=16_777_216, "bytes"), Service, Sizes;
+    /// Maximum number of bytes that a client may send before it has logged in.
+    unauthenticated_bytes_max: usize = 8_192, number(2_048..=1_048_576, "bytes"), Node, Sizes;
+    /// Timeout for logging in and binding a resource. Whitespace keepalives do not extend it.
+    unauthenticated_seconds_max: u32 = 30, number(1..=3_600, "seconds"), Node, Timeouts;
+    /// Maximum nesting depth of the elements of a stanza. The server walks them recursively.
+    depth_max: usize = 64, number(16..=512, "elements"), Node, Sizes;
+    /// Maximum number of attributes of one element. Each is compared with all the others.
+    attributes_max: usize = 64, number(16..=1_024, "attributes"), Node, Sizes;
+    /// Maximum number of concurrent client connections. Each needs a file descriptor.
+    connections_max: usize = 20_000, number(1..=1_000_000, "connections"), Node, Connections;
+    /// Maximum number of concurrent connections from one IP address. A whole office may share one address. An IPv6 /64 counts as
+    /// one address.
+    connections_per_address_max: usize = 256, number(0..=1_000_000, "connections; 0 for no limit"), Node, Connections;
+    /// Maximum number of concurrent sessions of one account, including stale ones that have not timed out yet.
+    sessions_per_account_max: usize = 32, number(1..=10_000, "sessions"), Service, Connections;
+    /// Maximum number of rooms that one session may be in. Each seat takes memory on three nodes, and a log entry when the
+    /// session ends.
+    rooms_per_session_max: usize = 1_000, number(0..=10_000_000, "rooms; 0 for no limit"), Node, Connections;
+    /// Idle time after which a client is pinged (XEP-0199); at most 90 seconds over WebSocket. Each ping wakes a sleeping phone.
+    ping_after_seconds: u32 = 300, number(0..=86_400, "seconds; 0 for no pings"), Node, Timeouts;
+    /// Timeout for a client to send anything after a ping; at most 45 seconds over WebSocket. After it, the connection is treated
+    /// as broken.
+    ping_answer_seconds_max: u32 = 120, number(1..=86_400, "seconds"), Node, Timeouts;
+    /// Maximum number of bytes queued for a session. Above it, the session is closed if the client reads nothing for two seconds,
+    /// or if the queue reaches eight times this limit. Must be at least twice `stanza_bytes_max`.
+    outbound_queue_bytes_max: usize = 4_194_304, number(65_536..=1_073_741_824, "bytes"), Node, Queues;
+    /// Maximum number of stanzas queued for a session. Above it, the session is closed if the client reads nothing for two
+    /// seconds, or if the queue reaches eight times this limit. Joining a room queues one stanza per occupant.
+    outbound_queue_stanzas_max: usize = 10_000, number(100..=1_000_000, "stanzas"), Node, Queues;
+    /// Sustained rate of stanzas that a session may send; a faster session is throttled. Messages without a body, such as chat
+    /// states and markers, are counted separately from all other stanzas.
+    session_stanzas_per_second: u32 = 10, number(0..=1_000_000, "stanzas per second; 0 for no limit"), Node, Rates;
+    /// Number of stanzas that a session may send in a burst before `session_stanzas_per_second` applies. A client joins all its
+    /// rooms when it starts.
+    session_stanzas_burst: u32 = 100, number(1..=1_000_000, "stanzas"), Node, Rates;
+    /// Maximum rate of messages in one room, from all occupants together. A long message counts as several. Four markers,
+    /// reactions or presence changes count as one, separately from chat messages. For members, admins and owners only invitations
+    /// and mentions are limited.
+    room_messages_per_second: u32 = 200, number(0..=1_000_000, "messages per second; 0 for no limit"), Service, Rates;
+    /// Maximum number of rooms in the service.
+    rooms_max: usize = 10_000, number(1..=10_000_000, "rooms"), Service, Rooms;
+    /// Maximum number of occupants of one room. A room's own limit can only be lower.
+    occupants_per_room_max: u32 = 1_000, number(2..=100_000, "occupants"), Service, Rooms;
+    /// Maximum number of history messages that a room may keep and send to joining occupants.
+    history_max: u32 = 100, number(0..=10_000, "messages; 0 for none"), Service, Rooms + 1;
+    /// Retention period of room archives. Older messages are hidden at once, and deleted together with the archive file of their
+    /// day. Owners can limit their rooms to fewer days or messages.
+    archive_days: u32 = 90, number(0..=36_500, "days; 0 for no expiry"), Service, Rooms + 1;
+    /// Number of Raft log entries that a shard keeps before its last checkpoint. A replica that lags further behind gets a
+    /// snapshot instead. A node that is short of disk space keeps fewer.
+    log_entries_kept: u64 = 1_000, number(0..=10_000_000, "entries"), Node, Failover + 1;
+    /// How long a session can be resumed after its connection breaks (XEP-0198); 0 turns XEP-0198 off. Meanwhile the session
+    /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies, `detach_grace_ms` applies
+    /// instead.
+    resume_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no resumption"), Node, Timeouts;
+    /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
+    room_lock_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no lock"), Service, Rooms;
+    /// Maximum number of existing rooms that one account has created, whoever owns them now. Rooms from before feature level 7 do
+    /// not count. Admins are exempt, and existing rooms stay.
+    rooms_per_account_max: usize = 100, number(0..=10_000_000, "rooms; 0 for no limit"), Service, Budgets;
+    /// Maximum rate at which the sessions of one account may send stanzas to one node, and their burst. Above it, long stanzas get a
+    /// `wait` error. Admins are exempt.
+    account_bytes_per_minute: u64 = 8_388_608,
+        number(0..=1_099_511_627_776, "bytes per minute; 0 for no limit"), Service, Budgets;
+    /// Maximum memory that one account may hold at each node: a quarter for its seats, a quarter for the affiliations in the rooms
+    /// that it has created, and the rest for the queues of its sessions. Admins are exempt.
+    account_memory_bytes_max: u64 = 67_108_864, number(0..=1_099_511_627_776, "bytes; 0 for no limit"), Service, Budgets;
+    /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages of all rooms.
+    archive_bytes_max: u64 = 0, number(0..=1_125_899_906_842_624, "bytes; 0 for no limit"), Service, Disk + 1;
+    /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.
+    disk_reserve_bytes: u64 = 0,
+        number(0..=1_099_511_627_776, "bytes; 0 for a tenth of the disk, from 64 MiB to 1 GiB, at most a third"), Node, Disk;
+    /// Rate of failed logins, from one address or for one account, above which the node delays or refuses further attempts.
+    login_failures_per_minute: u32 = 10, number(0..=1_000_000, "failures per minute; 0 for no limit"), Node, Rates;
+}
