@@ -6,9 +6,9 @@ use tokio::time::Instant;
 
 use crate::Result;
 use crate::client::{Mark, message};
-use crate::cluster::{Cluster, Clusters};
-use crate::figures::Figures;
-use crate::room::{Occupant, Room};
+use crate::cluster::{Clusters, MeasuredCluster};
+use crate::figures::Distribution;
+use crate::room::{LoadOccupant, LoadRoom};
 
 const OCCUPANTS: usize = 100;
 const SENDERS: usize = 10;
@@ -32,7 +32,7 @@ pub async fn measure(clusters: &Clusters, resumable: bool, rounds: usize) -> Res
             spent.push(one(clusters, nodes, resumable, round).await?);
         }
     }
-    let [one, three] = spent.map(|spent| Figures::new(spent, "us"));
+    let [one, three] = spent.map(|spent| Distribution::new(spent, "us"));
     println!("  one node:    {one}");
     println!("  three nodes: {three}");
     compare(&one, &three);
@@ -40,7 +40,7 @@ pub async fn measure(clusters: &Clusters, resumable: bool, rounds: usize) -> Res
 }
 
 /// Prints the figures of three nodes as multiples of those of one.
-pub fn compare(one: &Figures, three: &Figures) {
+pub fn compare(one: &Distribution, three: &Distribution) {
     let (lowest, median) = (three.lowest() / one.lowest(), three.median() / one.median());
     println!("  three nodes / one node: lowest {lowest:.2}, median {median:.2}");
 }
@@ -82,8 +82,8 @@ async fn one(clusters: &Clusters, nodes: usize, resumable: bool, round: usize) -
     Ok(spent)
 }
 
-async fn fill(cluster: &Cluster, resumable: bool, round: usize) -> Result<Room> {
-    let mut room = Room::fill(cluster, &format!("chat{round}"), OCCUPANTS).await?;
+async fn fill(cluster: &MeasuredCluster, resumable: bool, round: usize) -> Result<LoadRoom> {
+    let mut room = LoadRoom::fill(cluster, &format!("chat{round}"), OCCUPANTS).await?;
     for occupant in room.occupants.iter_mut().filter(|_| resumable) {
         // The room answers after the presences of all who came later.
         occupant.client.ping(&room.address).await?;
@@ -93,7 +93,7 @@ async fn fill(cluster: &Cluster, resumable: bool, round: usize) -> Result<Room> 
 }
 
 /// Has all messages said and heard. Returns the microseconds per delivery.
-async fn talk(cluster: &Cluster, room: &mut Room) -> Result<f64> {
+async fn talk(cluster: &MeasuredCluster, room: &mut LoadRoom) -> Result<f64> {
     let before = cluster.processes().seconds()?;
     let mut tasks = Vec::new();
     for (number, occupant) in room.occupants.drain(..).enumerate() {
@@ -106,7 +106,7 @@ async fn talk(cluster: &Cluster, room: &mut Room) -> Result<f64> {
 }
 
 /// Reads until the occupant has received all messages. A sender says its next message when one of its own has come back.
-async fn converse(mut occupant: Occupant, room: String, number: usize) -> Result<Occupant> {
+async fn converse(mut occupant: LoadOccupant, room: String, number: usize) -> Result<LoadOccupant> {
     let own = u32::try_from(number)?;
     let sender = number < SENDERS;
     let (mut said, mut heard, mut lines) = (0, 0, String::new());

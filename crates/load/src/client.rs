@@ -31,7 +31,7 @@ const DIGITS: usize = 7;
 /// How the server asks for an acknowledgement (XEP-0198).
 const REQUEST: &str = "<r xmlns";
 
-pub struct Client {
+pub struct LoadClient {
     pub ear: Ear,
     pub mouth: OwnedWriteHalf,
     /// With stream management: the messages that the client has.
@@ -55,21 +55,21 @@ pub enum Mark<'a> {
     Request,
 }
 
-impl Client {
-    pub async fn connect(address: SocketAddr) -> Result<Client> {
+impl LoadClient {
+    pub async fn connect(address: SocketAddr) -> Result<LoadClient> {
         let tcp = TcpStream::connect(address).await?;
         tcp.set_nodelay(true)?;
         let (tcp, mouth) = tcp.into_split();
-        Ok(Client { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None })
+        Ok(LoadClient { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None })
     }
 
     /// Logs in and binds a resource.
-    pub async fn bind(address: SocketAddr, number: usize) -> Result<Client> {
-        Client::bind_as(address, ACCOUNTS[number % ACCOUNTS.len()], number).await
+    pub async fn bind(address: SocketAddr, number: usize) -> Result<LoadClient> {
+        LoadClient::bind_as(address, ACCOUNTS[number % ACCOUNTS.len()], number).await
     }
 
-    pub async fn bind_as(address: SocketAddr, account: &str, number: usize) -> Result<Client> {
-        let mut client = Client::connect(address).await?;
+    pub async fn bind_as(address: SocketAddr, account: &str, number: usize) -> Result<LoadClient> {
+        let mut client = LoadClient::connect(address).await?;
         let jid = FullJid::parse(&format!("{account}@localhost/r{number}"))?;
         for step in login::steps(&jid, "password") {
             client.exchange(&step.say, step.mark).await?;

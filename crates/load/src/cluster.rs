@@ -40,16 +40,16 @@ pub struct Clusters {
 }
 
 /// A running cluster. It is killed when this is dropped: its nodes end when `conclave dev` does.
-pub struct Cluster {
+pub struct MeasuredCluster {
     dev: Child,
     program: PathBuf,
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<MeasuredNode>,
     dir: TempDir,
 }
 
 /// A line of `nodes.json`.
 #[derive(Deserialize)]
-pub struct Node {
+pub struct MeasuredNode {
     /// The node's number, from 1.
     pub node: usize,
     pub pid: i32,
@@ -73,12 +73,12 @@ impl Clusters {
     }
 
     /// Starts a cluster. Returns when all nodes serve and leadership has settled.
-    pub async fn start(&self, nodes: usize) -> Result<Cluster> {
+    pub async fn start(&self, nodes: usize) -> Result<MeasuredCluster> {
         self.start_with(nodes, &[]).await
     }
 
     /// The same with these settings, as variables of the environment.
-    pub async fn start_with(&self, nodes: usize, settings: &[(&str, &str)]) -> Result<Cluster> {
+    pub async fn start_with(&self, nodes: usize, settings: &[(&str, &str)]) -> Result<MeasuredCluster> {
         let dir = tempfile::tempdir()?;
         let mut command = Command::new(&self.program);
         command.arg("dev").args(["--nodes", &nodes.to_string(), "--port", "0", "--dir"]).arg(dir.path());
@@ -91,7 +91,7 @@ impl Clusters {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).kill_on_drop(true);
         let mut dev = command.spawn()?;
         let nodes = await_nodes(&mut dev, &dir.path().join("nodes.json")).await?;
-        let cluster = Cluster { dev, program: self.program.clone(), nodes, dir };
+        let cluster = MeasuredCluster { dev, program: self.program.clone(), nodes, dir };
         if cluster.nodes.len() > 1 {
             cluster.await_calm().await?;
         }
@@ -106,7 +106,7 @@ fn beside_us() -> Result<PathBuf> {
     Ok(directory.ok_or("cannot find the directory of this program; use --program")?.join("conclave"))
 }
 
-async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<Node>> {
+async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<MeasuredNode>> {
     let start = Instant::now();
     while start.elapsed() < START_MAX {
         if let Some(status) = dev.try_wait()? {
@@ -120,7 +120,7 @@ async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<Node>> {
     Err(format!("`conclave dev` is not ready after {} s", START_MAX.as_secs()).into())
 }
 
-impl Cluster {
+impl MeasuredCluster {
     async fn await_calm(&self) -> Result<()> {
         let start = Instant::now();
         let (mut leaders, mut since) = (self.leaders().await?, start);

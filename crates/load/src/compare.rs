@@ -8,10 +8,10 @@ use clap::ValueEnum;
 use tokio::time::sleep;
 
 use crate::Result;
-use crate::cluster::{Cluster, Clusters};
+use crate::cluster::{Clusters, MeasuredCluster};
 use crate::crowd::Crowd;
 use crate::etcd::Etcd;
-use crate::figures::Figures;
+use crate::figures::Distribution;
 use crate::peers::{self, Peer};
 use crate::processes::Processes;
 
@@ -91,12 +91,12 @@ pub async fn measure(clusters: &Clusters, only: &[Load], is_alone: bool, rounds:
     for load in Load::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
         servers.run(*load).await?;
     }
-    ours.into_iter().for_each(Cluster::kill);
+    ours.into_iter().for_each(MeasuredCluster::kill);
     Ok(())
 }
 
 impl Server {
-    fn of(cluster: &Cluster) -> Server {
+    fn of(cluster: &MeasuredCluster) -> Server {
         let doors = cluster.nodes.iter().map(|node| node.c2s).collect();
         Server { doors, processes: cluster.processes(), crowd: Crowd::default(), is_peer: false }
     }
@@ -228,7 +228,7 @@ impl Servers {
 
 /// Prints a line of figures, and one of their ratios. A ratio is the median of those of the rounds.
 fn tell(what: &str, rounds: &[Vec<f64>]) {
-    let median = |of: &dyn Fn(&Vec<f64>) -> f64| Figures::new(rounds.iter().map(of), "").median();
+    let median = |of: &dyn Fn(&Vec<f64>) -> f64| Distribution::new(rounds.iter().map(of), "").median();
     let columns = rounds.first().map_or(0, Vec::len);
     let figure = |column: usize| {
         let value = median(&|round| round[column]);

@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::Result;
-use crate::client::{Client, Ear, Mark, entering, message, of_owner};
+use crate::client::{Ear, LoadClient, Mark, entering, message, of_owner};
 use crate::peers;
 use crate::room::address;
 
@@ -25,7 +25,7 @@ const OF_SENDER: usize = 10_000;
 /// Clients that are logged in, spread over the nodes.
 #[derive(Default)]
 pub struct Crowd {
-    clients: Vec<Client>,
+    clients: Vec<LoadClient>,
     /// So many clients have an account of their own. The others share those of `conclave dev`.
     accounts: usize,
     /// The rooms that the first clients have joined, the same number in each.
@@ -49,8 +49,8 @@ impl Crowd {
         for number in numbers.clone() {
             let door = doors[number % doors.len()];
             self.clients.push(match number < self.accounts {
-                true => Client::bind_as(door, &format!("u{number}"), number).await?,
-                false => Client::bind(door, number).await?,
+                true => LoadClient::bind_as(door, &format!("u{number}"), number).await?,
+                false => LoadClient::bind(door, number).await?,
             });
         }
         Ok(numbers.len())

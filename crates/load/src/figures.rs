@@ -3,17 +3,17 @@
 use std::fmt;
 
 /// Values in ascending order, and their unit.
-pub struct Figures {
+pub struct Distribution {
     values: Vec<f64>,
     unit: &'static str,
 }
 
-impl Figures {
+impl Distribution {
     /// `values` may be empty.
-    pub fn new(values: impl IntoIterator<Item = f64>, unit: &'static str) -> Figures {
+    pub fn new(values: impl IntoIterator<Item = f64>, unit: &'static str) -> Distribution {
         let mut values: Vec<f64> = values.into_iter().collect();
         values.sort_by(f64::total_cmp);
-        Figures { values, unit }
+        Distribution { values, unit }
     }
 
     /// The smallest value that is at least as large as this percentage of all values. NaN if there are no values.
@@ -31,7 +31,7 @@ impl Figures {
     }
 }
 
-impl fmt::Display for Figures {
+impl fmt::Display for Distribution {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (count, unit) = (self.values.len(), self.unit);
         let [lowest, p50, p99, highest] = [0.0, 50.0, 99.0, 100.0].map(|percent| self.percentile(percent));

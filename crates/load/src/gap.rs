@@ -11,10 +11,10 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 use crate::Result;
-use crate::cluster::{Cluster, Clusters};
-use crate::figures::Figures;
+use crate::cluster::{Clusters, MeasuredCluster};
+use crate::figures::Distribution;
 use crate::heard::{Heard, Hearing, Speech, await_last, listen};
-use crate::room::{Room, address};
+use crate::room::{LoadRoom, address};
 
 const NODES: usize = 3;
 const OCCUPANTS: usize = 60;
@@ -67,7 +67,8 @@ pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Resu
         println!("  round {number}, at {}: {round}", time_of_day());
         all.push(round);
     }
-    let millis = |which: fn(&Round) -> Duration| Figures::new(all.iter().map(|round| which(round).as_secs_f64() * 1e3), "ms");
+    let millis =
+        |which: fn(&Round) -> Duration| Distribution::new(all.iter().map(|round| which(round).as_secs_f64() * 1e3), "ms");
     println!("  longest gap at a survivor: {}", millis(|round| round.gap));
     println!("  before the fault:          {}", millis(|round| round.before));
     let sum = |which: fn(&Round) -> usize| all.iter().map(which).sum::<usize>();
@@ -87,7 +88,7 @@ async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round
     let cluster = clusters.start(NODES).await?;
     let name = format!("gap{number}");
     let home = cluster.home(&name).await?;
-    let room = Room::fill(&cluster, &name, OCCUPANTS).await?;
+    let room = LoadRoom::fill(&cluster, &name, OCCUPANTS).await?;
     let (mut hearings, mut senders, mut others, mut tasks) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for occupant in room.occupants {
         let (hearing, task) = listen(occupant.client.ear);
@@ -121,7 +122,7 @@ async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round
 }
 
 impl Ending {
-    pub async fn bring_about(self, cluster: &Cluster, node: usize) -> Result<()> {
+    pub async fn bring_about(self, cluster: &MeasuredCluster, node: usize) -> Result<()> {
         match self {
             Ending::Killed => cluster.signal(node, Signal::KILL),
             Ending::Frozen => cluster.signal(node, Signal::STOP),

@@ -11,9 +11,9 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep};
 
 use crate::Result;
-use crate::client::{Client, entering, of_owner};
+use crate::client::{LoadClient, entering, of_owner};
 use crate::cluster::{Clusters, QUIET};
-use crate::figures::Figures;
+use crate::figures::Distribution;
 use crate::room::address;
 
 /// How often a thing is done for one figure.
@@ -49,7 +49,7 @@ async fn shards(clusters: &Clusters) -> Result<()> {
     let (took, processes) = (began.elapsed().as_secs_f64(), cluster.processes());
     let spent = processes.seconds()?;
     // Each page has an answer of every home.
-    Client::bind(cluster.nodes[0].c2s, 0).await?.exchange(&page_after(""), "type='result'").await?;
+    LoadClient::bind(cluster.nodes[0].c2s, 0).await?.exchange(&page_after(""), "type='result'").await?;
     sleep(QUIET).await;
     let before = processes.seconds()?;
     sleep(QUIET).await;
@@ -93,7 +93,7 @@ async fn rooms(clusters: &Clusters) -> Result<()> {
     let mut services = Vec::new();
     for size in [USUAL, 30_000] {
         let cluster = clusters.start_with(1, &[("CONCLAVE_ROOMS_MAX", "100000")]).await?;
-        let mut client = Client::bind(cluster.nodes[0].c2s, 0).await?;
+        let mut client = LoadClient::bind(cluster.nodes[0].c2s, 0).await?;
         make_rooms(&mut client, size).await?;
         services.push((size, cluster, client, [Vec::new(), Vec::new()]));
     }
@@ -115,14 +115,14 @@ async fn rooms(clusters: &Clusters) -> Result<()> {
     }
     for (size, cluster, _, costs) in services {
         for (among, costs) in [&format!("the first {USUAL}"), "all"].into_iter().zip(costs) {
-            println!("{size} rooms, a page of 100 among {among}: {}", Figures::new(costs, "us"));
+            println!("{size} rooms, a page of 100 among {among}: {}", Distribution::new(costs, "us"));
         }
         cluster.kill();
     }
     Ok(())
 }
 
-async fn make_rooms(client: &mut Client, rooms: usize) -> Result<()> {
+async fn make_rooms(client: &mut LoadClient, rooms: usize) -> Result<()> {
     /// The number of rooms that are created at once.
     const AT_ONCE: usize = 20;
     let field = |name: &str| format!("<field var='muc#roomconfig_{name}'><value>1</value></field>");
@@ -151,7 +151,7 @@ async fn affiliations(clusters: &Clusters) -> Result<()> {
     /// The items of one set.
     const AT_ONCE: usize = 199;
     let cluster = clusters.start(1).await?;
-    let (mut client, room, mut made) = (Client::bind(cluster.nodes[0].c2s, 0).await?, address("all"), 1);
+    let (mut client, room, mut made) = (LoadClient::bind(cluster.nodes[0].c2s, 0).await?, address("all"), 1);
     client.enter(&room, 0).await?;
     let admin = |kind: &str, items: &str| {
         format!("<iq type='{kind}' id='a' to='{room}'><query xmlns='http://jabber.org/protocol/muc#admin'>{items}</query></iq>")

@@ -3,7 +3,7 @@
 use tokio::time::sleep;
 
 use crate::Result;
-use crate::client::Client;
+use crate::client::LoadClient;
 use crate::cluster::{Clusters, QUIET};
 
 /// So many that the megabytes by which a state store grows at once do not matter.
@@ -12,13 +12,13 @@ const SESSIONS: usize = 15_000;
 /// These come first, and do not count. They cause costs that all sessions share, such as the first checkpoints.
 const EARLIER: usize = 2000;
 
-/// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their keeper.
+/// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their standby.
 pub async fn measure(clusters: &Clusters, resumable: bool) -> Result<()> {
     for nodes in [1, 3] {
         let cluster = clusters.start(nodes).await?;
         let (mut clients, mut before) = (Vec::new(), 0);
         for number in 1..=EARLIER + SESSIONS {
-            let mut client = Client::bind(cluster.nodes[0].c2s, number).await?;
+            let mut client = LoadClient::bind(cluster.nodes[0].c2s, number).await?;
             if resumable {
                 client.enable().await?;
             }

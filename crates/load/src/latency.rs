@@ -10,10 +10,10 @@ use tokio::time::{Instant, sleep};
 
 use crate::Result;
 use crate::chat::compare;
-use crate::cluster::{Cluster, Clusters};
-use crate::figures::Figures;
+use crate::cluster::{Clusters, MeasuredCluster};
+use crate::figures::Distribution;
 use crate::heard::{Hearing, Speech, await_last, listen};
-use crate::room::Room;
+use crate::room::LoadRoom;
 
 const OCCUPANTS: usize = 100;
 const SENDERS: usize = 10;
@@ -43,7 +43,7 @@ pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
         }
     }
     for (nodes, all) in ["one node:   ", "three nodes:"].into_iter().zip(&all) {
-        let latencies = Figures::new(all.iter().flat_map(|round| round.latencies.iter().copied()), "ms");
+        let latencies = Distribution::new(all.iter().flat_map(|round| round.latencies.iter().copied()), "ms");
         println!("  {nodes} {latencies}, from the write to the last occupant's receipt");
     }
     println!("  CPU time of all nodes per delivery:");
@@ -54,7 +54,7 @@ pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
 }
 
 fn tell(all: &[Vec<Round>; 2], what: impl Fn(&Round) -> f64) {
-    let [one, three] = [0, 1].map(|at: usize| Figures::new(all[at].iter().map(&what), "us"));
+    let [one, three] = [0, 1].map(|at: usize| Distribution::new(all[at].iter().map(&what), "us"));
     println!("  one node:    {one}");
     println!("  three nodes: {three}");
     compare(&one, &three);
@@ -62,7 +62,7 @@ fn tell(all: &[Vec<Round>; 2], what: impl Fn(&Round) -> f64) {
 
 async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<Round> {
     let cluster = clusters.start(nodes).await?;
-    let room = Room::fill(&cluster, &format!("latency{round}"), OCCUPANTS).await?;
+    let room = LoadRoom::fill(&cluster, &format!("latency{round}"), OCCUPANTS).await?;
     let silent = silence(&cluster).await?;
     let (mut hearings, mut mouths, mut tasks) = (Vec::new(), Vec::new(), Vec::new());
     for occupant in room.occupants {
@@ -87,7 +87,7 @@ async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<Round> {
     let above_silence = (spent - silent * lasted) * per_delivery;
     println!(
         "  round {round}, nodes: {nodes}: {}; {:.2} us a delivery; {:.1} ms a second while idle",
-        Figures::new(latencies.iter().copied(), "ms"),
+        Distribution::new(latencies.iter().copied(), "ms"),
         spent * per_delivery,
         silent * 1e3
     );
@@ -98,7 +98,7 @@ async fn one(clusters: &Clusters, nodes: usize, round: usize) -> Result<Round> {
 }
 
 /// Processor time that the cluster needs while nothing is said, in seconds per second.
-async fn silence(cluster: &Cluster) -> Result<f64> {
+async fn silence(cluster: &MeasuredCluster) -> Result<f64> {
     sleep(Duration::from_secs(1)).await;
     let (before, start) = (cluster.processes().seconds()?, Instant::now());
     sleep(SILENCE).await;

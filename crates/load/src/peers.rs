@@ -15,7 +15,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
 use crate::Result;
-use crate::client::Client;
+use crate::client::LoadClient;
 use crate::processes::Processes;
 
 /// How long a peer may take to listen.
@@ -54,7 +54,7 @@ impl Peer {
 
 /// Makes an account at an XMPP peer (XEP-0077).
 pub async fn register(address: SocketAddr, account: &str) -> Result<()> {
-    let mut client = Client::connect(address).await?;
+    let mut client = LoadClient::connect(address).await?;
     client.exchange(&login::header(&Jid::parse("localhost")?), "</stream:features>").await?;
     let query = format!("<query xmlns='jabber:iq:register'><username>{account}</username><password>password</password></query>");
     client.exchange(&format!("<iq type='set' id='r'>{query}</iq>"), "type='result'").await

@@ -10,9 +10,9 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, interval, sleep};
 
 use crate::Result;
-use crate::client::{Client, message};
+use crate::client::{LoadClient, message};
 use crate::cluster::Clusters;
-use crate::figures::Figures;
+use crate::figures::Distribution;
 use crate::gap::Ending;
 use crate::heard::listen;
 use crate::room::address;
@@ -38,7 +38,7 @@ pub async fn measure(clusters: &Clusters, ending: Ending, rounds: usize) -> Resu
         println!("  round {round}: {longest:.0} ms");
         all.push(longest);
     }
-    println!("  longest pause of any client: {}", Figures::new(all, "ms"));
+    println!("  longest pause of any client: {}", Distribution::new(all, "ms"));
     Ok(())
 }
 
@@ -46,7 +46,7 @@ async fn one(clusters: &Clusters, ending: Ending, round: usize) -> Result<Durati
     let (cluster, name) = (clusters.start(3).await?, format!("resumed{round}"));
     let (home, room, deadline) = (cluster.home(&name).await?, address(&name), Instant::now() + ROUND_MAX);
     let (own, others): (Vec<_>, Vec<_>) = cluster.nodes.iter().partition(|node| node.node == home);
-    let mut speaker = Client::bind(others[0].c2s, 0).await?;
+    let mut speaker = LoadClient::bind(others[0].c2s, 0).await?;
     speaker.enter(&room, 0).await?;
     let mut listeners = Vec::new();
     for number in 1..=CLIENTS {

@@ -1,30 +1,30 @@
 //! A room full of clients, spread over the nodes.
 
 use crate::Result;
-use crate::client::Client;
-use crate::cluster::Cluster;
+use crate::client::LoadClient;
+use crate::cluster::MeasuredCluster;
 
 /// A room and its occupants.
-pub struct Room {
+pub struct LoadRoom {
     pub address: String,
-    pub occupants: Vec<Occupant>,
+    pub occupants: Vec<LoadOccupant>,
 }
 
-pub struct Occupant {
+pub struct LoadOccupant {
     /// The number of the occupant's node, from 1.
     pub node: usize,
-    pub client: Client,
+    pub client: LoadClient,
 }
 
-impl Room {
+impl LoadRoom {
     /// Fills a new room. The occupants take the nodes in turn.
-    pub async fn fill(cluster: &Cluster, name: &str, occupants: usize) -> Result<Room> {
-        let mut room = Room { address: address(name), occupants: Vec::new() };
+    pub async fn fill(cluster: &MeasuredCluster, name: &str, occupants: usize) -> Result<LoadRoom> {
+        let mut room = LoadRoom { address: address(name), occupants: Vec::new() };
         for number in 0..occupants {
             let node = &cluster.nodes[number % cluster.nodes.len()];
-            let mut client = Client::bind(node.c2s, number).await?;
+            let mut client = LoadClient::bind(node.c2s, number).await?;
             client.enter(&room.address, number).await?;
-            room.occupants.push(Occupant { node: node.node, client });
+            room.occupants.push(LoadOccupant { node: node.node, client });
         }
         Ok(room)
     }

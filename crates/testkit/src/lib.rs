@@ -1,6 +1,21 @@
-//! What the tests of several crates share. No program for users depends on this crate.
+//! What the tests of several crates share: it starts nodes, runs commands and waits. No program for users links this crate.
+//!
+//! A function without a `Result` panics if it fails, which fails the test.
 
+#![allow(clippy::unwrap_used)]
+
+mod dev;
 pub mod fixtures;
 mod isolation;
+pub mod net;
+mod process;
+mod program;
+mod serve;
+mod wait;
 
+pub use dev::{Dev, EndedDev};
 pub use isolation::in_own_process;
+pub use process::{is_gone, send_signal};
+pub use program::{Execute, Finished, Program};
+pub use serve::{Serving, WITHOUT_TLS};
+pub use wait::{STEP_LIMIT, poll, within};

@@ -1,27 +1,27 @@
-//! A server for one test: `conclave dev` as a process, on free ports.
+//! The program under test, and clients for its nodes. `conclave_testkit` starts the processes.
 
-#![allow(dead_code, missing_docs, clippy::unwrap_used)]
+#![allow(dead_code)] // each test binary uses a part
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use conclave_client::login;
+use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::{AdminRequest, AdminResponse, NodeStatus};
+use conclave_testkit::{Dev, Program, Serving, net};
 use conclave_xmpp::{FullJid, Jid};
 
-/// The limit for steps that should be quick.
+pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
+
+/// The timeout for what a client waits for.
 pub const LIMIT: Duration = Duration::from_secs(20);
 
-/// How long a server may take to start. Starting has no promised time, and many of its steps wait for a disk.
-pub const START_LIMIT: Duration = Duration::from_secs(90);
-
-/// The process. It is ended when this is dropped.
+/// A `conclave dev`, with the addresses of its first node. Dropping this stops the nodes in order.
 pub struct Running {
-    dev: Child,
-    dir: tempfile::TempDir,
+    pub dev: Dev,
     pub c2s: SocketAddr,
     pub c2s_tls: SocketAddr,
     pub websocket: String,
@@ -42,28 +42,13 @@ impl Running {
     /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
     /// node.
     pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> Running {
-        let said = dir.path().join("stderr");
-        let mut dev = Command::new(env!("CARGO_BIN_EXE_conclave"))
-            .args(["dev", "--nodes", &nodes.to_string(), "--port", "0", "--dir"])
-            .arg(dir.path())
-            .envs(settings.iter().copied())
-            .stdout(Stdio::null())
-            .stderr(std::fs::File::create(&said).unwrap())
-            .spawn()
-            .unwrap();
-        let nodes = await_file(&dir.path().join("nodes.json"), || {
-            let ended = dev.try_wait().unwrap().is_some();
-            assert!(!ended, "the server did not start: {}", std::fs::read_to_string(&said).unwrap());
-        });
-        let nodes: serde_json::Value = serde_json::from_str(&nodes).unwrap();
-        let address = |field: &str| nodes[0][field].as_str().unwrap().parse().unwrap();
-        let pid = nodes[0]["pid"].as_u64().unwrap().try_into().unwrap();
-        let websocket = nodes[0]["websocket"].as_str().unwrap().to_owned();
-        Running { c2s: address("c2s"), c2s_tls: address("c2s_tls"), websocket, pid, dev, dir }
+        let dev = CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], settings);
+        let websocket = dev.nodes()[0]["websocket"].as_str().unwrap().to_owned();
+        Running { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }
     }
 
     pub fn dir(&self) -> &Path {
-        self.dir.path()
+        self.dev.dir.path()
     }
 
     /// Resident memory of the node in KiB.
@@ -75,12 +60,7 @@ impl Running {
 
     /// The metrics of the first node, as Prometheus reads them.
     pub fn metrics(&self) -> String {
-        let nodes = std::fs::read_to_string(self.dir().join("nodes.json")).unwrap();
-        let nodes: serde_json::Value = serde_json::from_str(&nodes).unwrap();
-        let mut tcp = TcpStream::connect(nodes[0]["http"].as_str().unwrap()).unwrap();
-        tcp.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-        let mut answer = String::new();
-        tcp.read_to_string(&mut answer).unwrap();
+        let answer = net::get(self.dev.address(0, "http"), "/metrics", None);
         answer.split_once("\r\n\r\n").unwrap().1.to_owned()
     }
 
@@ -91,44 +71,43 @@ impl Running {
 
     /// A client that has opened its stream.
     pub fn open(&self) -> Client {
-        self.after(1, "user", "unbound")
+        Client::after(self.c2s, 1, "user", "unbound")
     }
 
     /// A client that is logged in.
     pub fn log_in(&self, user: &str) -> Client {
-        self.after(3, user, "unbound")
+        Client::after(self.c2s, 3, user, "unbound")
     }
 
     /// A client that is bound, as `user@localhost/resource`.
     pub fn bind(&self, user: &str, resource: &str) -> Client {
-        self.after(4, user, resource)
-    }
-
-    fn after(&self, steps: usize, user: &str, resource: &str) -> Client {
-        Client::after(self.c2s, steps, user, resource)
+        Client::after(self.c2s, 4, user, resource)
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Ending `dev` ends its nodes. Errors do not matter here, because the test is over.
-        let dev = rustix::process::Pid::from_child(&self.dev);
-        let _ = rustix::process::kill_process(dev, rustix::process::Signal::TERM);
-        let _ = self.dev.wait();
+        self.dev.terminate();
     }
 }
 
-/// Waits until the file exists, and returns its text.
-pub fn await_file(path: &Path, mut meanwhile: impl FnMut()) -> String {
-    let start = Instant::now();
-    while start.elapsed() < START_LIMIT {
-        if let Ok(text) = std::fs::read_to_string(path) {
-            return text;
-        }
-        meanwhile();
-        std::thread::sleep(Duration::from_millis(10));
+/// What a [`Serving`] node can do only with the crates of the program, which the test kit does not use.
+pub trait Reach {
+    fn status(&self) -> NodeStatus;
+
+    /// A client that is bound, as `user@localhost/resource`.
+    fn bind(&self, user: &str, resource: &str) -> Client {
+        Client::after(self.status().addresses.c2s[0], 4, user, resource)
     }
-    panic!("{} did not come", path.display());
+}
+
+impl Reach for Serving {
+    fn status(&self) -> NodeStatus {
+        match AdminClient::connect(&self.dir).unwrap().ask(&AdminRequest::Status).unwrap() {
+            AdminResponse::Status(status) => status,
+            other => panic!("{other:?}"),
+        }
+    }
 }
 
 pub static HEADER: LazyLock<String> = LazyLock::new(|| login::header(&Jid::parse("localhost").unwrap()));

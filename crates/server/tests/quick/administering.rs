@@ -1,10 +1,9 @@
 //! Every command about rooms, accounts and sessions, against nodes with clients in a room.
 
-use std::process::Command;
-
-use crate::dev_process::within;
-use crate::running::{LIMIT, Running};
+use conclave_testkit::{Execute, within};
 use expect_test::expect;
+
+use crate::common::{CONCLAVE, LIMIT, Running};
 
 /// Runs the words as typed after `conclave`, at one of the nodes. Returns whether the command succeeded, its output, and what it said
 /// on standard error.
@@ -12,15 +11,8 @@ fn typed(server: &Running, node: usize, words: &str) -> (bool, String, String) {
     let (command, rest) = words.split_once(' ').unwrap();
     // The names of settings have underscores of their own.
     let words = rest.split(' ').map(|word| if command == "settings" { word.to_owned() } else { word.replace('_', " ") });
-    let output = Command::new(env!("CARGO_BIN_EXE_conclave"))
-        .args([command, "--dir"])
-        .arg(server.dir().join(format!("node{node}")))
-        .args(words)
-        .env("CONCLAVE_PASSWORD", "password")
-        .output()
-        .unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (output.status.success(), text(output.stdout), text(output.stderr))
+    let output = CONCLAVE.at(&server.dev.node_dir(node), &[command]).args(words).env("CONCLAVE_PASSWORD", "password").execute();
+    (output.status.success(), output.stdout, output.stderr)
 }
 
 /// Runs the commands one after the other, each at another node, and shows everything.

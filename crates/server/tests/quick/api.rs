@@ -3,16 +3,16 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::CONCLAVE;
 
 const JSON: &str = "Content-Type: application/json";
 
@@ -42,7 +42,7 @@ fn address(said: &str) -> String {
 impl Api {
     fn start() -> Api {
         let dir = tempfile::tempdir().unwrap();
-        let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}api = [\"127.0.0.1:0\"]\n"));
+        let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}api = [\"127.0.0.1:0\"]\n"));
         let address = address(&node.await_said("HTTP API on http://"));
         Api { node, address, _dir: dir }
     }
@@ -61,10 +61,8 @@ impl Api {
 
 /// Runs `conclave token`. An error is what it complains of.
 fn conclave(dir: &Path, arguments: &[&str]) -> Result<String, String> {
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_conclave")).arg("token").args(arguments).arg("--dir").arg(dir).output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    let output = CONCLAVE.at(dir, &[&["token"], arguments].concat()).execute();
+    if output.status.success() { Ok(output.stdout) } else { Err(output.stderr) }
 }
 
 fn ask(stream: &mut BufReader<impl Read + Write>, request: &str, headers: &[&str], body: &[u8]) -> Said {
@@ -102,6 +100,15 @@ fn calls_that_cannot_be_carried_out_say_why() {
         ("GET /v1/rooms", &[accounts], b"", 403, "lacks the permission `rooms`"),
         ("PUT /v1/accounts", &[accounts], b"", 405, "allowed methods are GET, POST, HEAD"),
         ("GET /v1/account", &[accounts], b"", 404, "/v1/openapi.json lists all endpoints"),
+        ("GET /", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1/", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1/rooms/", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1/rooms//occupants", &[accounts], b"", 404, "unknown path"),
+        ("GET /v2/rooms", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1/sessions/a@b/c", &[accounts], b"", 404, "unknown path"),
+        ("GET /v1rooms", &[accounts], b"", 404, "unknown path"),
+        ("POST /v1/rooms/garden", &[accounts], b"", 405, "allowed methods are GET, PATCH, DELETE, HEAD"),
         ("GET /v1/accounts?limit=0&after", &[accounts], b"", 400, "limit must be an integer from 1 to 200; after is empty"),
         ("POST /v1/accounts", &[accounts], account.as_bytes(), 415, "Content-Type: application/json"),
         ("POST /v1/accounts", &[accounts, JSON], b"", 400, "the body is not valid JSON"),
@@ -245,7 +252,7 @@ fn other_machines_have_to_speak_tls() {
     std::fs::write(dir.path().join("key.pem"), key.serialize_pem()).unwrap();
     let settings = "domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = [\"127.0.0.1:0\"]\ncertificate = \"cert.pem\"\n\
                     key = \"key.pem\"\napi = [\"[::ffff:127.0.0.1]:0\"]\n";
-    let node = Serving::start(dir.path(), settings);
+    let node = CONCLAVE.serve(dir.path(), settings);
     let address = address(&node.await_said("HTTP API on https://"));
     let mut roots = RootCertStore::empty();
     roots.add(certificate.der().clone()).unwrap();

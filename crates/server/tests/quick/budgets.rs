@@ -1,19 +1,20 @@
 //! The budgets of an account.
 
-use crate::dev_process::{LIMIT, conclave, within};
-use crate::running::{Bystanders, Client, Running};
+use conclave_testkit::{STEP_LIMIT, within};
+
+use crate::common::{Bystanders, Client, Running};
 
 fn join(room: &str) -> String {
     format!("<presence to='{room}@conference.localhost/A'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
 }
 
 fn set(server: &Running, key: &str, value: &str) {
-    assert!(conclave(&["settings", "set", key, value, "--dir"], &server.dir().join("node1")).status.success());
+    server.dev.on(1, &["settings", "set", key, value]);
 }
 
 fn is_counted(server: &Running, refusals: usize) {
     let line = format!("conclave_refused_total{{why=\"budget\"}} {refusals}\n");
-    within(LIMIT, &line, || server.metrics().contains(&line).then_some(()));
+    within(STEP_LIMIT, &line, || server.metrics().contains(&line).then_some(()));
 }
 
 /// Sends a message of so many bytes to the client's own session, and returns what comes back.
@@ -37,7 +38,7 @@ fn racing_sessions_create_no_more_rooms_than_their_account_may() {
     (0..6).for_each(|room| admin.enter(&format!("a{room}"), "A"));
 
     set(&server, "rooms_per_account_max", "0");
-    within(LIMIT, "the limit is off", || {
+    within(STEP_LIMIT, "the limit is off", || {
         clients[0].send(&join("more"));
         clients[0].until("</presence>").contains("code='201'").then_some(())
     });
@@ -70,7 +71,7 @@ fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
     set(&server, "account_bytes_per_minute", "0");
     client.send("<message to='user@localhost/1'><body>mark</body></message>");
     client.until("mark</body></message>");
-    within(LIMIT, "the limit is off", || (!echo(&mut client, "user", 3000).contains("<error")).then_some(()));
+    within(STEP_LIMIT, "the limit is off", || (!echo(&mut client, "user", 3000).contains("<error")).then_some(()));
 }
 
 #[test]
@@ -87,5 +88,5 @@ fn parked_sessions_end_when_their_queues_together_exceed_the_memory_of_their_acc
     // With its copy at a standby, each queue takes two thirds of the budget.
     (0..6).for_each(|_| talker.say("r", &"x".repeat(55_000)));
     is_counted(&server, 1);
-    within(LIMIT, "one session has ended", || server.metrics().contains("conclave_sessions 2\n").then_some(()));
+    within(STEP_LIMIT, "one session has ended", || server.metrics().contains("conclave_sessions 2\n").then_some(()));
 }

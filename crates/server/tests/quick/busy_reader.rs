@@ -1,7 +1,7 @@
 //! Clients that ask for much at once and read slowly.
 
+use crate::common::{Client, Running};
 use crate::resuming::{attribute, enable, resume, resumed};
-use crate::running::{Client, Running};
 
 /// The messages of the archive. Together they are as long as a page can be.
 const MESSAGES: usize = 30;

@@ -2,17 +2,17 @@
 
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::Command;
 
-use crate::serving::{Serving, WITHOUT_TLS};
+use conclave_testkit::{Execute, WITHOUT_TLS};
 
-/// Checks the settings file that [`Serving`] uses. Returns the exit code, and the output with single spaces and DIR for the
+use crate::common::{CONCLAVE, Reach};
+
+/// Checks the settings file that `Program::serve` uses. Returns the exit code, and the output with single spaces and DIR for the
 /// directory.
 fn check(dir: &Path, flags: &[&str]) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    command.args(["serve", "--check", "--config"]).arg(dir.join("conclave.toml")).args(flags).env("CONCLAVE_LOG", "warn");
-    let output = command.output().unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap().replace(dir.to_str().unwrap(), "DIR");
+    let mut command = CONCLAVE.command(&["serve", "--check", "--config"]);
+    let output = command.arg(dir.join("conclave.toml")).args(flags).env("CONCLAVE_LOG", "warn").execute();
+    let said = [output.stdout, output.stderr].concat().replace(dir.to_str().unwrap(), "DIR");
     (output.status.code(), said.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" "))
 }
 
@@ -73,7 +73,7 @@ fn a_check_fails_for_what_stops_a_start() {
 #[test]
 fn a_check_beside_the_running_node_knows_its_ports_and_its_cluster() {
     let dir = tempfile::tempdir().unwrap();
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}shards = 2\n"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}shards = 2\n"));
     let own = node.status().addresses.c2s[0].to_string();
     let lines = [
         &format!("ok c2s: {own} is in use by this node"),

@@ -1,15 +1,12 @@
 //! `conclave room destroy` against a node that serves the room.
 
-use std::process::Command;
+use conclave_testkit::Execute;
 
-use crate::running::Running;
+use crate::common::{CONCLAVE, Running};
 
 /// Runs the command. Returns whether it succeeded, and its output.
 fn destroy(server: &Running, words: &[&str]) -> (bool, String) {
-    let dir = server.dir().join("node1");
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_conclave")).args(["room", "destroy", "--dir"]).arg(dir).args(words).output().unwrap();
-    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    CONCLAVE.at(&server.dev.node_dir(1), &["room", "destroy"]).args(words).execute().outcome()
 }
 
 #[test]

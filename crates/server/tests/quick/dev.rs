@@ -2,14 +2,15 @@
 
 use std::net::TcpListener;
 
-use rustix::process::{Signal, kill_process};
+use conclave_testkit::{STEP_LIMIT, is_gone, send_signal, within};
+use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::dev_process::{Dev, LIMIT, conclave, is_gone, pid, within};
+use crate::common::CONCLAVE;
 
 #[test]
 fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
-    let dev = Dev::start(&["--user", "romeo:montague"]);
+    let dev = CONCLAVE.dev(&["--user", "romeo:montague"]);
     let node = &dev.nodes()[0];
     for (field, kind) in [
         ("node", "number"),
@@ -31,13 +32,11 @@ fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
     assert!(dev.status.success(), "{:?}", dev.status);
     assert!(is_gone(dev.node));
     assert!(!dev.dir.path().join("nodes.json").exists());
-    let refused = conclave(&["user", "list", "--dir"], &dev.dir.path().join("node1"));
-    assert!(!refused.status.success());
-    assert!(String::from_utf8(refused.stderr).unwrap().contains("no node is running here"));
+    assert!(CONCLAVE.run(&dev.dir.path().join("node1"), &["user", "list"]).failure().contains("no node is running here"));
 
     // The next start finds the authority and the accounts. It makes again what is missing, such as the deleted account `user2`.
     let authority = std::fs::read(dev.dir.path().join("ca.pem")).unwrap();
-    let dev = Dev::start_in(dev.dir, &[]);
+    let dev = CONCLAVE.dev_in(dev.dir, &[], &[]);
     assert_eq!(std::fs::read(dev.dir.path().join("ca.pem")).unwrap(), authority);
     let names = ["admin", "juliet", "romeo", "user2", "user3", "user"].map(|name| format!("{name}@localhost\n"));
     assert_eq!(dev.user(&["list"]), names.concat());
@@ -46,15 +45,15 @@ fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
 
 #[test]
 fn its_node_does_not_outlive_it() {
-    let ended = Dev::start(&[]).end(Signal::KILL);
+    let ended = CONCLAVE.dev(&[]).end(Signal::KILL);
     assert!(!ended.status.success());
-    within(LIMIT, "the end of the node", || is_gone(ended.node).then_some(()));
+    within(STEP_LIMIT, "the end of the node", || is_gone(ended.node).then_some(()));
 }
 
 #[test]
 fn the_end_of_its_node_is_its_own() {
-    let dev = Dev::start(&[]);
-    kill_process(pid(dev.node()), Signal::KILL).unwrap();
+    let dev = CONCLAVE.dev(&[]);
+    send_signal(dev.node(), Signal::KILL);
     let (status, said) = dev.wait();
     assert_eq!(status.code(), Some(1));
     assert!(said.contains("conclave: node 1 was killed (signal: 9 (SIGKILL))"), "{said}");
@@ -62,16 +61,18 @@ fn the_end_of_its_node_is_its_own() {
 
 #[test]
 fn three_nodes_are_one_cluster_and_one_of_them_may_die() {
-    let dev = Dev::start(&["--nodes", "3"]);
+    let dev = CONCLAVE.dev(&["--nodes", "3"]);
     let nodes = dev.nodes();
     assert_eq!(nodes.as_array().unwrap().iter().map(|node| node["node"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 2, 3]);
     for node in 0..3 {
         assert!(dev.watched(node, "/readyz").starts_with("HTTP/1.1 200 OK\r\n"));
     }
     assert_eq!(dev.on(2, &["user", "add", "juliet"]), "juliet@localhost added\n");
-    within(LIMIT, "the account on another node", || dev.on(3, &["user", "list"]).contains("juliet@localhost\n").then_some(()));
+    within(STEP_LIMIT, "the account on another node", || {
+        dev.on(3, &["user", "list"]).contains("juliet@localhost\n").then_some(())
+    });
     // The cluster is still spreading the leaders over the nodes, one after the other.
-    let status = within(LIMIT, "health", || dev.status(3).filter(|status| status["health"] == "healthy"));
+    let status = within(STEP_LIMIT, "health", || dev.status(3).filter(|status| status["health"] == "healthy"));
     assert_eq!(status["groups"].as_array().unwrap().len(), 17, "{status}");
     for group in status["groups"].as_array().unwrap() {
         assert_eq!(group["voters"], serde_json::json!([1, 2, 3]), "{status}");
@@ -79,20 +80,20 @@ fn three_nodes_are_one_cluster_and_one_of_them_may_die() {
     // Every node names the same home for a room that does not exist yet.
     let home =
         |node| serde_json::from_str::<Value>(&dev.on(node, &["room", "show", "garden", "--json"])).unwrap()["home"].clone();
-    within(LIMIT, "one home for all", || {
+    within(STEP_LIMIT, "one home for all", || {
         let [one, two, three] = [home(1), home(2), home(3)];
         (one.is_u64() && one == two && two == three).then_some(())
     });
 
-    kill_process(pid(dev.process_of(1)), Signal::KILL).unwrap();
-    within(LIMIT, "another word of the dead node", || {
+    send_signal(dev.process_of(1), Signal::KILL);
+    within(STEP_LIMIT, "another word of the dead node", || {
         let status = dev.status(3)?;
         let leaders = status["groups"].as_array().unwrap().iter().map(|group| group["leader"].as_u64());
         (status["health"] == "degraded" && leaders.into_iter().all(|leader| leader.is_some_and(|leader| leader != 2)))
             .then_some(())
     });
     let word = "conclave: node 2 was killed (signal: 9 (SIGKILL)); the other nodes keep serving\n";
-    within(LIMIT, "the word of its end", || dev.said().contains(word).then_some(()));
+    within(STEP_LIMIT, "the word of its end", || dev.said().contains(word).then_some(()));
     let others = [dev.process_of(0), dev.process_of(2)];
     assert!(dev.end(Signal::TERM).status.success());
     assert!(others.into_iter().all(is_gone));
@@ -100,19 +101,17 @@ fn three_nodes_are_one_cluster_and_one_of_them_may_die() {
 
 #[test]
 fn when_all_nodes_have_died_it_ends() {
-    let dev = Dev::start(&["--nodes", "2"]);
+    let dev = CONCLAVE.dev(&["--nodes", "2"]);
     let nodes = [dev.process_of(0), dev.process_of(1)];
-    nodes.iter().for_each(|node| kill_process(pid(*node), Signal::KILL).unwrap());
+    nodes.iter().for_each(|node| send_signal(*node, Signal::KILL));
     let (status, said) = dev.wait();
     assert_eq!(status.code(), Some(1), "{said}");
 }
 
 #[test]
 fn two_do_not_share_a_directory() {
-    let dev = Dev::start(&[]);
-    let second = conclave(&["dev", "--port", "0", "--dir"], dev.dir.path());
-    assert!(!second.status.success());
-    assert!(String::from_utf8(second.stderr).unwrap().contains("in use by another `conclave dev`"));
+    let dev = CONCLAVE.dev(&[]);
+    assert!(CONCLAVE.run(dev.dir.path(), &["dev", "--port", "0"]).failure().contains("in use by another `conclave dev`"));
     assert_eq!(dev.nodes()[0]["node"], 1);
     assert!(dev.end(Signal::TERM).status.success());
 }
@@ -125,9 +124,7 @@ fn ports_that_are_taken_are_named_together() {
     let both = |port: u16| Some((port, take(port)?, take(port + 201)?));
     let (port, _first, _other) = (21_000..31_000).step_by(7).find_map(both).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let refused = conclave(&["dev", "--nodes", "2", "--port", &port.to_string(), "--dir"], dir.path());
-    let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(!refused.status.success());
+    let said = CONCLAVE.run(dir.path(), &["dev", "--nodes", "2", "--port", &port.to_string()]).failure();
     for words in [
         format!("\n  127.0.0.1:{port}, node 1 for clients, STARTTLS: Address already in use"),
         format!("\n  127.0.0.1:{}, node 2 for metrics and health: Address already in use", port + 201),
@@ -140,11 +137,11 @@ fn ports_that_are_taken_are_named_together() {
 
 #[test]
 fn a_newcomer_is_told_where_to_log_in_and_no_more() {
-    let dev = Dev::start(&[]);
+    let dev = CONCLAVE.dev(&[]);
     let lines = dev.said();
     assert!(!lines.contains("INFO"), "{lines}");
     assert!(dev.end(Signal::TERM).status.success());
-    let dev = Dev::start(&["--log", "info"]);
+    let dev = CONCLAVE.dev(&["--log", "info"]);
     assert!(dev.said().contains("listening for clients on "), "{}", dev.said());
 }
 

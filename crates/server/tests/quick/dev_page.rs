@@ -2,16 +2,17 @@
 
 use std::net::TcpStream;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use rustix::process::{Signal, kill_process};
+use conclave_testkit::{Dev, STEP_LIMIT, is_gone, net, send_signal, within};
+use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::dev_process::{Dev, LIMIT, is_gone, pid, request, within};
+use crate::common::CONCLAVE;
 
 #[test]
 fn the_buttons_need_the_secret_and_the_printed_host() {
-    let dev = Dev::start(&[]);
+    let dev = CONCLAVE.dev(&[]);
     let page = Page::of(&dev);
     let (host, secret) = (page.address.as_str(), page.secret.as_str());
     let port = host.strip_prefix("127.0.0.1:").unwrap();
@@ -48,15 +49,15 @@ fn the_buttons_need_the_secret_and_the_printed_host() {
     assert!(!is_gone(dev.node()));
     assert!(dev.watched(0, "/cluster").starts_with("HTTP/1.1 404 "), "a node must not serve these routes");
 
-    let dev = Dev::start_in(dev.end(Signal::TERM).dir, &[]);
+    let dev = CONCLAVE.dev_in(dev.end(Signal::TERM).dir, &[], &[]);
     assert_ne!(Page::of(&dev).secret, secret);
 }
 
 #[test]
 fn the_page_kills_and_restarts_even_the_last_node() {
-    let dev = Dev::start(&[]);
+    let dev = CONCLAVE.dev(&[]);
     let page = Page::of(&dev);
-    within(LIMIT, "the room's home", || (page.cluster()["home"] == 1).then_some(()));
+    within(STEP_LIMIT, "the room's home", || (page.cluster()["home"] == 1).then_some(()));
     let first = dev.node();
 
     assert_eq!(status(&page.call("POST /nodes/1/kill")), 204);
@@ -79,7 +80,7 @@ fn the_page_kills_and_restarts_even_the_last_node() {
 
 #[test]
 fn a_failed_restart_is_shown_and_can_be_retried() {
-    let dev = Dev::start(&[]);
+    let dev = CONCLAVE.dev(&[]);
     let page = Page::of(&dev);
     let path = dev.dir.path().join("node1/conclave.toml");
     let settings = std::fs::read(&path).unwrap();
@@ -92,17 +93,17 @@ fn a_failed_restart_is_shown_and_can_be_retried() {
     page.call("POST /nodes/1/start");
     page.await_state("up");
     // A kill that does not come from the page still stops the command.
-    kill_process(pid(dev.node()), Signal::KILL).unwrap();
+    send_signal(dev.node(), Signal::KILL);
     assert_eq!(dev.wait().0.code(), Some(1));
 }
 
 #[test]
 fn a_node_that_is_restarted_from_a_terminal_is_tracked() {
-    let dev = Dev::start(&[]);
+    let dev = CONCLAVE.dev(&[]);
     let page = Page::of(&dev);
     let restart = || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-        command.args(["serve", "--end-with-stdin", "--config"]).arg(dev.dir.path().join("node1/conclave.toml"));
+        let mut command = CONCLAVE.command(&["serve", "--end-with-stdin", "--config"]);
+        command.arg(dev.dir.path().join("node1/conclave.toml"));
         let node = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         page.await_state("up");
         assert_eq!(dev.node(), node.id());
@@ -112,7 +113,7 @@ fn a_node_that_is_restarted_from_a_terminal_is_tracked() {
     let mut node = restart();
     assert_eq!(status(&page.call("POST /nodes/1/start")), 409);
     assert_eq!(status(&page.call("POST /nodes/1/kill")), 204);
-    assert_eq!(within(LIMIT, "the node's exit", || node.try_wait().unwrap()).signal(), Some(9));
+    assert_eq!(within(STEP_LIMIT, "the node's exit", || node.try_wait().unwrap()).signal(), Some(9));
 
     let mut node = restart();
     node.kill().unwrap();
@@ -135,7 +136,7 @@ impl Page {
 
     fn send(&self, route: &str, host: &str, secret: Option<&str>) -> String {
         let authorization = secret.map(|secret| format!("Authorization: Bearer {secret}\r\n")).unwrap_or_default();
-        request(&self.address, &format!("{route} HTTP/1.1\r\nHost: {host}\r\n{authorization}"))
+        net::request(&self.address, &format!("{route} HTTP/1.1\r\nHost: {host}\r\n{authorization}"), Some(STEP_LIMIT))
     }
 
     fn call(&self, route: &str) -> String {
@@ -148,7 +149,7 @@ impl Page {
 
     /// Waits until the first node has this state, and returns the node.
     fn await_state(&self, state: &str) -> Value {
-        within(LIMIT, state, || Some(self.cluster()["nodes"][0].take()).filter(|node| node["state"] == state))
+        within(STEP_LIMIT, state, || Some(self.cluster()["nodes"][0].take()).filter(|node| node["state"] == state))
     }
 }
 

@@ -2,19 +2,17 @@
 
 use std::path::Path;
 
+use conclave_testkit::{STEP_LIMIT, within};
 use serde_json::Value;
 
-use crate::dev_process::{LIMIT, conclave, within};
-use crate::running::Running;
+use crate::common::{CONCLAVE, Running};
 
 fn done(words: &[&str], dir: &Path) -> String {
-    let output = conclave(&[words, &["--dir"]].concat(), dir);
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    CONCLAVE.run(dir, words).success()
 }
 
 fn await_usage(dir: &Path, what: &str, is: impl Fn(&Value) -> bool) -> Value {
-    within(LIMIT, what, || Some(serde_json::from_str(&done(&["disk", "--json"], dir)).unwrap()).filter(&is))
+    within(STEP_LIMIT, what, || Some(serde_json::from_str(&done(&["disk", "--json"], dir)).unwrap()).filter(&is))
 }
 
 fn archive_bytes(usage: &Value) -> u64 {
@@ -55,8 +53,7 @@ fn the_operator_finds_the_largest_room_and_gets_space_back() {
 #[test]
 fn the_files_alone_are_enough_and_cannot_write_to_the_terminal() {
     let root = tempfile::tempdir().unwrap();
-    let refused = conclave(&["disk", "--dir"], root.path());
-    assert!(String::from_utf8(refused.stderr).unwrap().contains("cannot read the data of a node in "));
+    assert!(CONCLAVE.run(root.path(), &["disk"]).stderr.contains("cannot read the data of a node in "));
     let shard = root.path().join("archive/0");
     let mut archive = conclave_archive::Archive::open(&shard).unwrap();
     (1..=2).for_each(|index| archive.append(&conclave_archive::Record { index, owner: index, ..Default::default() }).unwrap());

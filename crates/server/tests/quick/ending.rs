@@ -4,17 +4,17 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use conclave_client::login;
+use conclave_testkit::net::talk;
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use crate::running::{Client, HEADER, LIMIT, Running};
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::{CONCLAVE, Client, HEADER, LIMIT, Reach, Running};
 
-/// The promise is one second, which another test checks with a node that has no clients. A node that waits for a client would
+/// The guarantee is one second, which another test checks with a node that has no clients. A node that waits for a client would
 /// take at least five.
 const END_MAX: Duration = Duration::from_secs(4);
 
@@ -195,7 +195,7 @@ struct Alone(Serving);
 
 impl Alone {
     fn start(dir: &Path) -> Alone {
-        Alone(Serving::start(dir, &format!("{WITHOUT_TLS}[limits]\noutbound_queue_bytes_max = 100_000_000\n")))
+        Alone(CONCLAVE.serve(dir, &format!("{WITHOUT_TLS}[limits]\noutbound_queue_bytes_max = 100_000_000\n")))
     }
 
     fn user(&self, what: &str, name: &str) {
@@ -231,21 +231,7 @@ impl Alone {
 
 /// Runs `conclave user`.
 fn user(dir: &Path, what: &str, name: &str) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    command.args(["user", what, name, "--dir"]).arg(dir).env("CONCLAVE_PASSWORD", "password");
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-}
-
-/// Sends `say`, and reads until `hear` has come.
-fn talk(tcp: &mut TcpStream, say: &str, hear: &str) {
-    tcp.write_all(say.as_bytes()).unwrap();
-    let (mut heard, mut buffer) = (String::new(), [0; 4096]);
-    while !heard.contains(hear) {
-        let length = tcp.read(&mut buffer).unwrap();
-        assert!(length > 0, "\"{hear}\" did not come, but: {heard}");
-        heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
-    }
+    CONCLAVE.at(dir, &["user", what, name]).env("CONCLAVE_PASSWORD", "password").execute().success();
 }
 
 /// Reads until the connection is closed.

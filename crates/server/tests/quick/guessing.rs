@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use socket2::{Domain, Socket, Type};
 
-use crate::running::{HEADER, LIMIT, Running};
+use crate::common::{HEADER, LIMIT, Running};
 
 /// Sends a password from 127.0.0.2, and ends the stream without waiting for the answer.
 fn guess(server: &Running, name: &str) -> TcpStream {
@@ -52,7 +52,7 @@ fn each_failure_is_logged_and_counted_and_a_name_forges_nothing() {
     }
     server.log_in("user");
     assert_counted(&server, rows.len());
-    let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    let said = server.dev.said();
     let lines: Vec<_> = said.lines().filter(|line| line.contains("login failed")).collect();
     assert_eq!(lines.len(), rows.len(), "{said}");
     for (line, (_, account)) in lines.iter().zip(rows) {

@@ -1,6 +1,6 @@
 //! What the server offers and accepts at a login.
 
-use crate::running::{Client, HEADER, Running};
+use crate::common::{Client, HEADER, Running};
 use crate::tls::Secure;
 
 const PHONE: &str = "0b6e1c52-77aa-4d0e-8f19-3c2d9a41e6b7";
@@ -8,9 +8,7 @@ const DESK: &str = "f3a9d804-5c61-4b2f-a7de-91b0c6e85d23";
 
 /// Logs in as `user` at one of the server's nodes, by XEP-0388 and XEP-0386. Returns the client and its `<success/>`.
 fn log_in(server: &Running, node: usize, agent: &str, tag: &str, resume: &str) -> (Secure, String) {
-    let nodes = std::fs::read_to_string(server.dir().join("nodes.json")).unwrap();
-    let nodes: serde_json::Value = serde_json::from_str(&nodes).unwrap();
-    let mut client = Secure::direct_at(server, nodes[node]["c2s_tls"].as_str().unwrap());
+    let mut client = Secure::direct_at(server, server.dev.nodes()[node]["c2s_tls"].as_str().unwrap());
     client.header();
     client.send(&format!(
         "<authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAcGFzc3dvcmQ=</initial-response>\

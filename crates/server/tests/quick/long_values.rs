@@ -1,6 +1,6 @@
 //! Strings and lists that are too long.
 
-use crate::running::Running;
+use crate::common::Running;
 
 #[test]
 fn a_queryid_does_not_multiply_the_answer_of_an_archive() {

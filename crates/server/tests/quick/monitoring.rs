@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::running::{LIMIT, Running};
+use conclave_testkit::poll;
+
+use crate::common::{LIMIT, Running};
 
 /// Labels that Prometheus and Kubernetes add.
 const OF_OTHERS: [&str; 3] = ["job", "instance", "namespace"];
@@ -107,15 +109,10 @@ fn refusals_and_ends_are_counted_by_reason() {
         "conclave_sessions_ended_total{why=\"left\"} 1",
         "conclave_sessions_ended_total{why=\"lost\"} 1",
     ];
-    let start = Instant::now();
-    loop {
+    poll(LIMIT, Duration::from_millis(20), || {
         let metrics = server.metrics();
-        if expected.iter().all(|line| metrics.lines().any(|other| other == *line)) {
-            return;
-        }
-        assert!(start.elapsed() < LIMIT, "{metrics}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+        if expected.iter().all(|line| metrics.lines().any(|other| other == *line)) { Ok(()) } else { Err(metrics) }
+    });
 }
 
 #[test]

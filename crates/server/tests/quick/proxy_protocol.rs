@@ -4,12 +4,13 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 
+use conclave_testkit::net::talk;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use crate::running::{Client, HEADER, LIMIT, Running};
+use crate::common::{Client, HEADER, LIMIT, Running};
 
 /// One connection for each client, and this machine is a balancer.
 const SETTINGS: [(&str, &str); 3] =
@@ -39,7 +40,7 @@ fn the_limits_are_for_the_clients_and_not_for_the_balancer() {
     let refused = passed_on(&server, "192.0.2.1").rest();
     assert!(refused.contains("<policy-violation") && refused.ends_with("</stream:stream>"), "{refused}");
     assert_eq!(count(&server, "conclave_turned_away_total{why=\"connections_per_address_max\"}"), 1);
-    let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    let said = server.dev.said();
     let line = said.lines().find(|line| line.contains("connection rejected")).unwrap_or_else(|| panic!("{said}"));
     assert!(line.contains("192.0.2.1") && line.contains("connections_per_address_max"), "{line}");
 }
@@ -97,13 +98,7 @@ fn secure(server: &Running, address: SocketAddr) -> StreamOwned<ClientConnection
 fn tls_begins_right_after_the_header() {
     let server = Running::start_with(&SETTINGS);
     let mut client = secure(&server, server.c2s_tls);
-    client.write_all(HEADER.as_bytes()).unwrap();
-    let (mut heard, mut buffer) = (String::new(), [0; 4096]);
-    while !heard.contains("</stream:features>") {
-        let length = client.read(&mut buffer).unwrap();
-        assert!(length > 0, "{heard}");
-        heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
-    }
+    talk(&mut client, &HEADER, "</stream:features>");
     let mut refused = String::new();
     secure(&server, server.c2s_tls).read_to_string(&mut refused).unwrap();
     assert!(refused.contains("<policy-violation"), "a second client of the same address is told why: {refused}");
@@ -123,7 +118,7 @@ fn clients_above_the_limit_of_all_are_told_so_and_the_log_has_one_line() {
         }
         assert!(served.len() <= 2);
     }
-    let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    let said = server.dev.said();
     assert_eq!(said.matches("the node has reached `connections_max`").count(), 1, "{said}");
 }
 

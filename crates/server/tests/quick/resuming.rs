@@ -3,8 +3,7 @@
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::Timestamp;
 
-use crate::running;
-use crate::running::{Client, Running};
+use crate::common::{Client, HEADER, Running};
 
 const NOT_RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "0");
 const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
@@ -233,7 +232,7 @@ fn stream_management_is_offered_only_with_resumption() {
     for (settings, is_offered) in [(&[NOT_RESUMING][..], false), (&[], true)] {
         let server = Running::start_with(settings);
         let mut client = Client::after(server.c2s, 2, "user", "r");
-        client.send(&running::HEADER);
+        client.send(&HEADER);
         assert_eq!(client.until("</stream:features>").contains("urn:xmpp:sm:3"), is_offered);
     }
 }

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::running::Running;
 use conclave_scansion::{Options, Targets, files, play_file};
+
+use crate::common::Running;
 
 fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../spec").canonicalize().expect("spec/ is part of the project")

@@ -1,15 +1,14 @@
 //! `conclave serve` as a service manager starts it.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::client::Client as Admin;
-use conclave_server::admin::{Answer, Ask};
-use rustix::process::{Pid, Signal, kill_process};
+use conclave_server::admin::client::AdminClient as Admin;
+use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_testkit::{Execute, Finished, WITHOUT_TLS, net, poll, send_signal};
+use rustix::process::Signal;
 
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::{CONCLAVE, LIMIT};
 
 /// How long a node may take to end after a signal.
 const END_MAX: Duration = Duration::from_secs(1);
@@ -28,7 +27,7 @@ fn the_service_manager_is_told_and_a_signal_ends_it_within_a_second() {
 /// Starts a node and ends it with the signal. Returns how long the end took.
 fn ended_by(signal: Signal) -> Duration {
     let dir = tempfile::tempdir().unwrap();
-    let mut node = Serving::start(dir.path(), WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(dir.path(), WITHOUT_TLS);
     node.await_word("READY=1");
     let told = Instant::now();
     node.signal(signal);
@@ -49,66 +48,47 @@ fn a_node_that_waits_for_others_has_started_and_lives_and_is_not_ready() {
     let nodes = places.map(|(name, address)| (dir.path().join(name), address.to_owned()));
     conclave_node::membership::prepare(&nodes, None).unwrap();
     let settings = format!("{WITHOUT_TLS}http = [\"127.0.0.1:0\"]\npeer_listen = \"127.0.0.1:0\"\n");
-    let mut node = Serving::spawn(dir.path(), &settings, &[]);
+    let mut node = CONCLAVE.spawn_serve(dir.path(), &settings, &[]);
     // The node's name may follow.
     let said = node.await_said("metrics and health on http://");
     let http = said.split_whitespace().next().unwrap();
-    assert!(get(http, "/healthz").starts_with("HTTP/1.1 200 "));
+    let get = |path: &str| net::get(http, path, Some(LIMIT));
+    assert!(get("/healthz").starts_with("HTTP/1.1 200 "));
     node.await_word("READY=1");
     let waits = "waits for a majority of the cluster's nodes; not reached so far: node 1 at 127.0.0.1:1, node 3 at 127.0.0.1:3";
     let told = node.await_word("STATUS=");
     assert_eq!(told, format!("STATUS={waits}\n"));
-    let ready = get(http, "/readyz");
+    let ready = get("/readyz");
     assert!(ready.starts_with("HTTP/1.1 503 ") && ready.ends_with(&format!("this node {waits}\n")), "{ready}");
-    assert!(get(http, "/healthz").starts_with("HTTP/1.1 200 "));
+    assert!(get("/healthz").starts_with("HTTP/1.1 200 "));
     node.signal(Signal::TERM);
     node.await_word("STOPPING=1");
     assert!(node.wait().success());
-}
-
-fn get(address: &str, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-    let mut said = String::new();
-    stream.read_to_string(&mut said).unwrap();
-    said
 }
 
 /// The reader of the log may go away, like a terminal that is closed.
 #[test]
 fn a_node_goes_on_when_nobody_reads_its_log() {
     let dir = tempfile::tempdir().unwrap();
-    let mut node = Command::new(env!("CARGO_BIN_EXE_conclave"))
-        .args(["serve", "--domain", "localhost", "--c2s", "127.0.0.1:0", "--plain-without-tls", "loopback", "--dir"])
-        .arg(dir.path())
-        .stdin(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let words = ["serve", "--domain", "localhost", "--c2s", "127.0.0.1:0", "--plain-without-tls", "loopback"];
+    let mut node = CONCLAVE.at(dir.path(), &words).stdin(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     drop(node.stderr.take());
-    let start = Instant::now();
-    while !Admin::connect(dir.path())
-        .and_then(|mut node| node.ask(&Ask::Status))
-        .is_ok_and(|answer| matches!(answer, Answer::Status(_)))
-    {
+    poll(Duration::from_secs(90), Duration::from_millis(10), || {
         assert!(node.try_wait().unwrap().is_none(), "it has ended");
-        assert!(start.elapsed() < Duration::from_secs(90), "it does not serve");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    kill_process(Pid::from_child(&node), Signal::TERM).unwrap();
+        match Admin::connect(dir.path()).and_then(|mut node| node.ask(&AdminRequest::Status)) {
+            Ok(AdminResponse::Status(_)) => Ok(()),
+            _ => Err("it does not serve"),
+        }
+    });
+    send_signal(node.id(), Signal::TERM);
     assert!(node.wait().unwrap().success());
 }
 
 #[test]
 fn settings_that_are_wrong_stop_the_start() {
-    let output = Command::new(env!("CARGO_BIN_EXE_conclave"))
-        .args(["serve", "--domain", "localhost", "--depth-max", "many"])
-        .env("CONCLAVE_PLAIN", "yes")
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(1));
-    let said = String::from_utf8(output.stderr).unwrap();
+    let mut command = CONCLAVE.command(&["serve", "--domain", "localhost", "--depth-max", "many"]);
+    let Finished { status, stderr: said, .. } = command.env("CONCLAVE_PLAIN", "yes").execute();
+    assert_eq!(status.code(), Some(1));
     for part in
         ["CONCLAVE_PLAIN: unknown setting", "--depth-max: `depth_max` cannot be \"many\"", "`certificate` and `key` must be set"]
     {
@@ -122,13 +102,13 @@ fn cluster_and_enter_keep_an_empty_directory_from_founding_a_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let (named, never) = ("cluster = \"conclave-3f\"\n", "enter = \"never\"\n");
     for (setting, why) in [(named, "`cluster` is \"conclave-3f\""), (never, "`enter` is \"never\"")] {
-        let mut node = Serving::spawn(dir.path(), &format!("{WITHOUT_TLS}{setting}"), &[]);
+        let mut node = CONCLAVE.spawn_serve(dir.path(), &format!("{WITHOUT_TLS}{setting}"), &[]);
         let said = node.await_said("/data ");
         assert!(said.starts_with(&format!("is empty, and {why}")), "{said}");
         assert_eq!(node.wait().code(), Some(1));
         assert!(!node.dir.exists());
     }
     conclave_node::membership::init(&dir.path().join("data"), Some(1), None, None).unwrap();
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}{named}{never}"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}{named}{never}"));
     assert!(node.said().contains(" [event=node_serves node=1 cluster=conclave-"), "{}", node.said());
 }

@@ -2,12 +2,12 @@
 
 use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
+use conclave_testkit::{Finished, WITHOUT_TLS};
 use serde_json::Value;
 
-use crate::running::Client;
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::{CONCLAVE, Reach};
 
 /// What XML allows: a line break, a carriage return, the one-character CSI, and a right-to-left override.
 const FORGED: &str = "spam\n2026-01-01 forged\r\u{9b}2J\u{202e}";
@@ -15,21 +15,19 @@ const ESCAPED: &str = r"spam\n2026-01-01 forged\r\u{9b}2J\u{202e}";
 
 /// Returns whether the command succeeded, and all that it printed.
 fn typed(dir: &Path, words: &[&str], input: &[u8]) -> (bool, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    command.args(words).arg("--dir").arg(dir).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut process = command.spawn().unwrap();
+    let mut process =
+        CONCLAVE.at(dir, words).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     // A command that fails early reads nothing.
     let _ = process.stdin.take().unwrap().write_all(input);
-    let output = process.wait_with_output().unwrap();
-    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    Finished::from(process.wait_with_output().unwrap()).outcome()
 }
 
 #[test]
 fn what_an_owner_wrote_forges_no_line_and_moves_no_cursor() {
     let dir = tempfile::tempdir().unwrap();
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
     assert!(typed(&node.dir, &["user", "add", "romeo", "--password-file", "/dev/stdin"], b"password").0);
-    let mut owner = Client::after(node.status().addresses.c2s[0], 4, "romeo", "phone");
+    let mut owner = node.bind("romeo", "phone");
     owner.enter("garden", "Romeo");
     owner.open_room("garden");
     let reason = FORGED.replace('\r', "&#13;");
@@ -59,7 +57,7 @@ fn what_an_owner_wrote_forges_no_line_and_moves_no_cursor() {
 #[test]
 fn a_password_or_a_token_from_windows_works_or_its_encoding_is_named() {
     let dir = tempfile::tempdir().unwrap();
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
     let utf16 = |text: &str| format!("\u{feff}{text}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
     let user = |verb, password: &[u8]| typed(&node.dir, &["user", verb, "romeo", "--password-file", "-"], password);
     assert_eq!(user("add", &utf16("café")), (true, "romeo@localhost added\n".to_owned()));

@@ -7,9 +7,10 @@ use std::time::Instant;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use conclave_testkit::send_signal;
 use hmac::{Hmac, KeyInit, Mac};
 use rcgen::{CertificateParams, KeyPair};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use sha2::{Digest, Sha256, Sha384};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -21,7 +22,7 @@ use tokio_rustls::rustls::{
 };
 use tungstenite::{ClientRequestBuilder, Message};
 
-use crate::running::{Client, HEADER, LIMIT, Running};
+use crate::common::{Client, HEADER, LIMIT, Running};
 
 const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 const PROCEED: &str = "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
@@ -74,7 +75,7 @@ fn a_login_is_bound_to_the_certificate_that_its_connection_got() {
     let renewed = CertificateParams::new(["localhost".to_owned()]).unwrap().self_signed(&key).unwrap();
     std::fs::write(server.dir().join("cert.pem"), renewed.pem()).unwrap();
     std::fs::write(server.dir().join("key.pem"), key.serialize_pem()).unwrap();
-    kill_process(Pid::from_raw(server.pid.try_into().unwrap()).unwrap(), Signal::HUP).unwrap();
+    send_signal(server.pid, Signal::HUP);
     let mut roots = RootCertStore::empty();
     roots.add(renewed.der().clone()).unwrap();
     let trusting = |tcp| Secure::handshake(tcp, config_with(roots.clone(), &[&TLS13], &[]), "localhost");

@@ -3,10 +3,10 @@
 use std::net::Shutdown;
 use std::time::Instant;
 
-use rustix::process::{Signal, kill_process};
+use conclave_testkit::{Dev, send_signal, within};
+use rustix::process::Signal;
 
-use crate::dev_process::{Dev, pid, within};
-use crate::running::{Client, LIMIT, Running};
+use crate::common::{CONCLAVE, Client, LIMIT, Running};
 
 const ROOM: &str = "pier@conference.localhost";
 
@@ -64,12 +64,12 @@ fn until_pong(client: &mut Client) -> String {
 
 /// A client at a node, counted from 0, after so many steps of its login.
 fn at(dev: &Dev, node: usize, steps: usize, resource: &str) -> Client {
-    Client::after(dev.nodes()[node]["c2s"].as_str().unwrap().parse().unwrap(), steps, "user", resource)
+    Client::after(dev.address(node, "c2s"), steps, "user", resource)
 }
 
 #[test]
 fn the_other_sessions_learn_of_each_end_of_an_available_session() {
-    let dev = Dev::start(&["--nodes", "3"]);
+    let dev = CONCLAVE.dev(&["--nodes", "3"]);
     let mut desk = available(at(&dev, 0, 4, "desk"));
     let [mut closed, broken, _replaced, mut late, _dead] =
         ["closed", "broken", "replaced", "late", "dead"].map(|resource| available(at(&dev, 2, 4, resource)));
@@ -83,13 +83,13 @@ fn the_other_sessions_learn_of_each_end_of_an_available_session() {
     enable(&mut late, 1);
     lose(late);
     is_gone("late");
-    kill_process(pid(dev.process_of(2)), Signal::KILL).unwrap();
+    send_signal(dev.process_of(2), Signal::KILL);
     is_gone("dead");
 }
 
 #[test]
 fn every_node_tells_a_client_that_comes_too_late_how_many_stanzas_were_handled() {
-    let dev = Dev::start(&["--nodes", "3"]);
+    let dev = CONCLAVE.dev(&["--nodes", "3"]);
     let (mut desk, mut phone) = (available(at(&dev, 0, 4, "desk")), at(&dev, 1, 4, "phone"));
     let token = enable(&mut phone, 1);
     lose(available(phone));
@@ -97,7 +97,7 @@ fn every_node_tells_a_client_that_comes_too_late_how_many_stanzas_were_handled()
     for node in 0..3 {
         resume(at(&dev, node, 3, "again"), &token).until("<failed xmlns='urn:xmpp:sm:3' h='1'>");
     }
-    kill_process(pid(dev.process_of(1)), Signal::KILL).unwrap();
+    send_signal(dev.process_of(1), Signal::KILL);
     // Without a home of the account, the node closes the connection, and the client tries again.
     within(LIMIT, "a refusal without the node that knows the count", || {
         let mut again = resume(at(&dev, 0, 3, "again"), &token);

@@ -2,21 +2,21 @@
 
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
 
-use crate::serving::{Serving, WITHOUT_TLS};
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use rcgen::{CertificateParams, KeyPair};
+
+use crate::common::{CONCLAVE, Reach};
 
 /// Runs a command on the node. Returns whether it succeeded, and all that it said.
 fn conclave(node: &Serving, words: &[&str]) -> (bool, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_conclave")).args(words).arg("--dir").arg(&node.dir).output().unwrap();
-    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    CONCLAVE.at(&node.dir, words).execute().outcome()
 }
 
 #[test]
 fn a_log_shows_more_for_a_while_and_names_its_node() {
     let dir = tempfile::tempdir().unwrap();
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}log_format = \"json\"\n"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}log_format = \"json\"\n"));
     let knock = || drop(TcpStream::connect(node.status().addresses.c2s[0]).unwrap());
 
     let (done, said) = conclave(&node, &["log", "debug", "--for", "2s"]);
@@ -47,7 +47,7 @@ fn store_certificate(dir: &Path, name: &str) {
 fn a_reload_says_what_came_of_it() {
     let dir = tempfile::tempdir().unwrap();
     store_certificate(dir.path(), "localhost");
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}certificate = \"cert.pem\"\nkey = \"key.pem\"\n"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}certificate = \"cert.pem\"\nkey = \"key.pem\"\n"));
     let (done, said) = conclave(&node, &["reload"]);
     assert!(done && said.contains("cert.pem and its key have not changed"), "{said}");
 
@@ -68,7 +68,7 @@ fn a_reload_says_what_came_of_it() {
 #[test]
 fn without_a_certificate_there_is_none_to_reload() {
     let dir = tempfile::tempdir().unwrap();
-    let node = Serving::start(dir.path(), WITHOUT_TLS);
+    let node = CONCLAVE.serve(dir.path(), WITHOUT_TLS);
     let (done, said) = conclave(&node, &["reload"]);
     assert!(!done && said.contains("this node has no certificate"), "{said}");
 }

@@ -2,8 +2,9 @@
 
 use std::net::TcpStream;
 
-use crate::running::{LIMIT, Running};
 use tungstenite::{ClientRequestBuilder, Message, WebSocket};
+
+use crate::common::{LIMIT, Running};
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>";
 const PLAIN: &str = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHVzZXIAcGFzc3dvcmQ=</auth>";
@@ -94,6 +95,6 @@ fn a_web_server_is_not_counted_as_one_client_when_a_balancer_serves_the_other_po
     let mut page = Page::open(&server, "https://chat.example.org").unwrap();
     page.ask(OPEN, "PLAIN");
     page.ask(&PLAIN.replace("cGFzc3dvcmQ=", "d3Jvbmc="), "<not-authorized/>");
-    let said = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    let said = server.dev.said();
     assert!(said.contains("login failed proxy=127.0.0.1 account="), "{said}");
 }

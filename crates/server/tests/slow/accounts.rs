@@ -1,16 +1,9 @@
 //! What the real program keeps and limits for accounts and their sessions: vCards, the number of rooms, and silence.
 
-use std::path::Path;
-use std::process::Command;
-
-use crate::running::{Client, Running};
-use crate::serving::{Serving, WITHOUT_TLS};
+use conclave_testkit::{Execute, WITHOUT_TLS};
 use rustix::process::Signal;
 
-fn conclave(words: &[&str], path: &Path) {
-    let output = Command::new(env!("CARGO_BIN_EXE_conclave")).args(words).arg(path).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-}
+use crate::common::{CONCLAVE, Client, Reach, Running};
 
 fn set_vcard(client: &mut Client, note: &str) {
     client.send(&format!("<iq type='set' id='s'><vCard xmlns='vcard-temp'><NOTE>{note}</NOTE></vCard></iq>"));
@@ -37,12 +30,12 @@ fn the_largest_vcard_survives_a_backup_and_a_restart() {
 
     let dir = tempfile::tempdir().unwrap();
     let backup = dir.path().join("backup");
-    conclave(&["backup", "create", backup.to_str().unwrap(), "--dir"], &server.dir().join("node1"));
+    CONCLAVE.at(&server.dir().join("node1"), &["backup", "create", backup.to_str().unwrap()]).execute().success();
     drop(server);
-    conclave(&["backup", "restore", backup.to_str().unwrap(), "--dir"], &dir.path().join("data"));
+    CONCLAVE.at(&dir.path().join("data"), &["backup", "restore", backup.to_str().unwrap()]).execute().success();
     for kept in [&note, "after the restore"] {
-        let mut node = Serving::start(dir.path(), WITHOUT_TLS);
-        let mut owner = Client::after(node.status().addresses.c2s[0], 4, "user", "desk");
+        let mut node = CONCLAVE.serve(dir.path(), WITHOUT_TLS);
+        let mut owner = node.bind("user", "desk");
         assert!(vcard_at(&mut owner, "user@localhost").contains(&format!("<NOTE>{kept}</NOTE>")));
         set_vcard(&mut owner, "after the restore");
         owner.until("type='result'/>");
@@ -90,7 +83,7 @@ fn a_session_sits_in_no_more_rooms_than_it_may() {
     ada.until("at most 3 rooms");
     ada.send(&format!("<presence type='unavailable' to='b@conference.localhost/Ada'/>{}", knock("d")));
     ada.until("<subject");
-    conclave(&["room", "destroy", "c", "--dir"], &server.dir().join("node1"));
+    CONCLAVE.at(&server.dir().join("node1"), &["room", "destroy", "c"]).execute().success();
     ada.until("<destroy");
     ada.enter("e", "Ada");
     server.bind("user", "another").enter("f", "Ada");

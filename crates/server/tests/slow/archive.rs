@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::dev_process::{conclave, within};
-use crate::running::{Client, LIMIT};
-use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll, within};
 use rustix::process::Signal;
+
+use crate::common::{CONCLAVE, Client, LIMIT, Reach};
 
 /// The room is persistent, so that it outlives the node.
 const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\
@@ -17,9 +16,7 @@ const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><quer
 
 /// Returns the owner, who is in the room.
 fn make_room(node: &Serving) -> Client {
-    let mut add = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    add.args(["user", "add", "user", "--dir"]).arg(&node.dir).env("CONCLAVE_PASSWORD", "password");
-    assert!(add.status().unwrap().success());
+    CONCLAVE.at(&node.dir, &["user", "add", "user"]).env("CONCLAVE_PASSWORD", "password").execute().success();
     let mut owner = log_in(node);
     owner.enter("annals", "Ada");
     owner.send(OPEN);
@@ -28,7 +25,7 @@ fn make_room(node: &Serving) -> Client {
 }
 
 fn log_in(node: &Serving) -> Client {
-    Client::after(node.status().addresses.c2s[0], 4, "user", "annals")
+    node.bind("user", "annals")
 }
 
 fn texts(client: &mut Client) -> String {
@@ -52,14 +49,14 @@ fn files(data: &Path) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     let machine = tempfile::tempdir().unwrap();
-    let mut node = Serving::start(machine.path(), WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let mut owner = make_room(&node);
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
     assert_eq!(texts(&mut owner), "night rain door");
     node.signal(Signal::KILL);
     node.wait();
 
-    let mut node = Serving::start(machine.path(), WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let mut owner = log_in(&node);
     assert_eq!(texts(&mut owner), "night rain door");
     owner.enter("annals", "Ada");
@@ -71,7 +68,7 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     node.signal(Signal::KILL);
     node.wait();
 
-    let node = Serving::start(machine.path(), WITHOUT_TLS);
+    let node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let mut owner = log_in(&node);
     assert_eq!(texts(&mut owner), "night  door ");
     let has = |text: &str| files(&node.dir).values().any(|bytes| bytes.windows(text.len()).any(|part| part == text.as_bytes()));
@@ -106,7 +103,7 @@ fn two_machines() -> impl Fn(usize) -> Serving {
             ports[1],
             root.path().join("secret")
         );
-        Serving::spawn(&dir, &settings, &[])
+        CONCLAVE.spawn_serve(&dir, &settings, &[])
     }
 }
 
@@ -131,10 +128,7 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
     assert!(!kept.is_empty());
     let second = listening(start(1));
     // The first node is to go at once. It stays until the second one has the archive.
-    let mut remove = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    let removed =
-        remove.args(["cluster", "remove", "1", "--wait", "--timeout", "90", "--dir"]).arg(&second.dir).output().unwrap();
-    assert!(removed.status.success(), "{removed:?}");
+    CONCLAVE.at(&second.dir, &["cluster", "remove", "1", "--wait", "--timeout", "90"]).execute().success();
     assert_eq!(files(&second.dir), kept);
     let log = second.said();
     assert!(log.contains("will be fetched") && log.contains("the archive is complete again"), "{log}");
@@ -144,18 +138,16 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
 
 /// The only segment of a node, when a checkpoint has synced all of it. Before that, the log would bring its messages again.
 fn synced_segment(node: &Serving) -> std::path::PathBuf {
-    let began = Instant::now();
-    loop {
+    poll(3 * LIMIT, Duration::from_millis(50), || {
         for (name, bytes) in files(&node.dir) {
             let path = node.dir.join("archive").join(name);
             let mark = std::fs::read(path.with_file_name("synced")).unwrap_or_default();
             if bytes.windows(4).any(|part| part == b"door") && mark.get(24..32) == Some(&(bytes.len() as u64).to_le_bytes()) {
-                return path;
+                return Ok(path);
             }
         }
-        assert!(began.elapsed() < 3 * LIMIT, "no checkpoint: {}", node.said());
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        Err(format!("no checkpoint: {}", node.said()))
+    })
 }
 
 #[test]
@@ -187,14 +179,13 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
     owner.send("<iq type='set' id='m' to='annals@conference.localhost'><query xmlns='urn:xmpp:mam:2'/></iq>");
     owner.until("is missing here or damaged");
     within(3 * LIMIT, "the alarm in the status", || {
-        let status = conclave(&["cluster", "status", "--dir"], &nodes[0].dir);
-        String::from_utf8(status.stdout).unwrap().contains("is damaged or missing, and cannot be fetched").then_some(())
+        let status = CONCLAVE.run(&nodes[0].dir, &["cluster", "status"]);
+        status.stdout.contains("is damaged or missing, and cannot be fetched").then_some(())
     });
     drop(nodes);
     for dir in dirs {
-        let mut accept = Command::new(env!("CARGO_BIN_EXE_conclave"));
-        let said = accept.args(["cluster", "accept-loss", "--archives", "--dir"]).arg(dir).output().unwrap();
-        assert!(said.stdout.starts_with(b"Discarded from a room archive"), "{said:?}");
+        let said = CONCLAVE.at(&dir, &["cluster", "accept-loss", "--archives"]).execute();
+        assert!(said.stdout.starts_with("Discarded from a room archive"), "{said:?}");
     }
     let nodes = [0, 1].map(&start).map(listening);
     assert_eq!(texts(&mut log_in(&nodes[0])), "night door still");
@@ -203,7 +194,7 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
 #[test]
 fn no_checkpoint_passes_an_archive_whose_disk_is_full() {
     let (machine, settings) = (tempfile::tempdir().unwrap(), format!("{WITHOUT_TLS}shards = 1\n"));
-    let mut node = Serving::start(machine.path(), &settings);
+    let mut node = CONCLAVE.serve(machine.path(), &settings);
     let mut owner = make_room(&node);
     std::os::unix::fs::symlink("/dev/full", node.dir.join("archive/0/synced.new")).unwrap();
     owner.send("<message type='groupchat' to='annals@conference.localhost'><body>night</body></message>");
@@ -212,5 +203,5 @@ fn no_checkpoint_passes_an_archive_whose_disk_is_full() {
     assert!(node.said().contains("Exiting, because the disk is full."), "{}", node.said());
     // Only the log can bring the message back, and only if no checkpoint has passed it.
     std::fs::remove_dir_all(node.dir.join("archive")).unwrap();
-    assert_eq!(texts(&mut log_in(&Serving::start(machine.path(), &settings))), "night");
+    assert_eq!(texts(&mut log_in(&CONCLAVE.serve(machine.path(), &settings))), "night");
 }

@@ -3,20 +3,19 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::running::{Client, LIMIT, Running};
-use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
 use conclave_server::admin::cluster::ClusterStatus;
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
+
+use crate::common::{CONCLAVE, Client, LIMIT, Reach, Running};
 
 /// Runs `conclave`. Returns whether it succeeded, and what it said.
 fn conclave(words: &[&str], paths: &[&Path]) -> (bool, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_conclave")).args(words).args(paths).output().unwrap();
-    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    CONCLAVE.command(words).args(paths).execute().outcome()
 }
 
 #[track_caller]
@@ -39,7 +38,7 @@ fn status(node: &Path) -> ClusterStatus {
 
 /// A client of a node that was restored.
 fn log_in(node: &Serving, user: &str) -> Client {
-    Client::after(node.status().addresses.c2s[0], 4, user, "after")
+    node.bind(user, "after")
 }
 
 /// Enters the library, and returns what the newcomer is shown.
@@ -137,14 +136,9 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     assert!(made.is_some(), "the cluster knows of its last backup");
     assert_eq!(fs::metadata(&backup).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing else stays");
-    let full = Command::new(env!("CARGO_BIN_EXE_conclave"))
-        .args(["backup", "create", "-", "--dir"])
-        .arg(&asked)
-        .stdout(Stdio::from(fs::File::options().write(true).open("/dev/full").unwrap()))
-        .output()
-        .unwrap();
-    let said = String::from_utf8(full.stderr).unwrap();
-    assert!(!full.status.success() && said.contains("cannot write standard output: No space left on device"), "{said}");
+    let full = fs::File::options().write(true).open("/dev/full").unwrap();
+    let said = CONCLAVE.at(&asked, &["backup", "create", "-"]).stdout(full).execute().failure();
+    assert!(said.contains("cannot write standard output: No space left on device"), "{said}");
     let said = refused(&["backup", "create", "--dir"], &[&asked, &dir.path().join("absent/backup")]);
     assert!(said.contains("cannot write ") && said.contains("No such file or directory"), "{said}");
     drop(server);
@@ -156,7 +150,7 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     assert!(said.contains("is node 4 of the new cluster conclave-"), "{said}");
     let said = refused(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup]);
     assert!(said.contains("data is not empty: it has "), "{said}");
-    let node = Serving::start(&machine, WITHOUT_TLS);
+    let node = CONCLAVE.serve(&machine, WITHOUT_TLS);
     assert_eq!(status(&node.dir).last_backup, made);
     let kept = check(&node);
     let all = archived(&mut log_in(&node, "user"));
@@ -169,12 +163,11 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     let token = said.split_whitespace().max_by_key(|word| word.len()).unwrap();
     let other = dir.path().join("other");
     done(&["cluster", "join", token, "--dir"], &[&other.join("data")]);
-    let other = Serving::start(&other, WITHOUT_TLS);
-    let began = Instant::now();
-    while status(&other.dir).groups.iter().any(|group| group.voters.len() < 2) {
-        assert!(began.elapsed() < LIMIT, "the second node does not get replicas");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let other = CONCLAVE.serve(&other, WITHOUT_TLS);
+    poll(LIMIT, Duration::from_millis(20), || {
+        let lacks_one = status(&other.dir).groups.iter().any(|group| group.voters.len() < 2);
+        if lacks_one { Err("the second node does not get replicas") } else { Ok(()) }
+    });
     assert_eq!(check(&other).last(), kept.last());
     assert_eq!(archived(&mut log_in(&other, "user")), all);
 }
@@ -212,8 +205,7 @@ fn faults_are_named(dir: &Path, backup: &Path) {
 
 /// Kills all nodes, and moves their directories away before they are removed with the server.
 fn kill_all(server: &Running, to: &Path) {
-    let nodes = fs::read_to_string(server.dir().join("nodes.json")).unwrap();
-    let nodes: serde_json::Value = serde_json::from_str(&nodes).unwrap();
+    let nodes = server.dev.nodes();
     let pid = |node: &serde_json::Value| Pid::from_raw(node["pid"].as_i64().unwrap().try_into().unwrap()).unwrap();
     let pids: Vec<Pid> = nodes.as_array().unwrap().iter().map(pid).collect();
     pids.iter().for_each(|pid| kill_process(*pid, Signal::KILL).unwrap());
@@ -251,7 +243,7 @@ fn one_directory_of_three_is_enough_to_go_on() {
     // A node that has waited there for its cluster leaves this.
     fs::create_dir_all(machine.join("data/archive")).unwrap();
     done(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup]);
-    let mut node = Serving::start(&machine, WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(&machine, WITHOUT_TLS);
     assert_eq!(check(&node).last(), Some(&40));
     let archived = archived(&mut log_in(&node, "user"));
     assert_eq!(archived, (1..=40).filter(|word| *word != 3).collect::<Vec<_>>());
@@ -262,7 +254,7 @@ fn one_directory_of_three_is_enough_to_go_on() {
 #[test]
 fn all_shards_of_a_young_lone_node_get_a_home_after_it_has_accepted_a_loss() {
     let machine = tempfile::tempdir().unwrap();
-    let mut node = Serving::start(machine.path(), WITHOUT_TLS);
+    let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     node.signal(Signal::KILL);
     node.wait();
     // Before the first checkpoint, only the log knows the voters of the groups that were created behind the damage.
@@ -272,7 +264,7 @@ fn all_shards_of_a_young_lone_node_get_a_home_after_it_has_accepted_a_loss() {
     bytes[half..half + 64].iter_mut().for_each(|byte| *byte ^= 1);
     fs::write(&segment, bytes).unwrap();
     assert!(done(&["cluster", "accept-loss", "--dir"], &[&node.dir]).contains("Discarded:"));
-    let node = Serving::start(machine.path(), WITHOUT_TLS);
+    let node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let groups = || status(&node.dir).groups;
     assert!(groups().len() > 1 && groups().iter().all(|group| group.leader.is_some()), "{}", node.said());
 }

@@ -1,22 +1,17 @@
 //! The commands tell the truth while nodes are drained, removed, or without a majority.
 
-use std::process::Command;
-
 use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_testkit::{Execute, Serving, within};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::dev_process::within;
+use crate::common::{CONCLAVE, Reach};
 use crate::rolling::{LIMIT, Machines};
-use crate::running::Client;
-use crate::serving::Serving;
 
 /// Runs the words as typed after `conclave`. Returns whether the command succeeded, and all that it printed.
 fn typed(node: &Serving, words: &str) -> (bool, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    let output =
-        command.args(words.split(' ')).arg("--dir").arg(&node.dir).env("CONCLAVE_PASSWORD", "password").output().unwrap();
-    (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    let words: Vec<&str> = words.split(' ').collect();
+    CONCLAVE.at(&node.dir, &words).env("CONCLAVE_PASSWORD", "password").execute().outcome()
 }
 
 #[track_caller]
@@ -55,7 +50,7 @@ fn a_drained_node_serves_again_in_the_same_process() {
     std::fs::write(&file, settings).unwrap();
     expect(&first, &format!("cluster undrain {two}"), true, &back);
     assert_eq!(second.status().pid, pid);
-    Client::after(second.status().addresses.c2s[0], 4, "romeo", "phone").enter("garden", "Romeo");
+    second.bind("romeo", "phone").enter("garden", "Romeo");
     await_status(&first, "a home", |status| status.groups.iter().any(|group| group.shard.is_some() && group.leader == Some(two)));
 
     drop(third);
@@ -95,9 +90,7 @@ fn a_restarted_node_without_a_majority_says_what_it_waits_for() {
     expect(&first, "log info", true, "log level set");
 
     // A second process for the same directory fails, and leaves the socket alone.
-    let mut twin = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    twin.args(["serve", "--config"]).arg(first.dir.with_file_name("conclave.toml"));
-    assert!(!twin.output().unwrap().status.success());
+    CONCLAVE.command(&["serve", "--config"]).arg(first.dir.with_file_name("conclave.toml")).execute().failure();
     expect(&first, "cluster status", false, "this node is running");
 
     first.signal(Signal::TERM);

@@ -1,19 +1,19 @@
 //! A certificate is renewed while the node runs, as certbot, cert-manager or a person does it.
 
-use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use conclave_testkit::net::talk;
+use conclave_testkit::poll;
 use rcgen::{CertificateParams, KeyPair};
 use rustix::process::Signal;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use crate::running::{HEADER, LIMIT};
-use crate::serving::Serving;
+use crate::common::{CONCLAVE, HEADER, LIMIT, Reach};
 
 /// A certificate for "localhost" that is its own authority, with its key.
 struct Pair {
@@ -64,13 +64,7 @@ fn shown(client: &Secure) -> &CertificateDer<'static> {
 }
 
 fn greeted(client: &mut Secure) {
-    client.write_all(HEADER.as_bytes()).unwrap();
-    let (mut heard, mut buffer) = (String::new(), [0; 4096]);
-    while !heard.contains("</stream:features>") {
-        let length = client.read(&mut buffer).unwrap();
-        assert!(length > 0, "{heard}");
-        heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
-    }
+    talk(client, &HEADER, "</stream:features>");
 }
 
 #[test]
@@ -78,7 +72,7 @@ fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
     let dir = tempfile::tempdir().unwrap();
     let [old, new, other] = [Pair::new(), Pair::new(), Pair::new()];
     old.store(dir.path());
-    let mut node = Serving::start(dir.path(), SETTINGS);
+    let mut node = CONCLAVE.serve(dir.path(), SETTINGS);
     let address = node.status().addresses.c2s_tls[0];
     let mut before = connect(address, &old).unwrap();
     assert_eq!(shown(&before), old.certificate.der());
@@ -98,7 +92,7 @@ fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
 
     // The node finds the new files without a signal.
     other.store(dir.path());
-    within("the third certificate", || connect(address, &other).ok());
+    poll(LIMIT, Duration::from_millis(50), || connect(address, &other).map_err(|_| "the third certificate did not come"));
     for signal in [Signal::USR1, Signal::USR2] {
         node.signal(signal);
     }
@@ -111,17 +105,6 @@ fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
 fn a_certificate_that_has_ended_is_warned_of() {
     let dir = tempfile::tempdir().unwrap();
     Pair::ending((2001, 2, 3)).store(dir.path());
-    let node = Serving::start(dir.path(), SETTINGS);
+    let node = CONCLAVE.serve(dir.path(), SETTINGS);
     assert!(node.said().contains("cert.pem expired on 2001-02-03: clients reject it"), "{}", node.said());
-}
-
-fn within<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(start.elapsed() < LIMIT, "{what} did not come");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }

@@ -7,11 +7,10 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use conclave_testkit::within;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use serde_json::{Value, json};
 use tungstenite::{Message, WebSocket};
-
-use crate::dev_process::within;
 
 /// The timeout for the browser's start, for a command, and for a condition in the page.
 const LIMIT: Duration = Duration::from_secs(90);

@@ -3,13 +3,12 @@
 use std::path::Path;
 use std::process::Command;
 
-use conclave_node::space::bytes_below;
-use conclave_preload::{Disk, Orders, Volume};
+use conclave_node::storage::space::bytes_below;
+use conclave_preload::{Disk, LimitedVolume, Orders};
+use conclave_testkit::{Execute, STEP_LIMIT, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
-use crate::dev_process::{LIMIT, conclave, within};
-use crate::running::Client;
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::{CONCLAVE, Client, Reach};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -29,7 +28,7 @@ impl Machine {
     }
 
     fn orders(&self, taken: u64) -> Orders {
-        Orders { volume: Some(Volume { size: self.size, taken }), ..Orders::default() }
+        Orders { volume: Some(LimitedVolume { size: self.size, taken }), ..Orders::default() }
     }
 
     /// Starts the node, while other programs have `taken` bytes of the volume.
@@ -42,7 +41,7 @@ impl Machine {
             "{WITHOUT_TLS}shards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
              account_bytes_per_minute = 0\n"
         );
-        let node = Serving::spawn(self.root.path(), &settings, &variables);
+        let node = CONCLAVE.spawn_serve(self.root.path(), &settings, &variables);
         node.await_said("listening for clients on ");
         node
     }
@@ -50,19 +49,17 @@ impl Machine {
 
 #[track_caller]
 fn done(words: &[&str], dir: &Path) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    let output = command.args(words).arg("--dir").arg(dir).env("CONCLAVE_PASSWORD", "password").output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    CONCLAVE.at(dir, words).env("CONCLAVE_PASSWORD", "password").execute().success();
 }
 
 fn is_full(node: &Serving) -> bool {
-    let status = conclave(&["cluster", "status", "--json", "--dir"], &node.dir);
+    let status = CONCLAVE.run(&node.dir, &["cluster", "status", "--json"]);
     assert!(!status.stdout.is_empty(), "{status:?} {}", node.said());
-    String::from_utf8(status.stdout).unwrap().contains("\"disk_full\"")
+    status.stdout.contains("\"disk_full\"")
 }
 
 fn enter(node: &Serving) -> Client {
-    let mut client = Client::after(node.status().addresses.c2s[0], 4, "user", "disk");
+    let mut client = node.bind("user", "disk");
     client.enter("dump", "Ada");
     client.open_room("dump");
     client
@@ -85,14 +82,14 @@ fn a_node_outlives_an_account_that_fills_its_disk_and_takes_messages_again_when_
     let mut client = enter(&node);
     let taken = (0..1000).take_while(|_| dump(&mut client)).count();
     assert!((100..1000).contains(&taken), "{taken}");
-    within(LIMIT, "a disk that stays full", || (!dump(&mut client) && is_full(&node)).then_some(()));
+    within(STEP_LIMIT, "a disk that stays full", || (!dump(&mut client) && is_full(&node)).then_some(()));
     client.send("<presence to='dump@conference.localhost/Ada'><status>waiting</status></presence>");
     client.until("<status>waiting</status>");
     let (log, archives) = (bytes_below(&node.dir.join("raft/log")), bytes_below(&node.dir.join("archive")));
     assert!(log < archives, "the log keeps {log} bytes, and leaves {archives} to the archives");
     done(&["settings", "set", "archive_bytes_max", "1000000"], &node.dir);
-    within(LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
-    within(LIMIT, "a message that is taken", || dump(&mut client).then_some(()));
+    within(STEP_LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
+    within(STEP_LIMIT, "a message that is taken", || dump(&mut client).then_some(()));
     assert_eq!(machine.disk.failed().unwrap(), 0, "no write may find the disk full");
 }
 
@@ -109,6 +106,6 @@ fn a_node_starts_on_a_disk_that_is_full_to_the_last_byte() {
     done(&["room", "destroy", "dump"], &node.dir);
     done(&["settings", "set", "archive_days", "7"], &node.dir);
     machine.disk.order(&machine.orders(0)).unwrap();
-    within(LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
-    within(LIMIT, "a new ballast", || node.dir.join("raft/ballast").exists().then_some(()));
+    within(STEP_LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
+    within(STEP_LIMIT, "a new ballast", || node.dir.join("raft/ballast").exists().then_some(()));
 }

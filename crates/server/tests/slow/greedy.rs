@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::dev_process::Dev;
-use crate::running::Client;
+use Greed::*;
+use conclave_testkit::Dev;
+
+use crate::common::{CONCLAVE, Client};
 
 const SHORT_SECONDS: u64 = 12;
 const SHORT_MIB_MAX: u64 = 512;
@@ -45,8 +47,6 @@ enum Greed {
     NeverAcknowledges,
     Parks,
 }
-
-use Greed::*;
 
 const GREEDS: [Greed; 8] = [Rooms, Histories, Seats, Members, Elements, NeverReads, NeverAcknowledges, Parks];
 
@@ -187,7 +187,7 @@ impl Drop for Stop<'_> {
 fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_nobody() {
     let seconds = std::env::var("CONCLAVE_GREEDY_SECONDS").map_or(SHORT_SECONDS, |seconds| seconds.parse().unwrap());
     let mib_max = if seconds > SHORT_SECONDS { LONG_MIB_MAX } else { SHORT_MIB_MAX };
-    let dev = Dev::start(&["--nodes", "3", "--limits"]);
+    let dev = CONCLAVE.dev(&["--nodes", "3", "--limits"]);
     let (nodes, processes) = (addresses(&dev), [0, 1, 2].map(|node| dev.process_of(node)));
     let open_rooms = ROOMS_PER_SESSION.min(4 * seconds as usize);
     prepare_rooms(nodes[0], open_rooms);
@@ -222,7 +222,7 @@ fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_no
 #[test]
 fn rooms_count_also_in_shards_that_have_no_replica_at_their_home() {
     const ROOMS_MAX: usize = 30;
-    let dev = Dev::start(&["--nodes", "5"]);
+    let dev = CONCLAVE.dev(&["--nodes", "5"]);
     dev.on(1, &["settings", "set", "rooms_per_account_max", &ROOMS_MAX.to_string()]);
     let mut client = Client::after(addresses(&dev)[0], 4, "user", "1");
     let is_created = |room: &usize| {

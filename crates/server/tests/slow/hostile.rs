@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::running;
-use crate::running::{Bystanders, Client, HEADER, LIMIT, Running};
+use conclave_testkit::poll;
+
+use crate::common::{Bystanders, Client, HEADER, LIMIT, Running};
 
 /// How much the node may grow while it is attacked, in KiB. It must keep none of the ten megabytes that it is sent, so this is
 /// less.
@@ -373,9 +374,8 @@ fn a_thousand_connections_leave_nothing_behind() {
     bystanders.still_chat();
     assert_flat(&server, before);
     let descriptors = || std::fs::read_dir(format!("/proc/{}/fd", server.pid)).unwrap().count();
-    let start = Instant::now();
-    while descriptors() > 60 {
-        assert!(start.elapsed() < running::LIMIT, "{} descriptors stay open", descriptors());
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    poll(LIMIT, Duration::from_millis(20), || match descriptors() {
+        ..=60 => Ok(()),
+        open => Err(format!("{open} descriptors stay open")),
+    });
 }

@@ -2,12 +2,8 @@
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
-#[path = "../common/dev_process.rs"]
-mod dev_process;
-#[path = "../common/running.rs"]
-mod running;
-#[path = "../common/serving.rs"]
-mod serving;
+#[path = "../common/mod.rs"]
+mod common;
 
 mod accounts;
 mod archive;

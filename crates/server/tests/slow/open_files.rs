@@ -2,15 +2,15 @@
 
 #![cfg(target_os = "linux")]
 
-use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use conclave_server::admin::Ask;
-use conclave_server::admin::client::Client as Admin;
+use conclave_server::admin::AdminRequest;
+use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::operations::accounts::UserPassword;
+use conclave_testkit::{WITHOUT_TLS, net};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
-use crate::running::{Client, LIMIT};
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::{CONCLAVE, Client, LIMIT, Reach};
 
 const SETTINGS: &str = r#"
 http = ["127.0.0.1:0"]
@@ -26,20 +26,15 @@ fn idle(address: SocketAddr, number: usize) -> Vec<TcpStream> {
     (0..number).map(|_| TcpStream::connect(address).unwrap()).collect()
 }
 
-fn metrics(http: SocketAddr) -> String {
-    let (mut tcp, mut answer) = (TcpStream::connect(http).unwrap(), String::new());
-    tcp.set_read_timeout(Some(LIMIT)).unwrap();
-    tcp.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-    tcp.read_to_string(&mut answer).unwrap();
-    answer
-}
-
 #[test]
 fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
     let dir = tempfile::tempdir().unwrap();
-    let node = Serving::start(dir.path(), &format!("{WITHOUT_TLS}{SETTINGS}"));
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}{SETTINGS}"));
     let add = |name: &str| {
-        Admin::connect(&node.dir).unwrap().ask(&Ask::UserAdd { name: name.into(), password: "password".into() }).unwrap();
+        AdminClient::connect(&node.dir)
+            .unwrap()
+            .ask(&AdminRequest::UserAdd(UserPassword { name: name.into(), password: "password".into() }))
+            .unwrap();
     };
     let (status, api) = (node.status(), node.await_said("HTTP API on http://"));
     let (c2s, api) = (status.addresses.c2s[0], api.split('/').next().unwrap().parse().unwrap());
@@ -58,7 +53,7 @@ fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
     }
     add("late");
     node.await_said("the open file limit of 256 allows only 104 connections");
-    let metrics = metrics(status.addresses.http[0]);
+    let metrics = net::get(status.addresses.http[0], "/metrics", Some(LIMIT));
     assert!(metrics.contains("conclave_alarm{alarm=\"open_files\"} 1\n"), "{metrics}");
     assert!(!metrics.contains("conclave_turned_away_total{why=\"open_files\"} 0\n"), "{metrics}");
 

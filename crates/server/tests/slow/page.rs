@@ -1,17 +1,18 @@
 //! The page of `conclave dev` in a real browser, operated by keyboard.
 
+use conclave_testkit::{Dev, is_gone};
 use rustix::process::Signal;
 use serde_json::json;
 
 use crate::chromium::Chromium;
-use crate::dev_process::{Dev, is_gone};
+use crate::common::CONCLAVE;
 
 const MARKUP: &str = "<img src=x onerror=alert(1)></body><b>&amp; 'Zoë' 🌱";
 
 #[test]
 fn the_page_survives_a_kill_of_the_home_and_counts_what_really_arrives() {
     let mut page = Chromium::start();
-    let dev = Dev::start(&["--nodes", "3"]);
+    let dev = CONCLAVE.dev(&["--nodes", "3"]);
     page.open(&dev.page_url(), include_str!("page_probe.js"));
     page.until("text('#delivered') >= 3");
     assert_eq!(page.eval("all('.where').map((where) => where.textContent)"), json!(["on node 1", "on node 2", "on node 3"]));

@@ -3,12 +3,11 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 
 use conclave_testkit::fixtures::{files_in, unpack_all};
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 
-use crate::running::{Client, Running};
-use crate::serving::{Serving, WITHOUT_TLS};
+use crate::common::{CONCLAVE, Client, Reach, Running};
 
 /// These releases were recorded without a vCard, pictures and an archive that never expires.
 const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
@@ -46,10 +45,8 @@ fn what_released_versions_have_stored_still_opens() {
 }
 
 fn restore(backup: &Path, dir: &Path) -> Serving {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-    let output = command.args(["backup", "restore"]).arg(backup).arg("--dir").arg(dir.join("data")).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    Serving::start(dir, WITHOUT_TLS)
+    CONCLAVE.command(&["backup", "restore"]).arg(backup).arg("--dir").arg(dir.join("data")).execute().success();
+    CONCLAVE.serve(dir, WITHOUT_TLS)
 }
 
 fn check_media(c2s: SocketAddr) {

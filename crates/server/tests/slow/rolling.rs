@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::serving::{Serving, WITHOUT_TLS};
 use conclave_node::loopback::{free_port, own_host};
 use conclave_server::admin::cluster::ClusterStatus;
+use conclave_testkit::{Execute, Finished, Serving, WITHOUT_TLS};
 use rustix::process::Signal;
+
+use crate::common::CONCLAVE;
 
 /// No step of this test takes longer, even on a slow machine.
 pub const LIMIT: Duration = Duration::from_secs(90);
@@ -42,7 +44,7 @@ impl Machines {
             "{WITHOUT_TLS}peer_listen = \"{peers}\"\npeer_advertise = \"{peers}\"\nenter_listen = \"{door}\"\nseeds = {seeds:?}\n\
              cluster_secret_file = {secret:?}\nshards = 6\n"
         );
-        Serving::spawn(&self.root.path().join(machine.to_string()), &settings, &[])
+        CONCLAVE.spawn_serve(&self.root.path().join(machine.to_string()), &settings, &[])
     }
 
     fn data(&self, machine: usize) -> PathBuf {
@@ -51,13 +53,13 @@ impl Machines {
 
     /// A command for the node of a machine.
     pub fn command(&self, machine: usize, words: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_conclave"));
-        command.current_dir(self.root.path()).arg("cluster").args(words).arg("--dir").arg(self.data(machine));
+        let mut command = CONCLAVE.at(&self.data(machine), &[&["cluster"], words].concat());
+        command.current_dir(self.root.path());
         command
     }
 
     fn status(&self) -> ClusterStatus {
-        serde_json::from_str(&said(self.command(0, &["status", "--json"]).output().unwrap())).unwrap()
+        serde_json::from_str(&self.command(0, &["status", "--json"]).execute().success()).unwrap()
     }
 
     /// Restarts the nodes that [`RESTART`] names.
@@ -79,12 +81,6 @@ impl Machines {
     }
 }
 
-fn said(output: Output) -> String {
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
-    text(&output.stdout)
-}
-
 fn lives(status: &ClusterStatus) -> BTreeMap<u32, u32> {
     status.nodes.iter().map(|node| (node.node, node.incarnation)).collect()
 }
@@ -95,7 +91,7 @@ fn a_cluster_forms_is_restarted_node_by_node_and_stops() {
     let mut nodes: Vec<Serving> = (0..3).rev().map(|machine| machines.start(machine)).collect();
     nodes.reverse();
     nodes.iter().for_each(|node| drop(node.await_said("listening for clients on ")));
-    said(machines.command(0, &["wait"]).output().unwrap());
+    machines.command(0, &["wait"]).execute().success();
     let before = lives(&machines.status());
     assert_eq!(before.len(), 3);
 
@@ -106,7 +102,7 @@ fn a_cluster_forms_is_restarted_node_by_node_and_stops() {
         done.store(true, Ordering::Relaxed);
         (rolled, restarts.join().unwrap())
     });
-    let told = said(rolled.unwrap());
+    let told = Finished::from(rolled.unwrap()).success();
     assert!(told.contains("all nodes are done"), "{told}");
     assert!(!told.contains("cluster remove") && !told.contains("conclave serve"), "a restart needs no advice: {told}");
     assert_eq!(restarted.len(), 3, "{told}");

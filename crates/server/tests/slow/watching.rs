@@ -1,40 +1,28 @@
 //! What people see of a cluster when one of its nodes dies: in the log, by a command, and in a browser.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::process::Command;
-use std::time::Instant;
+use std::time::Duration;
+
+use conclave_server::admin::events::NodeEvent;
+use conclave_testkit::{Execute, net, poll, send_signal};
+use rustix::process::Signal;
+use serde_json::Value;
 
 use crate::chromium::Chromium;
-use crate::dev_process::Dev;
-use crate::running::{Client, LIMIT, Running};
-use conclave_server::admin::events::Event;
-use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use crate::common::{CONCLAVE, Client, LIMIT, Running};
 
 /// The answer of the second node over HTTP.
 fn asked(server: &Running, path: &str) -> (String, String) {
-    let nodes = std::fs::read_to_string(server.dir().join("nodes.json")).unwrap();
-    let nodes: Value = serde_json::from_str(&nodes).unwrap();
-    let mut tcp = TcpStream::connect(nodes[1]["http"].as_str().unwrap()).unwrap();
-    write!(tcp, "GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    tcp.read_to_string(&mut answer).unwrap();
+    let answer = net::get(server.dev.address(1, "http"), path, None);
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     (head.lines().next().unwrap().to_owned(), body.to_owned())
 }
 
 /// What the second node says of the cluster, once it is so.
 fn status(server: &Running, is_so: impl Fn(&Value) -> bool) -> Value {
-    let start = Instant::now();
-    loop {
+    poll(LIMIT, Duration::from_millis(50), || {
         let status: Value = serde_json::from_str(&asked(server, "/status.json").1).unwrap();
-        if is_so(&status) {
-            return status;
-        }
-        assert!(start.elapsed() < LIMIT, "{status}");
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+        if is_so(&status) { Ok(status) } else { Err(status) }
+    })
 }
 
 #[test]
@@ -49,23 +37,19 @@ fn the_death_of_a_node_is_told_once_by_each_new_home() {
     });
     assert_eq!(asked(&server, "/can-stop"), ("HTTP/1.1 200 OK".to_owned(), "node 2 can be stopped\n".to_owned()));
 
-    kill_process(Pid::from_raw(server.pid.try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
+    send_signal(server.pid, Signal::KILL);
     status(&server, |status| !status["failovers"].as_array().unwrap().is_empty() && status["health"] == "degraded");
     let (head, reasons) = asked(&server, "/can-stop");
     assert_eq!(head, "HTTP/1.1 409 Conflict");
     assert!(reasons.starts_with("node 2 cannot be stopped now: node 1 is down; "), "{reasons}");
 
-    let events = Command::new(env!("CARGO_BIN_EXE_conclave"))
-        .args(["cluster", "events", "--json", "--dir"])
-        .arg(server.dir().join("node3"))
-        .output()
-        .unwrap();
-    let events: Vec<Event> = serde_json::from_slice(&events.stdout).unwrap();
+    let events = CONCLAVE.at(&server.dev.node_dir(3), &["cluster", "events", "--json"]).execute();
+    let events: Vec<NodeEvent> = serde_json::from_str(&events.stdout).unwrap();
     let ends = events.iter().filter(|event| event.event == "node_ended" && event.about == Some(1));
     assert_eq!(ends.count(), 1, "{events:?}");
-    let failovers: Vec<&Event> = events.iter().filter(|event| event.event == "failover").collect();
+    let failovers: Vec<&NodeEvent> = events.iter().filter(|event| event.event == "failover").collect();
     assert!(failovers.iter().all(|event| event.text.contains("; node 1 crashed; unavailable for ")), "{failovers:?}");
-    let log = std::fs::read_to_string(server.dir().join("stderr")).unwrap();
+    let log = server.dev.said();
     for event in &failovers {
         assert_eq!(log.matches(&event.text).count(), 1, "{log}");
     }
@@ -87,10 +71,10 @@ window.text = selector => document.querySelector(selector).innerText.replace(/\\
 #[test]
 fn the_status_page_names_the_domain_the_totals_the_last_backup_and_alarms() {
     let mut page = Chromium::start();
-    let dev = Dev::start(&[]);
+    let dev = CONCLAVE.dev(&[]);
     dev.on(1, &["room", "create", "hill"]);
     let rooms = dev.on(1, &["room", "list"]).lines().count();
-    let _client = Client::after(dev.nodes()[0]["c2s"].as_str().unwrap().parse().unwrap(), 4, "user", "phone");
+    let _client = Client::after(dev.address(0, "c2s"), 4, "user", "phone");
     page.open(&format!("http://{}/", dev.nodes()[0]["http"].as_str().unwrap()), WITH_ALARM);
     page.until("text('h1') === 'localhost' && document.title === 'healthy: localhost'");
     page.until(&format!("text('#totals') === '1 clients {rooms} rooms at conference.localhost 4 accounts none last backup'"));

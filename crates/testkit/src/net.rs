@@ -1,0 +1,31 @@
+//! Plain text over blocking sockets.
+
+use std::io::{Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+/// Sends an HTTP request line with its headers. Returns the whole response. Without a `timeout`, a read may block forever.
+pub fn request(address: impl ToSocketAddrs, head: &str, timeout: Option<Duration>) -> String {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(timeout).unwrap();
+    stream.write_all(format!("{head}\r\n").as_bytes()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+pub fn get(address: impl ToSocketAddrs, path: &str, timeout: Option<Duration>) -> String {
+    request(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n"), timeout)
+}
+
+/// Sends `say`, and reads until `hear` has arrived. Discards what it reads.
+#[track_caller]
+pub fn talk(stream: &mut (impl Read + Write), say: &str, hear: &str) {
+    stream.write_all(say.as_bytes()).unwrap();
+    let (mut heard, mut buffer) = (String::new(), [0; 4096]);
+    while !heard.contains(hear) {
+        let length = stream.read(&mut buffer).unwrap();
+        assert!(length > 0, "\"{hear}\" did not come, but: {heard}");
+        heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
+    }
+}
