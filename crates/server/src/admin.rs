@@ -1,51 +1,47 @@
-//! Administration of a running node through a Unix socket: one JSON object a line, asked and answered in turn.
+//! Administration of a running node through a Unix socket: each request and each response is one line of JSON.
 //!
-//! The socket lies in the node's directory, and only the node's user can open it. A program that can open it may do everything.
+//! The socket is in the node's directory, and only the node's user can open it. A program that can open it may do everything.
 
-pub mod acting;
 pub mod addresses;
-mod answer;
-mod ask;
-pub mod asking;
+pub mod after_drain;
 pub mod backup;
+pub mod call;
 pub mod client;
 pub mod cluster;
-pub mod drained;
 pub mod events;
 pub mod identity;
 mod line;
 pub mod listener;
+pub mod node_states;
 mod of_node;
-mod paging;
-mod record;
-pub mod room_requests;
+pub mod operations;
+pub(crate) mod paging;
+mod request;
+mod response;
+pub mod room_actions;
 pub mod rooms;
 mod rooms_of_node;
+pub mod safe_stop;
 #[cfg(test)]
-pub(crate) mod scripted;
-pub mod sessions;
-mod settings;
-pub mod standing;
-pub mod starting;
-pub mod stopping;
+pub(crate) mod scripted_node;
+pub mod startup;
 #[cfg(test)]
 mod tests;
-pub mod tokens;
-mod undraining;
-mod upkeep;
 
 use std::path::{Path, PathBuf};
 
-pub use answer::{Answer, Reason, SettingLine, Status};
-pub use ask::Ask;
+pub use request::AdminRequest;
+#[cfg(test)]
+pub(crate) use request::Target;
+pub use response::{AdminResponse, NodeStatus, Outcome, Reason, Refusal, SettingLine};
 
-/// The most bytes of a request.
+/// The size limit of a request.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// The most bytes of an answer: a cluster of 1024 shards fits.
+/// The size limit of a response. The status of a cluster with 1024 shards fits.
 pub const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
-/// The most accounts of one answer: they fit even with the longest names.
+/// The maximum number of accounts or sessions in one page. The accounts fit a response even with the longest names.
 pub const LIST_MAX: usize = 200;
 
 /// The socket of the node that has this directory.

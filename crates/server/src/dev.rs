@@ -1,15 +1,16 @@
 //! `conclave dev`: a local cluster for trials and tests. Each node is a separate process, as in production.
 
+mod banner;
 mod certificates;
+pub mod demo;
 mod error;
-mod greeting;
 pub(crate) mod members;
 mod node;
 mod nodes_json;
 mod page;
 mod ports;
 mod probe;
-mod serving;
+mod setup;
 mod supervisor;
 
 use std::fs::{DirBuilder, File, OpenOptions};
@@ -18,19 +19,19 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 
-use conclave_node::settings::variable_of;
+use conclave_config::variable_of;
 use futures_util::future::{join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::args::Dev;
+use crate::cli::args::Dev;
 use crate::run::Signals;
-use members::Place;
+use members::NodeLayout;
 use node::{Launcher, Node};
 use page::Page;
 use supervisor::Supervisor;
 
 pub use error::DevError;
-pub use nodes_json::Line;
+pub use nodes_json::DevNodeLine;
 
 const DOMAIN: &str = "localhost";
 const SERVICE_DOMAIN: &str = "conference.localhost";
@@ -54,10 +55,10 @@ const LOG_QUIET: &str = "error";
 pub struct Nodes {
     dir: PathBuf,
     launcher: Launcher,
-    places: Vec<Place>,
+    places: Vec<NodeLayout>,
     /// The child processes that have not exited.
     running: Vec<Node>,
-    lines: Vec<Line>,
+    lines: Vec<DevNodeLine>,
     _lock: File,
 }
 
@@ -75,7 +76,7 @@ pub async fn run(dev: Dev, log: Option<String>) -> Result<(), DevError> {
     let (supervisor, control) = Supervisor::new(&nodes);
     let page = Page::start(dev.port, control).await.map_err(DevError::Page)?;
     // The cluster keeps running if standard output is closed.
-    let _ = io::Write::write_all(&mut io::stdout(), greeting::of(&nodes.lines, page.url()).as_bytes());
+    let _ = io::Write::write_all(&mut io::stdout(), banner::of(&nodes.lines, page.url()).as_bytes());
     let last_exit = tokio::select! {
         _ = &mut signalled => None,
         last_exit = supervisor.run(&mut nodes) => Some(last_exit),
@@ -107,15 +108,16 @@ impl Nodes {
         let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
         // Wait for all nodes together, because none is ready before a majority runs.
         let statuses = try_join_all(running.iter_mut().map(Node::ready)).await?;
-        serving::prepare_accounts(&places, dev).await?;
-        serving::complete(&places, &statuses).await?;
-        let lines: Vec<Line> = places.iter().zip(&statuses).map(|(place, status)| Line::of(place, status)).collect();
+        setup::prepare_accounts(&places, dev).await?;
+        setup::complete(&places, &statuses).await?;
+        let lines: Vec<DevNodeLine> =
+            places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status)).collect();
         nodes_json::write(&dir, &lines)?;
         Ok(Nodes { dir, launcher, places, running, lines, _lock: lock })
     }
 
     /// The addresses of the nodes, including those that have exited.
-    pub fn lines(&self) -> &[Line] {
+    pub fn lines(&self) -> &[DevNodeLine] {
         &self.lines
     }
 

@@ -3,6 +3,7 @@
 //! A connection has one request and five seconds. The listener has no secrets and no TLS, so it belongs on an address that only
 //! the monitoring reaches.
 
+pub(crate) mod api;
 mod board;
 pub(crate) mod listener;
 mod page;
@@ -12,7 +13,7 @@ mod tests;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use conclave_node::metrics::{Format, Metrics};
+use conclave_node::telemetry::metrics::{Format, Metrics};
 use http_body_util::Full;
 use hyper::header::{ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use hyper::http::request::Parts;
@@ -20,7 +21,7 @@ use hyper::{Method, Response, StatusCode};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-pub use board::{Board, Looking, View};
+pub use board::{Board, BoardSnapshot, Looking};
 
 /// All that can be asked for.
 const PATHS: [&str; 6] = ["/", "/status.json", "/can-stop", "/metrics", "/healthz", "/readyz"];

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    conclave_server::program::main()
+    conclave_server::cli::program::main()
 }

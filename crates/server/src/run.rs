@@ -1,6 +1,10 @@
-//! One node, from its settings to its end.
+//! Starts, runs and stops one node.
 
+pub mod drain;
 mod error;
+pub mod health;
+pub mod notify;
+pub mod open_files;
 mod parts;
 pub(crate) mod restart;
 mod signals;
@@ -12,12 +16,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-use conclave_node::about::About;
+use conclave_config::Addresses;
+use conclave_config::Settings;
 use conclave_node::membership::says_removed;
-use conclave_node::metrics::Metrics;
 use conclave_node::node::HAND_OVER_MAX;
-use conclave_node::settings::Settings;
-use conclave_node::{Addresses, Node, listening, vital};
+use conclave_node::telemetry::about::About;
+use conclave_node::telemetry::metrics::Metrics;
+use conclave_node::{Node, listeners, vital};
 use conclave_streams::clients;
 use conclave_streams::connection::Entrance;
 use conclave_streams::tls::Renewal;
@@ -28,9 +33,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::admin::{self, listener::SocketFile, starting::Early};
-use crate::health::Health;
-use crate::{api, drain, http, notify, open_files};
+use crate::admin;
+use crate::admin::listener::SocketFile;
+use crate::admin::startup::Early;
+use crate::http::{self, api};
+use crate::run::health::Health;
 use parts::Parts;
 use signals::{closed, stdin_pipe};
 
@@ -40,18 +47,15 @@ pub use signals::Signals;
 /// How long a starting node waits for the homes of all shards. After that it accepts clients anyway, and tells them to wait.
 const HOMES_MAX: Duration = Duration::from_secs(10);
 
-/// The pause before the node looks for the homes again.
+/// How often a starting node checks whether all shards have homes.
 const HOMES_LOOK_AGAIN: Duration = Duration::from_millis(5);
 
-/// The listening sockets of a node for clients and for monitoring.
 pub struct Listeners {
     /// For clients with STARTTLS.
     pub c2s: Vec<TcpListener>,
     /// For clients with TLS from the first byte.
     pub c2s_tls: Vec<TcpListener>,
-    /// For clients with WebSocket.
     pub websocket: Vec<TcpListener>,
-    /// For metrics and health.
     pub http: Vec<TcpListener>,
 }
 
@@ -68,7 +72,6 @@ impl Listeners {
     }
 }
 
-/// A node that serves.
 pub struct Running {
     pub node: Arc<Node>,
     _socket: SocketFile,
@@ -113,7 +116,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     Ok(())
 }
 
-/// If a shutdown is `wanted` meanwhile, the node stays stopped.
+/// Stops the node and restarts the process. If a shutdown is requested meanwhile (`wanted`), it does not restart.
 async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) -> Result<(), StartError> {
     info!(name: "node_restarts", "this node is being undrained; restarting");
     running.stop().await;
@@ -125,7 +128,7 @@ async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) ->
     Ok(())
 }
 
-/// A removed node exits successfully. After an error, a service manager would restart it.
+/// Ends a removed node with success, because a service manager would restart it after an error.
 fn over(reason: &dyn Display, dir: &Path) -> Result<(), StartError> {
     warn!("{reason}");
     if let Err(cause) = admin::identity::mark_removed(dir) {
@@ -143,7 +146,7 @@ impl Running {
         Running::start_seen(settings, Arc::default()).await
     }
 
-    /// Starts a node as [`Running::start`] does. `health` says meanwhile how far it is.
+    /// Like [`Running::start`], but reports the progress to `health`.
     pub async fn start_seen(settings: Settings, health: Arc<Health>) -> Result<Running, StartError> {
         let dir = settings.dir.clone();
         conclave_raft::directory::make(&dir).map_err(|cause| StartError::Directory(dir.clone(), cause))?;
@@ -162,7 +165,7 @@ impl Running {
         };
         let (addresses, settings) = (listeners.addresses(), Arc::new(settings));
         let (shutdown, ended, connections) = (CancellationToken::new(), CancellationToken::new(), TaskTracker::new());
-        // If the start fails or is given up, dropping this guard ends the listeners that run already.
+        // If the start fails or is cancelled, dropping this guard stops the listeners that are already running.
         let given_up = ended.clone().drop_guard();
         let metrics = Arc::new(Metrics::new());
         metrics.register_directory(dir.clone());
@@ -172,7 +175,7 @@ impl Running {
             tokio::spawn(http::serve(listener, answers.clone(), ended.clone()));
         }
         let socket = admin::socket(&dir);
-        let bound = admin::starting::bind(&socket).await;
+        let bound = admin::startup::bind(&socket).await;
         let early =
             Early { settings: settings.clone(), health: health.clone(), http: addresses.http.clone(), ended: ended.clone() };
         let parts = tokio::select! {
@@ -269,11 +272,11 @@ impl Running {
     }
 }
 
-/// Listens at the addresses of a setting.
+/// Listens on the addresses of the setting `key`.
 async fn listen(settings: &Settings, key: &str, addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError> {
     let mut listeners = Vec::new();
     for address in addresses {
-        let listening = listening::listen(*address, !settings.given.contains(key));
+        let listening = listeners::listen(*address, !settings.given.contains(key));
         listeners.push(listening.await.map_err(|cause| StartError::Listen(*address, cause))?);
     }
     Ok(listeners)

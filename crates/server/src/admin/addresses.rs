@@ -2,52 +2,52 @@
 
 use conclave_xmpp::{BareJid, Jid};
 
+use super::Refusal;
+
 /// The two domains of the service.
 #[derive(Clone, Debug)]
 pub struct Domains {
-    /// That of the accounts.
     pub accounts: BareJid,
-    /// That of the rooms.
     pub rooms: BareJid,
 }
 
 impl Domains {
-    /// Reads the address of a room, or the part before the @ alone. The room may belong to another service.
-    pub fn any_room(&self, text: &str) -> Result<BareJid, String> {
+    /// Parses the address of a room, or the part before the @ alone. The room may belong to another service.
+    pub fn any_room(&self, text: &str) -> Result<BareJid, Refusal> {
         let full = if text.contains('@') { text.to_owned() } else { format!("{text}@{}", self.rooms) };
-        BareJid::parse(&full).map_err(|cause| format!("{text:?} is not a valid room address: {cause}"))
+        BareJid::parse(&full).map_err(|cause| Refusal::invalid(format!("{text:?} is not a valid room address: {cause}")))
     }
 
-    /// Reads the address of a room of this service.
-    pub fn room(&self, text: &str) -> Result<BareJid, String> {
+    /// Parses the address of a room of this service.
+    pub fn room(&self, text: &str) -> Result<BareJid, Refusal> {
         let jid = self.any_room(text)?;
         if jid.local().is_some() && jid.domain() == self.rooms.domain() {
             Ok(jid)
         } else {
-            Err(format!("{jid} is not a room of this server, whose room domain is {}", self.rooms))
+            Err(Refusal::invalid(format!("{jid} is not a room of this server, whose room domain is {}", self.rooms)))
         }
     }
 
     /// Parses the subject of an affiliation: an account or a whole domain. A word without a dot is taken as a local account,
     /// because it is unlikely to be a domain.
-    pub fn person(&self, text: &str) -> Result<BareJid, String> {
+    pub fn person(&self, text: &str) -> Result<BareJid, Refusal> {
         let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
         let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };
-        BareJid::parse(&full).map_err(|cause| format!("{text:?} is not a valid account or domain: {cause}"))
+        BareJid::parse(&full).map_err(|cause| Refusal::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
     }
 
-    /// Reads the address of an account of this server.
-    pub fn account(&self, text: &str) -> Result<BareJid, String> {
+    /// Parses the address of an account of this server.
+    pub fn account(&self, text: &str) -> Result<BareJid, Refusal> {
         let jid = self.person(text)?;
         if jid.local().is_some() && jid.domain() == self.accounts.domain() {
             Ok(jid)
         } else {
-            Err(format!("{jid} is not an account of this server, whose domain is {}", self.accounts))
+            Err(Refusal::invalid(format!("{jid} is not an account of this server, whose domain is {}", self.accounts)))
         }
     }
 
-    /// Reads the full JID of a session, or the address of an account for all its sessions.
-    pub fn sessions(&self, text: &str) -> Result<Jid, String> {
+    /// Parses the full JID of a session, or the address of an account for all its sessions.
+    pub fn sessions(&self, text: &str) -> Result<Jid, Refusal> {
         let (account, resource) = text.split_once('/').map_or((text, None), |(account, resource)| (account, Some(resource)));
         let account = self.account(account)?;
         match resource {
@@ -55,7 +55,7 @@ impl Domains {
             Some(resource) => account
                 .with_resource(resource)
                 .map(Jid::from)
-                .map_err(|cause| format!("{text:?} is not a valid session JID: {cause}")),
+                .map_err(|cause| Refusal::invalid(format!("{text:?} is not a valid session JID: {cause}"))),
         }
     }
 }
@@ -68,7 +68,7 @@ mod tests {
     fn addresses_are_read_as_people_mean_them() {
         let domains =
             Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("rooms.localhost").unwrap() };
-        let shown = |read: Result<BareJid, String>| read.map_or_else(|error| error, |jid| jid.to_string());
+        let shown = |read: Result<BareJid, Refusal>| read.map_or_else(|error| error.text, |jid| jid.to_string());
         for (text, person, account) in [
             ("Romeo", "romeo@localhost", "romeo@localhost"),
             ("romeo@localhost", "romeo@localhost", "romeo@localhost"),
@@ -82,7 +82,7 @@ mod tests {
                 "{text}"
             );
         }
-        let session = |text| domains.sessions(text).map(|jid| jid.to_string());
+        let session = |text| domains.sessions(text).map(|jid| jid.to_string()).map_err(|error| error.text);
         assert_eq!(session("romeo/Phone 1"), Ok("romeo@localhost/Phone 1".to_owned()));
         assert_eq!(session("romeo@localhost"), Ok("romeo@localhost".to_owned()));
         assert!(session("romeo/").is_err());

@@ -1,21 +1,23 @@
-//! The node's end of a backup: its bytes go through the administration socket.
+//! Sends the bytes of a backup over the admin socket.
 //!
-//! They follow [`Answer::BackupFollows`], in the format of `proto/backup.proto`, so the client can detect truncation. When the
+//! They follow [`AdminResponse::BackupFollows`], in the format of `proto/backup.proto`, so the client can detect truncation. When the
 //! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection.
 
 use std::io::{self, Write};
 use std::time::Duration;
 
 use conclave_cluster::meta::MetaRequest;
-use conclave_node::{Node, backup};
+use conclave_node::Node;
+use conclave_node::storage::backup;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::listener::{say, unavailable};
-use super::{Answer, line};
+use super::Refusal;
+use super::listener::say;
+use super::{AdminResponse, line};
 
 /// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
@@ -33,7 +35,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
     let collected = tokio::spawn(async move { backup::collect(&raft, &archives, Parts(parts)).await });
     let mut next = waiting.recv().await;
     if next.is_some() {
-        say(&mut stream, &Answer::BackupFollows).await?;
+        say(&mut stream, &AdminResponse::BackupFollows).await?;
     }
     let has_begun = next.is_some();
     while let Some(part) = next {
@@ -51,7 +53,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
             warn!(name: "backup_failed", "backup failed: {why}");
             Ok(())
         }
-        Err(why) => say(&mut stream, &unavailable(why)).await,
+        Err(why) => say(&mut stream, &Refusal::unavailable(why).into()).await,
     }
 }
 

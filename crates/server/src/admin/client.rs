@@ -1,4 +1,4 @@
-//! The administrator's end of the socket. Its calls block the thread.
+//! The blocking client of the admin socket.
 
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -6,20 +6,20 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{ANSWER_BYTES_MAX, Answer, Ask, identity, socket};
-use crate::terminal;
+use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
+use crate::cli::terminal;
 
 /// The timeout for one response. The node may be deriving password keys for several administrators at once.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// A connection to a node.
 #[derive(Debug)]
-pub struct Client {
+pub struct AdminClient {
     stream: BufReader<UnixStream>,
     path: PathBuf,
 }
 
-/// Why there is no answer. Each error names the socket or its directory.
+/// Why there is no response. Each error names the socket or its directory.
 #[derive(Debug)]
 pub enum ClientError {
     /// No node runs with this directory.
@@ -28,17 +28,17 @@ pub enum ClientError {
     Removed(PathBuf),
     /// The socket belongs to another user.
     Forbidden(PathBuf),
-    /// The socket cannot be used.
+    /// Connecting failed for another reason.
     Unreachable(PathBuf, io::Error),
     /// The node closed the connection before it responded, or the request timed out.
     NoAnswer(PathBuf, io::Error),
-    /// The answer cannot be read.
+    /// The response cannot be parsed.
     Strange(PathBuf, String),
 }
 
-impl Client {
+impl AdminClient {
     /// Connects to the node that has this directory.
-    pub fn connect(directory: &Path) -> Result<Client, ClientError> {
+    pub fn connect(directory: &Path) -> Result<AdminClient, ClientError> {
         let path = socket(directory);
         let connected = UnixStream::connect(&path).and_then(|stream| {
             stream.set_read_timeout(Some(ANSWER_MAX))?;
@@ -46,7 +46,7 @@ impl Client {
             Ok(BufReader::new(stream))
         });
         match connected {
-            Ok(stream) => Ok(Client { stream, path }),
+            Ok(stream) => Ok(AdminClient { stream, path }),
             Err(cause) => Err(match cause.kind() {
                 io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => match identity::removed(directory) {
                     Some(_) => ClientError::Removed(directory.to_owned()),
@@ -58,11 +58,11 @@ impl Client {
         }
     }
 
-    /// Asks, and waits for the answer. The text of a refusal may quote a user, and is returned escaped.
-    pub fn ask(&mut self, ask: &Ask) -> Result<Answer, ClientError> {
+    /// Sends a request and waits for the response. The text of a refusal may quote a user, and is returned escaped.
+    pub fn ask(&mut self, ask: &AdminRequest) -> Result<AdminResponse, ClientError> {
         let line = self.exchange(ask).map_err(|cause| ClientError::NoAnswer(self.path.clone(), cause))?;
         match serde_json::from_str(&line) {
-            Ok(Answer::Refused { reason, text }) => Ok(Answer::Refused { reason, text: terminal::escaped(&text) }),
+            Ok(AdminResponse::Refused { reason, text }) => Ok(AdminResponse::Refused { reason, text: terminal::escaped(&text) }),
             Ok(answer) => Ok(answer),
             Err(cause) => Err(ClientError::Strange(self.path.clone(), cause.to_string())),
         }
@@ -73,7 +73,7 @@ impl Client {
         self.stream
     }
 
-    fn exchange(&mut self, ask: &Ask) -> io::Result<String> {
+    fn exchange(&mut self, ask: &AdminRequest) -> io::Result<String> {
         let mut line = serde_json::to_string(ask)?;
         line.push('\n');
         self.stream.get_mut().write_all(line.as_bytes())?;

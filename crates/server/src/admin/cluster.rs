@@ -1,4 +1,4 @@
-//! The requests of an administrator to the whole cluster, and the trait of a node that answers them.
+//! The status of the cluster, and the trait through which a node changes its membership.
 
 mod health;
 #[cfg(test)]
@@ -7,77 +7,79 @@ mod warnings;
 
 use std::pin::Pin;
 
-use conclave_node::about::Event;
+use conclave_node::telemetry::about::NodeEvent;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::http::api::schema::Health;
 pub use warnings::{day, utc};
 
-/// An answer that comes later. An error says why there is none, and what to do about it.
-pub type Later<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
+/// A future response. An error says what failed, and what the operator can do.
+pub type PendingResponse<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
 
 /// A node as a member of its cluster. Any node can answer requests to the cluster.
 pub trait Membership: Send + Sync {
     /// The state of the cluster, as far as this node knows it.
-    fn status(&self) -> Later<'_, ClusterStatus>;
+    fn status(&self) -> PendingResponse<'_, ClusterStatus>;
     /// Makes a token with which one new node can join. The others will reach that node at `peer`, `host:port`.
-    fn invite(&self, peer: String) -> Later<'_, String>;
-    /// Makes a node hand over everything and take nothing new. Returns when the cluster has decided that, not when it is carried
-    /// out.
-    fn drain(&self, node: u32) -> Later<'_, ()>;
-    /// Removes a node for ever. Its number is never used again.
-    fn remove(&self, node: u32) -> Later<'_, ()>;
-    /// Raises the feature level to the highest that all nodes speak. Refused if only some of the nodes speak a higher level than
+    fn invite(&self, peer: String) -> PendingResponse<'_, String>;
+    /// Moves leadership and clients off a node. Returns when the decision is committed, not when the drain is complete.
+    fn drain(&self, node: u32) -> PendingResponse<'_, ()>;
+    /// Removes a node permanently. Its number is never used again.
+    fn remove(&self, node: u32) -> PendingResponse<'_, ()>;
+    /// Raises the feature level to the highest that all nodes support. Refused if only some of the nodes support a higher level than
     /// the cluster's.
-    fn upgrade(&self) -> Later<'_, Upgraded>;
+    fn upgrade(&self) -> PendingResponse<'_, Upgraded>;
 }
 
 /// The result of an upgrade.
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Upgraded {
-    /// The old feature level.
     pub from: u32,
-    /// The new feature level. It is the old one if no node speaks more.
+    /// It equals `from` if no node supports a higher one.
     pub to: u32,
 }
 
 /// A cluster at one moment, as one node knows it.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ClusterStatus {
     /// The name of the cluster.
     pub cluster: String,
     /// The node that answers.
     pub told_by: u32,
-    /// The level of the records that nodes may write into logs and states, so that every node can read them.
+    /// The cluster's feature level, which decides the record formats that nodes may write.
     pub feature_level: u32,
-    pub health: Health,
-    /// Why the cluster is not healthy, in sentences for people.
+    /// `degraded`: fault tolerance is reduced, or a node has raised an alarm.
+    #[schemars(with = "Health")]
+    pub health: ClusterHealth,
+    /// Why the cluster is not healthy.
     pub reasons: Vec<String>,
     /// All nodes, by number.
     pub nodes: Vec<NodeLine>,
     /// Meta first, then the shards by number.
     pub groups: Vec<GroupLine>,
-    /// When the node answered, in seconds since 1970, by its clock.
+    /// When the node answered, in Unix seconds, by its clock.
     #[serde(default)]
+    #[schemars(skip)]
     pub time: u64,
-    /// What somebody should see to although the cluster is as safe as it should be, in sentences for people.
+    /// Problems that need attention but do not reduce fault tolerance yet.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// The nodes of which any one can be stopped now without harm.
+    /// The nodes that can be stopped safely now, one at a time.
     #[serde(default)]
     pub may_stop: Vec<u32>,
-    /// When the last backup was made, in seconds since 1970. Null: there was none, or nobody has told the cluster.
+    /// When the last backup was made, in Unix seconds. Null: meta has no record of a backup.
     #[serde(default)]
     pub last_backup: Option<u64>,
-    /// The last times that homes died or fell silent, the oldest first.
+    /// The most recent failovers, oldest first.
     #[serde(default)]
-    pub failovers: Vec<Event>,
+    #[schemars(skip)]
+    pub failovers: Vec<NodeEvent>,
 }
 
-/// The health of a cluster, in a word.
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[serde(rename_all = "snake_case")]
-pub enum Health {
-    /// Nothing is missing.
+pub enum ClusterHealth {
     Healthy,
     /// Everything is served, but the cluster would survive fewer failures than it should, or a node has raised an alarm.
     Degraded,
@@ -91,29 +93,29 @@ pub enum Health {
 pub enum NodeStands {
     /// It was invited, and has not joined yet.
     Invited,
-    /// It serves.
     Serving,
-    /// It counts as living, but does not answer the node that was asked.
+    /// Meta lists it as running, but it did not respond to the node that was asked.
     Silent,
-    /// It hands over what it has, and takes nothing new.
+    /// It moves its leadership and clients to other nodes, and accepts no new ones.
     Draining,
-    /// It has handed over everything and has no clients; its replicas count until it ends.
+    /// It leads nothing and has no clients. Its replicas still vote until it stops.
     Drained,
     /// It is being removed: its replicas move to other nodes.
     Leaving,
-    /// It has ended, or gives no sign of life.
+    /// Meta has marked it down: it has shut down, crashed or stopped responding.
     Down,
 }
 
-/// One node.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct NodeLine {
-    /// The number of the node.
+    /// The node number.
     pub node: u32,
+    /// `serving`, `invited`, `silent`, `draining`, `drained`, `leaving` or `down`.
+    #[schemars(with = "String")]
     pub stands: NodeStands,
     /// The version of its program; empty if it never joined.
     pub version: String,
-    /// The highest feature level that its program speaks; 0 if it never joined.
+    /// The highest feature level that its program supports; 0 if it never joined.
     pub feature_level: u32,
     /// The number of its incarnation; 0 if it never joined.
     pub incarnation: u32,
@@ -121,19 +123,22 @@ pub struct NodeLine {
     pub peer: String,
     /// Where it listens for clients.
     #[serde(default)]
+    #[schemars(skip)]
     pub clients_at: Vec<String>,
     /// Where it listens for monitoring.
     #[serde(default)]
+    #[schemars(skip)]
     pub http: Option<String>,
-    /// What it says of itself. Null: it does not answer, or its version does not tell.
+    /// Null: the node did not respond, or its version reports no figures.
     #[serde(default)]
+    #[schemars(skip)]
     pub figures: Option<NodeFigures>,
 }
 
-/// A node, as it sees itself.
+/// What a node reports about itself.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct NodeFigures {
-    /// Since when it lives, in milliseconds since 1970.
+    /// When it started, in Unix milliseconds.
     pub began_ms: u64,
     /// The sessions of clients that are connected to it.
     pub sessions: u64,
@@ -146,18 +151,18 @@ pub struct NodeFigures {
     /// The free bytes below which it raises the alarm `disk_full`; 0 if its version keeps no reserve.
     #[serde(default)]
     pub disk_reserve: u64,
-    /// When the certificate ends that clients get now, in seconds since 1970. Null: it has none.
+    /// When its current certificate for clients expires, in Unix seconds. Null: it has none.
     pub certificate_end: Option<u64>,
-    /// The version that was installed while the old program went on, or empty if nobody can tell. Null: the program that runs is
-    /// the one that is installed.
+    /// The version that has replaced the running program on disk; empty if that version is unknown. Null: the running program is
+    /// the installed one.
     pub installed: Option<String>,
-    /// Its raised alarms: the text for people, by the name for machines.
+    /// Its raised alarms: the message of each, by name.
     #[serde(default)]
     pub alarms: std::collections::BTreeMap<String, String>,
 }
 
 impl NodeLine {
-    /// Whether it does not answer, as far as is known.
+    /// Whether the node is down or not responding.
     pub fn is_away(&self) -> bool {
         matches!(self.stands, NodeStands::Down | NodeStands::Silent)
     }
@@ -198,21 +203,24 @@ impl ClusterStatus {
     }
 }
 
-/// One group of replicas: a shard, or meta.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+/// One Raft group: a shard, or meta.
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct GroupLine {
     /// The number of the shard. Null: meta.
+    #[schemars(with = "Option<u64>")]
     pub shard: Option<u16>,
-    /// The node that leads it.
+    /// The node that is the leader.
+    #[schemars(with = "Option<u64>")]
     pub leader: Option<u32>,
     /// The node that should lead it now. Leadership moves there when the cluster has been calm for a while. Null: any node may
     /// lead, as with meta.
+    #[schemars(with = "Option<u64>")]
     pub preferred: Option<u32>,
     /// The nodes whose replicas vote.
     pub voters: Vec<u32>,
     /// The nodes whose replicas are catching up.
     pub learners: Vec<u32>,
-    /// Index of the last entry on a majority, as far as it is known. Null: the leader did not answer.
+    /// The index of the last committed entry. Null: the leader did not answer.
     pub committed: Option<u64>,
     /// Index of the last entry that the leader has applied. Null: the leader did not answer.
     pub applied: Option<u64>,
@@ -221,11 +229,12 @@ pub struct GroupLine {
 }
 
 /// A replica that lags behind its leader.
-#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct Behind {
     /// The node of the replica.
     pub node: u32,
-    /// Entries that it does not have on its disk.
+    /// The number of entries that the replica has not stored yet.
+    #[schemars(with = "u32")]
     pub entries: u64,
 }
 
@@ -236,7 +245,7 @@ impl GroupLine {
     }
 }
 
-/// `meta`, `shard 3`, `meta and the shards 0-2, 7`; ranges are compact.
+/// `meta`, `shard 3`, or `meta and shards 0-2, 7`.
 pub(super) fn named(groups: &[Option<u16>]) -> String {
     let shards: Vec<u16> = groups.iter().copied().flatten().collect();
     let shards = match shards.len() {
@@ -251,7 +260,7 @@ pub(super) fn named(groups: &[Option<u16>]) -> String {
     }
 }
 
-/// `0-2, 7` of sorted numbers.
+/// Formats sorted numbers as ranges, such as `0-2, 7`.
 pub fn ranges(numbers: &[u16]) -> String {
     let runs = numbers.chunk_by(|one, next| u32::from(*one) + 1 == u32::from(*next));
     let run = |run: &[u16]| match run {

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use conclave_cluster::meta::NodeEntry;
-use conclave_node::about::EVENTS_MAX;
+use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
 
-use super::{Answer, standing};
+use super::{AdminResponse, node_states};
 
-pub use conclave_node::about::Event;
+pub use conclave_node::telemetry::about::NodeEvent;
 use nodes::Ended;
 
 /// The most events of one answer. They fit, because each text is short.
@@ -32,31 +32,31 @@ pub async fn record(node: Arc<Node>) {
     node.ended.run_until_cancelled(all).await;
 }
 
-pub(super) async fn answer(node: &Node) -> Answer {
-    Answer::Events { events: gather(node, EVENTS_MAX).await }
+pub(super) async fn answer(node: &Node) -> AdminResponse {
+    AdminResponse::Events { events: gather(node, EVENTS_MAX).await }
 }
 
 /// The newest events of all nodes, at most `most` from each, by time. Running nodes that return none are listed at the end.
-pub async fn gather(node: &Node, most: usize) -> Vec<Event> {
-    let (others, missing) = standing::gather_events(node.cluster.raft(), u32::try_from(most).unwrap_or(u32::MAX)).await;
+pub async fn gather(node: &Node, most: usize) -> Vec<NodeEvent> {
+    let (others, missing) = node_states::gather_events(node.cluster.raft(), u32::try_from(most).unwrap_or(u32::MAX)).await;
     let mut all = merged(node.about.newest(most).into_iter().chain(others).collect());
     let (me, meta) = (node.cluster.me().borrow().node, node.cluster.meta().borrow().clone());
     let silent = missing.into_iter().filter(|other| meta.nodes().get(other).is_some_and(NodeEntry::runs));
     all.extend(silent.map(|other| {
         let text = format!("node {other} did not return its events");
-        Event { time_ms: ticks::wall_clock().0, node: me, event: "not_told".to_owned(), about: Some(other), life: None, text }
+        NodeEvent { time_ms: ticks::wall_clock().0, node: me, event: "not_told".to_owned(), about: Some(other), life: None, text }
     }));
     all
 }
 
 /// The last `most` failover events, oldest first.
-pub fn failovers(events: &[Event], most: usize) -> Vec<Event> {
-    let all: Vec<&Event> = events.iter().filter(|event| event.event == FAILOVER).collect();
+pub fn failovers(events: &[NodeEvent], most: usize) -> Vec<NodeEvent> {
+    let all: Vec<&NodeEvent> = events.iter().filter(|event| event.event == FAILOVER).collect();
     all.into_iter().rev().take(most).rev().cloned().collect()
 }
 
 /// Sorts events by time and drops duplicates: every node observes each join and stop, and the earliest record is kept.
-fn merged(mut events: Vec<Event>) -> Vec<Event> {
+fn merged(mut events: Vec<NodeEvent>) -> Vec<NodeEvent> {
     events.sort_by_key(|event| event.time_ms);
     let mut lives: BTreeSet<(String, u32, u32)> = BTreeSet::new();
     events.retain(|event| match (event.about, event.life) {
@@ -83,15 +83,15 @@ fn note(node: &Node, at: Instant, news: News) {
     let passed = u64::try_from(at.elapsed().as_millis()).unwrap_or(0);
     let (time_ms, me) = (ticks::wall_clock().0.saturating_sub(passed), node.cluster.me().borrow().node);
     let News { event, about, life, text } = news;
-    node.about.note(Event { time_ms, node: me, event: event.to_owned(), about: Some(about), life, text });
+    node.about.note(NodeEvent { time_ms, node: me, event: event.to_owned(), about: Some(about), life, text });
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn event(time_ms: u64, node: u32, event: &str, life: Option<u32>, text: &str) -> Event {
-        Event { time_ms, node, event: event.to_owned(), about: Some(2), life, text: text.to_owned() }
+    fn event(time_ms: u64, node: u32, event: &str, life: Option<u32>, text: &str) -> NodeEvent {
+        NodeEvent { time_ms, node, event: event.to_owned(), about: Some(2), life, text: text.to_owned() }
     }
 
     #[test]
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn the_last_failovers_are_told_in_their_order() {
-        let all: Vec<Event> =
+        let all: Vec<NodeEvent> =
             (0..5).map(|time| event(time, 1, if time == 3 { "handover" } else { FAILOVER }, None, "")).collect();
         assert_eq!(failovers(&all, 2).iter().map(|event| event.time_ms).collect::<Vec<_>>(), [2, 4]);
     }

@@ -8,18 +8,16 @@ use serde::{Deserialize, Serialize};
 
 /// The part of `identity/node.json` that operators need.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct Identity {
-    /// The name of the cluster.
+pub struct IdentitySummary {
     pub cluster: String,
-    /// The number of the node.
     pub node: u32,
     /// The last known addresses of the other nodes, by number. Inside a tagged enum, serde cannot read numeric keys.
     pub peers: BTreeMap<String, String>,
 }
 
-impl Identity {
+impl IdentitySummary {
     /// `None`: the directory belongs to no cluster yet, or the file is unreadable. The node's start reports that.
-    pub fn read(dir: &Path) -> Option<Identity> {
+    pub fn read(dir: &Path) -> Option<IdentitySummary> {
         serde_json::from_slice(&fs::read(file(dir, "node.json")).ok()?).ok()
     }
 }
@@ -32,7 +30,7 @@ pub fn mark_removed(dir: &Path) -> io::Result<()> {
 
 /// The number of the directory's node, if that has learned of its removal.
 pub fn removed(dir: &Path) -> Option<u32> {
-    Identity::read(dir).filter(|_| file(dir, "removed").exists()).map(|identity| identity.node)
+    IdentitySummary::read(dir).filter(|_| file(dir, "removed").exists()).map(|identity| identity.node)
 }
 
 fn file(dir: &Path, name: &str) -> PathBuf {

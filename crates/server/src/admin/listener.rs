@@ -8,32 +8,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_accounts::AccountRefusal;
 use conclave_node::Node;
-use conclave_node::accounts::AccountError;
-use conclave_xmpp::BareJid;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixSocket, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
-use super::addresses::Domains;
-use super::cluster::{Later, Membership};
-use super::{
-    ANSWER_BYTES_MAX, Answer, Ask, LIST_MAX, Reason, Status, backup, events, line, record, room_requests, sessions, settings,
-    stopping, tokens, undraining, upkeep,
-};
-use crate::terminal;
+use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, Reason, backup, line};
+use crate::cli::terminal;
 
 /// How many administrators are served at one time; others wait. Deriving the keys of a password costs milliseconds of computing.
 const CONNECTIONS_MAX: usize = 8;
 
 /// The timeout for an admin client that neither sends nor reads.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
-
-/// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
-const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 /// Creates the socket, which only this user can open. A stale socket is replaced: the caller has made sure that no other node
 /// is listening.
@@ -66,7 +55,7 @@ impl SocketFile {
 impl Drop for SocketFile {
     fn drop(&mut self) {
         if self.is_in_place() {
-            // If this fails, the next start replaces the file.
+            // If this fails, the next start reslots the file.
             let _ = std::fs::remove_file(&self.path);
         }
     }
@@ -81,14 +70,14 @@ pub async fn serve(listener: UnixListener, node: Arc<Node>) {
     node.ended.run_until_cancelled(serving).await;
 }
 
-/// Gives each connection a task.
+/// Spawns a task for each connection.
 pub(super) async fn accept<F>(listener: &UnixListener, converse: impl Fn(UnixStream) -> F) -> Infallible
 where
     F: Future<Output = io::Result<()>> + Send + 'static,
 {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
-        let place = places.clone().acquire_owned().await;
+        let slot = slots.clone().acquire_owned().await;
         match listener.accept().await {
             Ok((stream, _)) => {
                 let conversation = converse(stream);
@@ -96,7 +85,7 @@ where
                     if let Err(cause) = conversation.await {
                         debug!("admin connection failed: {cause}");
                     }
-                    drop(place);
+                    drop(slot);
                 });
             }
             Err(cause) => {
@@ -114,19 +103,20 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Ok(Some(asked)) => asked,
             Ok(None) => return Ok(()),
             Err(cause) if cause.kind() == io::ErrorKind::InvalidData => {
-                // The rest of that line cannot be told from later requests.
+                // Close the connection: the rest of that line would be read as further requests.
                 return say(&mut stream, &malformed(&cause)).await;
             }
             Err(cause) => return Err(cause),
         };
         let answer = match serde_json::from_slice(&asked) {
-            Ok(Ask::Backup) => return backup::send(stream, node).await,
+            Ok(AdminRequest::Backup) => return backup::send(stream, node).await,
             // This has no time limit here, because a change must not be dropped half done.
             Ok(ask) => {
-                let change = record::of(&ask);
-                let answer = answer(ask, node).await;
+                let change = ask.change();
+                let answer = ask.answer(node).await;
                 if let Some(change) = change {
-                    info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(record::outcome(&answer)));
+                    let outcome = if let AdminResponse::Refused { text, .. } = &answer { text } else { "done" };
+                    info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
                 }
                 answer
             }
@@ -136,118 +126,13 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
     }
 }
 
-pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: &Answer) -> io::Result<()> {
+pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: &AdminResponse) -> io::Result<()> {
     let mut line = serde_json::to_vec(answer)?;
     line.push(b'\n');
     debug_assert!(line.len() <= ANSWER_BYTES_MAX);
     timeout(SILENCE_MAX, stream.write_all(&line)).await?
 }
 
-pub(crate) async fn answer(ask: Ask, node: &Node) -> Answer {
-    match ask {
-        Ask::Status => Answer::Status(Status {
-            pid: std::process::id(),
-            domain: node.settings.domain.to_string(),
-            service_domain: node.settings.service_domain.to_string(),
-            addresses: node.addresses.clone(),
-        }),
-        Ask::UserAdd { name, password } => outcome(node.accounts.add(&name, &password).await),
-        Ask::UserPasswd { name, password } => outcome(node.accounts.set_password(&name, &password).await),
-        Ask::UserDel { name } => outcome(node.accounts.delete(&name).await),
-        Ask::UserList { behind } => {
-            let behind = behind.map(|text| BareJid::from_stored(&text));
-            page(&node.accounts.behind(behind.as_ref(), LIST_MAX + 1))
-        }
-        Ask::ClusterStatus | Ask::Invite { .. } | Ask::Drain { .. } | Ask::Remove { .. } | Ask::Upgrade => {
-            cluster(ask, node).await
-        }
-        Ask::CanStop { .. } | Ask::DrainWhenSafe { .. } | Ask::Linger { .. } => stopping::answer(ask, node).await,
-        Ask::RepairTime { accept_clocks } => {
-            later(Box::pin(conclave_node::probes::repair_time(node, accept_clocks)), |text| Answer::Obeyed { text }).await
-        }
-        Ask::Undrain { node: number, force } => undraining::answer(number, force, node).await,
-        Ask::Events => events::answer(node).await,
-        Ask::Log { .. } | Ask::Reload | Ask::Backup => upkeep::answer(ask, node).await,
-        Ask::Settings | Ask::Set { .. } => settings::answer(ask, node).await,
-        Ask::UserCheck { name, password } => match node.accounts.check(&name, &password).await {
-            Ok(fits) => Answer::Checked { fits },
-            Err(error) => refused(&error),
-        },
-        Ask::UserRooms { name, behind } => match node.accounts.find(&name) {
-            Ok(account) => room_requests::of_user(node, account, behind.as_deref()).await,
-            Err(error) => refused(&error),
-        },
-        Ask::SessionList { .. } | Ask::SessionEnd { .. } => sessions::answer(ask, node).await,
-        Ask::TokenAdd { .. } | Ask::TokenList | Ask::TokenDel { .. } => tokens::answer(ask, node).await,
-        Ask::RoomList { .. }
-        | Ask::RoomShow { .. }
-        | Ask::RoomCreate { .. }
-        | Ask::RoomSet { .. }
-        | Ask::RoomOptions { .. }
-        | Ask::RoomAffiliations { .. }
-        | Ask::RoomAffiliate { .. }
-        | Ask::RoomOccupants { .. }
-        | Ask::RoomRole { .. }
-        | Ask::RoomModerations { .. }
-        | Ask::RoomKick { .. }
-        | Ask::RoomSay { .. }
-        | Ask::RoomInvite { .. }
-        | Ask::RoomIdle { .. }
-        | Ask::RoomDestroy { .. } => {
-            let domains = Domains { accounts: node.settings.domain.clone(), rooms: node.settings.service_domain.clone() };
-            room_requests::answer(ask, node, &domains).await
-        }
-    }
-}
-
-pub(crate) async fn cluster(ask: Ask, membership: &dyn Membership) -> Answer {
-    match ask {
-        Ask::Invite { peer } => later(membership.invite(peer), |token| Answer::Invited { token }).await,
-        Ask::Drain { node } => later(membership.drain(node), |()| Answer::Decided).await,
-        Ask::Remove { node } => later(membership.remove(node), |()| Answer::Decided).await,
-        Ask::Upgrade => later(membership.upgrade(), Answer::Upgraded).await,
-        _ => later(membership.status(), Answer::Cluster).await,
-    }
-}
-
-pub(super) async fn later<T>(asked: Later<'_, T>, answer: impl FnOnce(T) -> Answer) -> Answer {
-    match timeout(ANSWER_MAX, asked).await {
-        Ok(Ok(said)) => answer(said),
-        Ok(Err(text)) => unavailable(text),
-        Err(_) => unavailable(format!(
-            "timed out after {} s waiting for the cluster; the request may still take effect",
-            ANSWER_MAX.as_secs()
-        )),
-    }
-}
-
-pub(super) fn unavailable(text: String) -> Answer {
-    Answer::Refused { reason: Reason::Unavailable, text }
-}
-
-/// Builds one page of accounts. The caller passes one extra account to signal that more follow.
-pub(super) fn page(accounts: &[BareJid]) -> Answer {
-    let more = accounts.len() > LIST_MAX;
-    Answer::Accounts { accounts: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }
-}
-
-fn outcome(outcome: Result<BareJid, AccountError>) -> Answer {
-    match outcome {
-        Ok(account) => Answer::Done { account: account.to_string() },
-        Err(error) => refused(&error),
-    }
-}
-
-fn refused(error: &AccountError) -> Answer {
-    let reason = match error {
-        AccountError::Refused(AccountRefusal::Exists(_)) => Reason::Exists,
-        AccountError::Refused(AccountRefusal::Absent(_)) => Reason::Absent,
-        AccountError::Name(_) | AccountError::Password(_) => Reason::Invalid,
-        AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
-    };
-    Answer::Refused { reason, text: error.to_string() }
-}
-
-pub(super) fn malformed(cause: &dyn std::fmt::Display) -> Answer {
-    Answer::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }
+pub(super) fn malformed(cause: &dyn std::fmt::Display) -> AdminResponse {
+    AdminResponse::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }
 }

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use conclave_node::about::{EVENTS_MAX, Event};
-use conclave_raft::{Group, GroupId, Leader, Node, NodeId};
+use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
+use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
 use super::cluster::{Behind, GroupLine, NodeFigures};
-use super::undraining;
+use super::operations::undrain;
 
 pub use super::of_node::overview;
 
@@ -27,7 +27,7 @@ mod wire {
 use wire::standing_client::StandingClient;
 pub use wire::standing_server::StandingServer;
 
-/// How long a node may take to answer. A frozen node never does.
+/// The timeout for a node's response. A frozen node never responds.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// How long a node may take to accept an undrain. It reads its settings file first.
@@ -39,14 +39,14 @@ pub struct StandingService(Arc<Answering>);
 
 #[derive(Default)]
 struct Answering {
-    raft: OnceLock<Node>,
-    /// The node has this service among its parts, so the service must not keep the node.
+    raft: OnceLock<RaftNode>,
+    /// Weak, because the node owns this service.
     node: OnceLock<Weak<conclave_node::Node>>,
 }
 
 impl StandingService {
     /// Answers for the groups of this node from now on.
-    pub fn open(&self, raft: &Node) {
+    pub fn open(&self, raft: &RaftNode) {
         // It is set only here, and once.
         let _ = self.0.raft.set(raft.clone());
     }
@@ -57,7 +57,7 @@ impl StandingService {
         let _ = self.0.node.set(Arc::downgrade(node));
     }
 
-    /// The node, if it is known and still there.
+    /// `None` before the node has started and after it was dropped.
     pub fn node(&self) -> Option<Arc<conclave_node::Node>> {
         self.0.node.get().and_then(Weak::upgrade)
     }
@@ -82,12 +82,12 @@ impl wire::standing_server::Standing for StandingService {
 
     async fn undrain(&self, request: Request<wire::UndrainRequest>) -> Result<Response<wire::UndrainReply>, Status> {
         let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
-        undraining::obey(&node, request.into_inner().incarnation).map_err(Status::failed_precondition)?;
+        undrain::obey(&node, request.into_inner().incarnation).map_err(Status::failed_precondition)?;
         Ok(Response::new(wire::UndrainReply {}))
     }
 }
 
-/// What the nodes have said.
+/// The responses of all nodes.
 pub struct Gathered {
     /// The groups by number. Those whose leader did not answer are missing.
     pub groups: BTreeMap<u32, GroupLine>,
@@ -96,7 +96,7 @@ pub struct Gathered {
 }
 
 /// Asks all other nodes for themselves and for the groups that they lead, and adds what is known here.
-pub async fn gather(raft: &Node) -> Gathered {
+pub async fn gather(raft: &RaftNode) -> Gathered {
     let mut nodes: BTreeMap<u32, Option<NodeFigures>> = number(raft.id().0).map(|me| (me, None)).into_iter().collect();
     let mut groups: BTreeMap<u32, GroupLine> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
     let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask(raft, peer.node, ANSWER_MAX).await) });
@@ -109,17 +109,17 @@ pub async fn gather(raft: &Node) -> Gathered {
 }
 
 /// Whether a node answers within this time.
-pub async fn answers(raft: &Node, node: u32, within: Duration) -> bool {
+pub async fn answers(raft: &RaftNode, node: u32, within: Duration) -> bool {
     ask(raft, NodeId(node.into()), within).await.is_some()
 }
 
-async fn ask(raft: &Node, node: NodeId, within: Duration) -> Option<wire::GroupsReply> {
+async fn ask(raft: &RaftNode, node: NodeId, within: Duration) -> Option<wire::GroupsReply> {
     let mut client = StandingClient::new(raft.channel(node)?);
     Some(timeout(within, client.groups(wire::GroupsRequest {})).await.ok()?.ok()?.into_inner())
 }
 
-/// Tells another node to end its drain.
-pub(super) async fn undrain(raft: &Node, node: u32, incarnation: u32) -> Result<(), String> {
+/// Asks another node to end its drain.
+pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Result<(), String> {
     let silent =
         |why: &str| format!("node {node} has not confirmed the request ({why}); check `conclave cluster status`, and retry");
     let mut client = StandingClient::new(raft.channel(NodeId(node.into())).ok_or_else(|| silent("it is not a known peer"))?);
@@ -131,8 +131,8 @@ pub(super) async fn undrain(raft: &Node, node: u32, incarnation: u32) -> Result<
     })
 }
 
-/// Asks all other nodes for their newest events, at most so many of each. Returns the events, and the nodes that do not tell any.
-pub async fn gather_events(raft: &Node, most: u32) -> (Vec<Event>, BTreeSet<u32>) {
+/// Asks all other nodes for their newest events, up to a limit per node. Also returns the nodes that sent no events.
+pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
     let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask_events(raft, peer.node, most).await) });
     let (mut all, mut missing) = (Vec::new(), BTreeSet::new());
     for (node, events) in join_all(asked).await {
@@ -148,26 +148,26 @@ pub async fn gather_events(raft: &Node, most: u32) -> (Vec<Event>, BTreeSet<u32>
     (all, missing)
 }
 
-async fn ask_events(raft: &Node, node: NodeId, most: u32) -> Option<Vec<wire::Event>> {
+async fn ask_events(raft: &RaftNode, node: NodeId, most: u32) -> Option<Vec<wire::Event>> {
     let mut client = StandingClient::new(raft.channel(node)?);
     Some(timeout(ANSWER_MAX, client.events(wire::EventsRequest { most })).await.ok()?.ok()?.into_inner().events)
 }
 
 impl wire::Event {
-    fn seen_by(self, node: u32) -> Event {
+    fn seen_by(self, node: u32) -> NodeEvent {
         let wire::Event { time_ms, event, about, life, text } = self;
-        Event { time_ms, node, event, about, life, text }
+        NodeEvent { time_ms, node, event, about, life, text }
     }
 }
 
-impl From<Event> for wire::Event {
-    fn from(event: Event) -> wire::Event {
-        let Event { time_ms, node: _, event, about, life, text } = event;
+impl From<NodeEvent> for wire::Event {
+    fn from(event: NodeEvent) -> wire::Event {
+        let NodeEvent { time_ms, node: _, event, about, life, text } = event;
         wire::Event { time_ms, event, about, life, text }
     }
 }
 
-fn led(raft: &Node) -> Vec<wire::Group> {
+fn led(raft: &RaftNode) -> Vec<wire::Group> {
     let running = raft.stored_groups().into_iter().filter_map(|group| raft.group(group));
     running.filter(|group| matches!(group.leader().now(), Leader::Us(_))).map(|group| said(&group)).collect()
 }

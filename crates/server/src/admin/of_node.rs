@@ -1,48 +1,48 @@
-//! How a running node answers an administrator about its cluster.
+//! The implementation of `Membership` for a running node.
 
 use std::time::Duration;
 
 use conclave_cluster::meta::{MetaRequest, NodeEntry, NodeState};
-use conclave_node::about::EVENTS_MAX;
+use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
 use conclave_raft::{Group, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::cluster::{ClusterStatus, GroupLine, Later, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
-use super::events::{self, Event};
-use super::standing::{self, Gathered};
-use crate::health::PAUSE_MAX;
+use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, PendingResponse, Upgraded};
+use super::events::{self, NodeEvent};
+use super::node_states::{self, Gathered};
+use crate::run::health::PAUSE_MAX;
 
 /// The interval for polling the leaders.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// How many of the last failovers the status has. `conclave cluster events` has the others.
+/// The number of recent failovers in the status. `conclave cluster events` lists the others.
 const FAILOVERS_SHOWN: usize = 3;
 
 impl Membership for Node {
-    fn status(&self) -> Later<'_, ClusterStatus> {
+    fn status(&self) -> PendingResponse<'_, ClusterStatus> {
         Box::pin(async {
             let (status, events) = tokio::join!(cluster_status(self), events::gather(self, EVENTS_MAX));
             Ok(complete(status, self, &events))
         })
     }
 
-    fn invite(&self, peer: String) -> Later<'_, String> {
+    fn invite(&self, peer: String) -> PendingResponse<'_, String> {
         Box::pin(async move {
             let token = self.cluster.invite(peer).await.map_err(|error| error.to_string())?;
             Ok(token.to_string())
         })
     }
 
-    fn drain(&self, node: u32) -> Later<'_, ()> {
+    fn drain(&self, node: u32) -> PendingResponse<'_, ()> {
         Box::pin(async move { ask(self, MetaRequest::Drain { node }).await })
     }
 
-    fn remove(&self, node: u32) -> Later<'_, ()> {
+    fn remove(&self, node: u32) -> PendingResponse<'_, ()> {
         Box::pin(async move { ask(self, MetaRequest::Remove { node }).await })
     }
 
-    fn upgrade(&self) -> Later<'_, Upgraded> {
+    fn upgrade(&self) -> PendingResponse<'_, Upgraded> {
         Box::pin(async {
             let (from, to) = {
                 let meta = self.cluster.meta();
@@ -55,7 +55,7 @@ impl Membership for Node {
     }
 }
 
-async fn ask(node: &Node, request: MetaRequest) -> Result<(), String> {
+pub(super) async fn ask(node: &Node, request: MetaRequest) -> Result<(), String> {
     node.cluster.ask(request).await.map(|_| ()).map_err(|error| error.to_string())
 }
 
@@ -72,7 +72,7 @@ async fn cluster_status(node: &Node) -> ClusterStatus {
 }
 
 /// Adds what only operators need: recent failovers, warnings, and the nodes that can be stopped.
-fn complete(mut status: ClusterStatus, node: &Node, events: &[Event]) -> ClusterStatus {
+fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> ClusterStatus {
     let last_backup = node.cluster.meta().borrow().last_backup();
     status.look_ahead(ticks::wall_clock().0 / 1000, last_backup);
     status.failovers = events::failovers(events, FAILOVERS_SHOWN);
@@ -80,13 +80,13 @@ fn complete(mut status: ClusterStatus, node: &Node, events: &[Event]) -> Cluster
 }
 
 /// The current cluster status, and the newest events, at most `events` from each node.
-pub async fn overview(node: &Node, events: usize) -> (ClusterStatus, Vec<Event>) {
+pub async fn overview(node: &Node, events: usize) -> (ClusterStatus, Vec<NodeEvent>) {
     let (status, events) = tokio::join!(cluster_status_now(node), events::gather(node, events));
     (complete(status, node, &events), events)
 }
 
 pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
-    let Gathered { groups: mut by_leaders, nodes: mut answered } = standing::gather(node.cluster.raft()).await;
+    let Gathered { groups: mut by_leaders, nodes: mut answered } = node_states::gather(node.cluster.raft()).await;
     let me = node.cluster.me().borrow().node;
     answered.insert(me, Some(NodeFigures::of(node).await));
     let meta = node.cluster.meta().borrow().clone();
@@ -106,7 +106,7 @@ pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
     ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups)
 }
 
-/// `answer` is what the node says of itself, if it answers at all.
+/// `answer` is `None` if the node did not respond, and `Some(None)` if it responded without figures.
 fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) -> NodeLine {
     let stands = match entry.state {
         NodeState::Invited => NodeStands::Invited,

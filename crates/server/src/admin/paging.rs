@@ -1,24 +1,60 @@
-//! Lists in answers of a bounded length.
+//! Splits lists into pages that fit a response.
 
 use serde::Serialize;
 
-use super::ANSWER_BYTES_MAX;
+use super::operations::sessions::SessionLine;
+use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, UserRoomLine};
+use super::{ANSWER_BYTES_MAX, AdminResponse};
 
-/// Bytes of the lines of an answer, at most. The rest of the answer is short.
-const LINES_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
+/// The size limit of all rows of a page. The rest of the response is short.
+const ROWS_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 
-/// The lines after `behind` that fit into an answer, by `key`, and whether more follow. No line is longer than an answer.
-pub(super) fn page<T: Serialize>(mut lines: Vec<T>, behind: Option<&str>, key: impl Fn(&T) -> &str) -> (Vec<T>, bool) {
-    lines.sort_by(|one, other| key(one).cmp(key(other)));
-    let start = behind.map_or(0, |behind| lines.partition_point(|line| key(line) <= behind));
+/// An item of a list that comes in pages.
+pub(crate) trait Row: Serialize + Sized {
+    /// The sort key, which is also the cursor for the next page.
+    fn key(&self) -> &str;
+    /// The rows of a page, and whether more follow. `None`: the response is of another type.
+    fn of(response: AdminResponse) -> Option<(Vec<Self>, bool)>;
+}
+
+macro_rules! rows {
+    ($($row:ident $(.$key:ident)? in $page:ident.$rows:ident,)*) => {$(
+        impl Row for $row {
+            fn key(&self) -> &str {
+                &self$(.$key)?[..]
+            }
+
+            fn of(response: AdminResponse) -> Option<(Vec<Self>, bool)> {
+                if let AdminResponse::$page { $rows, more } = response { Some(($rows, more)) } else { None }
+            }
+        }
+    )*};
+}
+
+rows! {
+    RoomRow.room in Rooms.rooms,
+    IdleRoomLine.room in IdleRooms.rooms,
+    UserRoomLine.room in RoomsOfUser.rooms,
+    AffiliationLine.jid in Affiliations.affiliations,
+    OccupantLine.nick in Occupants.occupants,
+    ModerationLine.id in Moderations.moderations,
+    SessionLine.jid in Sessions.sessions,
+    String in Accounts.accounts,
+}
+
+/// Returns the rows after the key `after` that fit a response, and whether more follow. No single row is too long.
+pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> (Vec<T>, bool) {
+    let mut rows: Vec<T> = rows.into_iter().filter(|row| after.is_none_or(|after| row.key() > after)).collect();
+    rows.sort_by(|one, other| one.key().cmp(other.key()));
     let mut bytes = 0;
-    let fits = |line: &T| {
-        bytes += serde_json::to_vec(line).map_or(0, |json| json.len() + 1);
-        bytes <= LINES_BYTES_MAX
+    let fits = |row: &T| {
+        bytes += serde_json::to_vec(row).map_or(0, |json| json.len() + 1);
+        bytes <= ROWS_BYTES_MAX
     };
-    let count = lines[start..].iter().map(fits).take_while(|fits| *fits).count();
-    let more = lines.len() > start + count;
-    (lines.into_iter().skip(start).take(count).collect(), more)
+    let count = rows.iter().map(fits).take_while(|fits| *fits).count();
+    let more = rows.len() > count;
+    rows.truncate(count);
+    (rows, more)
 }
 
 #[cfg(test)]
@@ -28,11 +64,11 @@ mod tests {
     #[test]
     fn pages_are_as_long_as_an_answer_may_be_and_leave_nothing_out() {
         let all: Vec<String> = (0..100).map(|number| format!("{number:03}{}", "x".repeat(20_000))).collect();
-        let (mut got, mut behind, mut pages) = (Vec::new(), None, 0);
+        let (mut got, mut after, mut pages) = (Vec::new(), None, 0);
         loop {
-            let (lines, more) = page(all.iter().rev().cloned().collect(), behind.as_deref(), |line| line);
+            let (lines, more) = page(all.iter().rev().cloned(), after.as_deref());
             assert!(!lines.is_empty() && serde_json::to_vec(&lines).unwrap().len() < ANSWER_BYTES_MAX);
-            behind = lines.last().cloned();
+            after = lines.last().cloned();
             got.extend(lines);
             pages += 1;
             if !more {

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::service_request::ServiceRequest;
-use conclave_node::hub::Hub;
-use conclave_node::session::asking_as::ask_as;
+use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns};
 
-use super::Reason;
+use super::{Reason, Refusal};
 
 /// Why a room operation failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,19 +19,21 @@ pub enum NotDone {
     /// There is no such room.
     NoRoom,
     /// The home refused the request. A home that runs an older version may not know it.
-    Refused {
-        /// The stanza error condition.
-        condition: Condition,
-        /// The error message.
-        text: String,
-    },
+    Refused { condition: Condition, text: String },
     /// No valid response arrived, so the outcome is unknown.
     Unknown(String),
 }
 
 impl NotDone {
-    /// The reason reported to the administrator.
-    pub fn reason(&self) -> Reason {
+    pub fn refusal(self, room: &BareJid) -> Refusal {
+        let text = match &self {
+            NotDone::NoRoom => format!("there is no room {room}"),
+            NotDone::Refused { text, .. } | NotDone::Unknown(text) => format!("{room}: {text}"),
+        };
+        Refusal { reason: self.reason(), text }
+    }
+
+    fn reason(&self) -> Reason {
         match self {
             NotDone::NoRoom | NotDone::Refused { condition: Condition::ItemNotFound, .. } => Reason::Absent,
             NotDone::Refused { condition: Condition::Conflict, .. } => Reason::Exists,
@@ -56,7 +58,8 @@ impl NotDone {
 
 /// Sends a request to the home of a room. Returns its response once that is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
-    let answer = exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| Ask::Room(room.clone(), stanza)).await?;
+    let answer =
+        exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| RequestKind::Room(room.clone(), stanza)).await?;
     let unread = || {
         NotDone::Unknown(
             "the room's home sent no valid response; check whether the room exists with `conclave room show`".to_owned(),
@@ -78,7 +81,7 @@ pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: El
     let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads: vec![invitation] });
     let account = to.to_bare();
     // The response is empty if a session accepted the invitation.
-    Ok(exchange(hub, room, &account, stanza, |stanza| Ask::User(to, stanza)).await?.is_empty())
+    Ok(exchange(hub, room, &account, stanza, |stanza| RequestKind::User(to, stanza)).await?.is_empty())
 }
 
 /// Sends a request from `sender` to the shard of `of`, and returns the raw response.
@@ -87,7 +90,7 @@ async fn exchange(
     sender: &BareJid,
     of: &BareJid,
     stanza: Stanza,
-    ask: impl FnOnce(Stanza) -> Ask,
+    ask: impl FnOnce(Stanza) -> RequestKind,
 ) -> Result<Vec<u8>, NotDone> {
     let unknown = |cause: &dyn std::fmt::Display| NotDone::Unknown(cause.to_string());
     // Operators can type characters that XML forbids. A client that received one would close its stream.

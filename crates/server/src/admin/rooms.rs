@@ -1,98 +1,128 @@
-//! The requests of an administrator about rooms, and the trait of a node that answers them.
+//! Access to the rooms of the cluster, and the rows that list them. All times are in Unix seconds.
 
 use conclave_cluster::delivery::answer::FoundRoom;
 use conclave_cluster::delivery::request::Search;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{BareJid, Element};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::acting::NotDone;
-use super::cluster::Later;
+use super::addresses::Domains;
+use super::cluster::PendingResponse;
+use super::operations::in_time;
+use super::room_actions::NotDone;
+use super::{AdminResponse, Outcome, Refusal};
+use crate::http::api::schema::Affiliation;
 
 /// The rooms of the whole cluster, on all nodes.
 pub trait Rooms: Send + Sync {
-    /// All rooms.
-    fn list(&self) -> Later<'_, Vec<RoomLine>>;
-    /// One room. If it does not exist, the answer says where it would be.
-    fn show(&self, room: BareJid) -> Later<'_, RoomShown>;
-    /// Asks the home of a room to do something, in the name of the service. Returns what it says to that.
-    fn act(&self, room: BareJid, request: ServiceRequest) -> Later<'_, Result<Option<Element>, NotDone>>;
-    /// Some rooms.
-    fn search(&self, search: Search) -> Later<'_, Vec<FoundRoom>>;
-    /// Sends an invitation in the name of the room. Returns whether somebody gets it.
-    fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Later<'_, bool>;
+    fn domains(&self) -> Domains;
+    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>>;
+    /// If the room does not exist, the result names the home that it would have.
+    fn show(&self, room: BareJid) -> PendingResponse<'_, RoomShown>;
+    /// Sends a request from the service to the home of a room. Returns the payload of the response, if it has one.
+    fn act(&self, room: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>>;
+    fn search(&self, search: Search) -> PendingResponse<'_, Vec<FoundRoom>>;
+    /// Sends an invitation from the room. Returns whether a session of the account received it.
+    fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> PendingResponse<'_, bool>;
 }
 
-/// A room.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct RoomLine {
+impl dyn Rooms + '_ {
+    /// Sends a request to a room, whose name is as an operator typed it. Returns its address and the payload of the response.
+    pub(super) async fn send(&self, name: &str, request: ServiceRequest) -> Result<(BareJid, Option<Element>), Refusal> {
+        let room = self.domains().room(name)?;
+        let payload = in_time(self.act(room.clone(), request)).await?.map_err(|why| why.refusal(&room))?;
+        Ok((room, payload))
+    }
+
+    pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> Outcome {
+        let (room, _) = self.send(name, request).await?;
+        Ok(AdminResponse::RoomChanged { room: room.to_string() })
+    }
+
+    pub(super) async fn read<T>(
+        &self,
+        name: &str,
+        request: ServiceRequest,
+        parse: fn(&Element) -> Vec<T>,
+    ) -> Result<Vec<T>, Refusal> {
+        let (_, payload) = self.send(name, request).await?;
+        Ok(payload.as_ref().map(parse).unwrap_or_default())
+    }
+}
+
+/// A room in a list. The HTTP API requires only `room`, because its list of idle rooms shares this schema.
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct RoomRow {
     /// Bare JID.
     pub room: String,
-    /// Nicks that are taken.
+    /// The number of nicks in use.
+    #[schemars(default)]
     pub occupants: u64,
-    /// The detached occupants among them: their connection broke a moment ago, and they may come back.
+    /// The number of occupants who have just lost their connection and may reconnect.
+    #[schemars(default)]
     pub detached: u64,
     /// Whether the room stays when all occupants have left.
+    #[schemars(default)]
     pub persistent: bool,
-    /// Its other special traits: `members-only`, `moderated`, `password`, `hidden`, `locked`.
+    /// Those of these that apply: `members-only`, `moderated`, `password`, `hidden`, `locked`.
+    #[schemars(default)]
     pub traits: Vec<String>,
 }
 
-/// A room and its home. The home is certain for rooms that do not exist, too.
+/// A room and its home. The address determines the shard, so a room that does not exist has a home, too.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct RoomShown {
     /// Bare JID.
     pub room: String,
-    /// Its shard.
     pub shard: u16,
-    /// The node that is its home. Null: there is none at this moment.
+    /// The node that is its home. Null: the shard has no home right now.
     pub home: Option<u32>,
-    /// Index of the entry with which that home began to serve. Null: the node that was asked does not know it.
+    /// The log index at which that node became the home. Null: the node that was asked does not know it.
     pub epoch: Option<u64>,
-    /// The room. Null: it does not exist, or its home did not answer; see `home_answered`.
-    pub exists: Option<RoomLine>,
-    /// Whether the home answered.
+    /// Null: the room does not exist, or its home did not answer; see `home_answered`.
+    pub exists: Option<RoomRow>,
     pub home_answered: bool,
 }
 
-/// An affiliation with a room.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct AffiliationLine {
     /// Bare JID.
     pub jid: String,
     /// `owner`, `admin`, `member` or `outcast`.
+    #[schemars(with = "Affiliation")]
     pub affiliation: String,
     /// The reserved nick.
     pub nick: Option<String>,
     /// The reason that was given.
     pub reason: Option<String>,
-    /// When a ban ends by itself, in seconds since 1970. Null: it lasts.
+    /// When a ban expires, in Unix seconds. Null: it does not expire.
     pub until: Option<u64>,
 }
 
-/// An occupant of a room.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct OccupantLine {
-    /// The nick.
+    /// The nick in the room.
     pub nick: String,
     /// Bare JID.
     pub jid: String,
     /// `moderator`, `participant` or `visitor`.
     pub role: String,
     /// `owner`, `admin`, `member` or `none`.
+    #[schemars(with = "Affiliation")]
     pub affiliation: String,
-    /// When an occupant gets its voice back, in seconds since 1970. Null: its voice was not taken for a time.
+    /// When a muted occupant regains voice, in Unix seconds. Null: the occupant has no timed mute.
     pub until: Option<u64>,
 }
 
-/// A change of a role or an affiliation that somebody made.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+/// An entry of the moderation log: a change of a role or an affiliation.
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ModerationLine {
     /// Later changes have greater ids.
     pub id: String,
-    /// When it was made, in seconds since 1970.
+    /// When the change was made, in Unix seconds.
     pub time: u64,
-    /// The bare JID of the person who made it, or the domain of the rooms for the people who run the service.
+    /// The bare JID of the user who made the change. The room domain stands for a server operator.
     pub by: String,
     /// The bare JID or the domain that it concerns.
     pub jid: String,
@@ -101,10 +131,11 @@ pub struct ModerationLine {
     /// The new role: `moderator`, `participant`, `visitor`, or `none` for a kick. Null: an affiliation changed.
     pub role: Option<String>,
     /// The new affiliation; `outcast` is a ban. Null: a role changed.
+    #[schemars(with = "Option<Affiliation>")]
     pub affiliation: Option<String>,
     /// The reason that was given.
     pub reason: Option<String>,
-    /// When it ends by itself, in seconds since 1970. Null: it lasts.
+    /// When the ban or mute expires, in Unix seconds. Null: it does not expire.
     pub until: Option<u64>,
 }
 
@@ -113,29 +144,27 @@ pub struct ModerationLine {
 pub struct OptionLine {
     /// Its name without `muc#roomconfig_`, as in `roomname`.
     pub name: String,
-    /// What people read beside it.
     pub label: String,
-    /// One value, or several, or none.
     pub values: Vec<String>,
-    /// The values that it takes; empty if it takes a text, a number, or 0 and 1.
+    /// The allowed values; empty for a string, a number or a boolean.
     pub choices: Vec<String>,
 }
 
-/// A room that nobody uses.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct IdleRoomLine {
     /// Bare JID.
     pub room: String,
-    /// When something last happened in it, in seconds since 1970, to the hour.
+    /// The time of the last activity, accurate to an hour.
     pub used: u64,
 }
 
-/// A room, as an account stands to it.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
+/// A room that an account has joined or is affiliated with.
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct UserRoomLine {
     /// Bare JID.
     pub room: String,
     /// `owner`, `admin`, `member`, `outcast` or `none`.
+    #[schemars(with = "Affiliation")]
     pub affiliation: String,
     /// The nicks with which the account is in the room now.
     pub nicks: Vec<String>,

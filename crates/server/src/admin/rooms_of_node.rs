@@ -1,4 +1,4 @@
-//! How a running node answers an administrator about rooms.
+//! The implementation of `Rooms` for a running node.
 
 use conclave_cluster::delivery::answer::{self, FoundRoom};
 use conclave_cluster::delivery::request::Search;
@@ -7,15 +7,20 @@ use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Condition, Element};
 
-use super::acting::{self, NotDone};
-use super::cluster::{Later, ranges};
-use super::rooms::{RoomLine, RoomShown, Rooms};
+use super::addresses::Domains;
+use super::cluster::{PendingResponse, ranges};
+use super::room_actions::{self, NotDone};
+use super::rooms::{RoomRow, RoomShown, Rooms};
 
-/// The feature level from which rooms note when they were last used.
+/// The feature level from which rooms record when they were last used.
 const USE_NOTED_SINCE: u32 = 3;
 
 impl Rooms for Node {
-    fn list(&self) -> Later<'_, Vec<RoomLine>> {
+    fn domains(&self) -> Domains {
+        Domains { accounts: self.settings.domain.clone(), rooms: self.settings.service_domain.clone() }
+    }
+
+    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>> {
         Box::pin(async {
             let rooms = self.hub.rooms().await.map_err(|shards| {
                 format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
@@ -24,7 +29,7 @@ impl Rooms for Node {
         })
     }
 
-    fn show(&self, room: BareJid) -> Later<'_, RoomShown> {
+    fn show(&self, room: BareJid) -> PendingResponse<'_, RoomShown> {
         Box::pin(async move {
             let shard = self.hub.shard_of(&room);
             let (line, home_answered) = self.hub.room(&room).await;
@@ -40,7 +45,7 @@ impl Rooms for Node {
         })
     }
 
-    fn act(&self, room: BareJid, request: ServiceRequest) -> Later<'_, Result<Option<Element>, NotDone>> {
+    fn act(&self, room: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>> {
         Box::pin(async move {
             if let ServiceRequest::Invite { jid, .. } = &request
                 && self.accounts.credentials(jid).is_none()
@@ -48,7 +53,7 @@ impl Rooms for Node {
                 let text = format!("there is no account {jid}");
                 return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));
             }
-            let done = acting::ask(&self.hub, &room, &request).await;
+            let done = room_actions::ask(&self.hub, &room, &request).await;
             match &done {
                 Err(why) if why.may_come_from_an_older_home() => older_home(self, &room).map_or(Ok(done), Err),
                 _ => Ok(done),
@@ -56,7 +61,7 @@ impl Rooms for Node {
         })
     }
 
-    fn search(&self, search: Search) -> Later<'_, Vec<FoundRoom>> {
+    fn search(&self, search: Search) -> PendingResponse<'_, Vec<FoundRoom>> {
         Box::pin(async move {
             if matches!(search, Search::IdleFor(_)) && self.cluster.meta().borrow().feature_level() < USE_NOTED_SINCE {
                 return Err("rooms do not record their last use at this feature level; upgrade all nodes to this version, \
@@ -70,9 +75,9 @@ impl Rooms for Node {
         })
     }
 
-    fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Later<'_, bool> {
+    fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> PendingResponse<'_, bool> {
         Box::pin(async move {
-            acting::invite(&self.hub, &room, &to, invitation).await.map_err(|why| match why {
+            room_actions::invite(&self.hub, &room, &to, invitation).await.map_err(|why| match why {
                 NotDone::Refused { text, .. } | NotDone::Unknown(text) => text,
                 NotDone::NoRoom => format!("there is no room {room}"),
             })
@@ -88,7 +93,7 @@ fn older_home(node: &Node, room: &BareJid) -> Option<String> {
     is_older.then(|| format!("node {home}, the home of {room}, runs an older version; retry when all nodes run this version"))
 }
 
-fn room_line(line: answer::RoomLine) -> RoomLine {
+fn room_line(line: answer::RoomLine) -> RoomRow {
     let answer::RoomLine { jid, occupants, detached, persistent, traits } = line;
-    RoomLine { room: jid, occupants, detached, persistent, traits }
+    RoomRow { room: jid, occupants, detached, persistent, traits }
 }

@@ -8,10 +8,9 @@ use conclave_cluster::meta::{MetaRefusal, MetaRequest};
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 
-use super::cluster::{ClusterStatus, GroupLine, Health, NodeStands, named};
-use super::listener::unavailable;
+use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::of_node::cluster_status_now;
-use super::{Answer, Ask};
+use super::{AdminResponse, Refusal};
 
 /// How many entries the other replicas may lag. They catch up on that many almost at once.
 const LAG_MAX: u64 = 100;
@@ -19,45 +18,44 @@ const LAG_MAX: u64 = 100;
 /// The first feature level whose nodes know `DrainWhenSafe`. The request writes no new record format.
 const SINCE_LEVEL: u32 = 3;
 
-pub(super) async fn answer(ask: Ask, node: &Node) -> Answer {
-    match ask {
-        Ask::CanStop { node: number } => Answer::CanStop { reasons: cluster_status_now(node).await.against_stopping(number) },
-        Ask::DrainWhenSafe { node: number } => drain(node, number).await,
-        Ask::Linger { seconds } => {
-            node.linger_seconds.store(seconds, Ordering::Relaxed);
-            Answer::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
-        }
-        _ => unavailable("not a drain request".to_owned()),
-    }
+pub(super) async fn can_stop(number: u32, node: &Node) -> AdminResponse {
+    AdminResponse::CanStop { reasons: cluster_status_now(node).await.against_stopping(number) }
 }
 
-async fn drain(node: &Node, number: u32) -> Answer {
+pub(super) fn linger(seconds: u32, node: &Node) -> AdminResponse {
+    node.linger_seconds.store(seconds, Ordering::Relaxed);
+    AdminResponse::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
+}
+
+pub(super) async fn drain(number: u32, node: &Node) -> AdminResponse {
     let status = cluster_status_now(node).await;
     let is_us = node.cluster.me().borrow().node == number;
     let line = status.nodes.iter().find(|line| line.node == number);
     let is_over = line.is_some_and(|line| matches!(line.stands, NodeStands::Drained | NodeStands::Down));
     let is_done = is_over || is_us && node.streams_ended.initialized();
     if is_done {
-        return Answer::Drains { waits: Vec::new(), is_done };
+        return AdminResponse::Drains { waits: Vec::new(), is_done };
     }
     let reasons = status.worth_waiting_for(number);
     let knows = node.cluster.meta().borrow().all_speak(SINCE_LEVEL);
     let request = match (knows, reasons.is_empty()) {
         (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
         (false, true) => MetaRequest::Drain { node: number },
-        (false, false) => return Answer::Drains { waits: reasons, is_done },
+        (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
     };
     match node.cluster.ask(request).await {
-        Ok(_) => Answer::Drains { waits: Vec::new(), is_done },
+        Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done },
         Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {
             let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
-            Answer::Drains { waits, is_done }
+            AdminResponse::Drains { waits, is_done }
         }
         // Without a quorum this node serves nothing, so stopping it is safe. The others may be shutting down as well.
-        Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => Answer::Drains { waits: Vec::new(), is_done: true },
+        Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
+            AdminResponse::Drains { waits: Vec::new(), is_done: true }
+        }
         // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
-        Err(error @ MetaError::Late { .. }) => Answer::Drains { waits: vec![error.to_string()], is_done },
-        Err(error) => unavailable(error.to_string()),
+        Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
+        Err(error) => Refusal::unavailable(error.to_string()).into(),
     }
 }
 
@@ -111,7 +109,7 @@ impl ClusterStatus {
     pub fn is_settled(&self) -> bool {
         let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
         let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);
-        self.health != Health::Unavailable && self.faults().len() <= usize::from(two_serve)
+        self.health != ClusterHealth::Unavailable && self.faults().len() <= usize::from(two_serve)
     }
 
     /// How many serving, up-to-date voters a group would have without `node`.
@@ -188,7 +186,7 @@ mod tests {
         let mut status = status([NodeStands::Serving, NodeStands::Serving, NodeStands::Drained], &[]);
         assert!(!status.is_settled(), "{:?}", status.reasons);
         status.nodes.pop();
-        (status.health, status.reasons) = (Health::Degraded, vec!["one more failure".to_owned()]);
+        (status.health, status.reasons) = (ClusterHealth::Degraded, vec!["one more failure".to_owned()]);
         assert!(status.is_settled());
     }
 

@@ -5,10 +5,10 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::pin::Pin;
 
-use super::{Answer, Ask, socket};
+use super::{AdminRequest, AdminResponse, socket};
 
 /// Answers one connection after the other, for as long as the test's process runs.
-pub(crate) fn serve(dir: &Path, answer: impl Fn(Ask) -> Pin<Box<dyn Future<Output = Answer>>> + Send + 'static) {
+pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Future<Output = AdminResponse>>> + Send + 'static) {
     let listener = UnixListener::bind(socket(dir)).unwrap();
     std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();

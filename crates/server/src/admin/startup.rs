@@ -6,25 +6,25 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
 
-use conclave_node::settings::Settings;
+use conclave_config::Settings;
 use serde::{Deserialize, Serialize};
 use tokio::io::BufReader;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::identity::Identity;
-use super::listener::{self, SILENCE_MAX, SocketFile, malformed, say, unavailable};
-use super::{Answer, Ask, line, upkeep};
-use crate::health::Health;
+use super::identity::IdentitySummary;
+use super::listener::{self, SILENCE_MAX, SocketFile, malformed, say};
+use super::{AdminRequest, AdminResponse, Refusal, line};
+use crate::run::health::Health;
 
-/// All that such a node knows.
+/// The status of a node that is not registered yet.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Starting {
     /// What it waits for; begins with "for".
     pub waits: String,
     /// Null: it has not joined a cluster yet.
-    pub identity: Option<Identity>,
+    pub identity: Option<IdentitySummary>,
     /// Where it listens for monitoring.
     pub http: Vec<SocketAddr>,
 }
@@ -68,11 +68,11 @@ impl Early {
         let mut stream = BufReader::new(stream);
         let Some(asked) = timeout(SILENCE_MAX, line::read(&mut stream)).await?? else { return Ok(()) };
         let waits = self.health.waits_for().unwrap_or_else(|| "for nothing any more; retry".to_owned());
-        let starting = Starting { waits, identity: Identity::read(&self.settings.dir), http: self.http };
+        let starting = Starting { waits, identity: IdentitySummary::read(&self.settings.dir), http: self.http };
         let answer = match serde_json::from_slice(&asked) {
-            Ok(Ask::Status | Ask::ClusterStatus) => Answer::Starting(starting),
-            Ok(Ask::Log { level, seconds }) => upkeep::log(level, seconds, &self.settings, &self.ended),
-            Ok(_) => unavailable(starting.to_string()),
+            Ok(AdminRequest::Status | AdminRequest::ClusterStatus) => AdminResponse::Starting(starting),
+            Ok(AdminRequest::Log(log)) => log.run(&self.settings, &self.ended).unwrap_or_else(Into::into),
+            Ok(_) => Refusal::unavailable(starting.to_string()).into(),
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, &answer).await

@@ -1,15 +1,17 @@
-use conclave_node::accounts::ACCOUNT_BYTES_MAX;
+use conclave_node::membership::accounts::ACCOUNT_BYTES_MAX;
 use conclave_xmpp::BareJid;
 use expect_test::expect;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 
-use super::listener::page;
+use super::operations::accounts::page_of;
+use super::operations::messages::RoomSay;
+use super::operations::rooms::RoomSet;
 use super::*;
 use crate::run::Running;
 use crate::run::tests::settings;
 
-/// Sends all of `said`, and reads until the node closes the connection.
+/// Sends `said`, and reads until the node closes the connection.
 async fn conversation(directory: &Path, said: &[u8]) -> String {
     let mut stream = UnixStream::connect(socket(directory)).await.unwrap();
     // The node may close the connection before it has taken everything.
@@ -100,13 +102,13 @@ async fn the_status_says_where_the_node_listens() {
     let directory = tempfile::tempdir().unwrap();
     let running = Running::start(settings(directory.path(), &[])).await.unwrap();
     let answer = conversation(directory.path(), b"{\"ask\":\"status\"}\n").await;
-    let expected = Answer::Status(Status {
+    let expected = AdminResponse::Status(NodeStatus {
         pid: std::process::id(),
         domain: "localhost".to_owned(),
         service_domain: "conference.localhost".to_owned(),
         addresses: running.node.addresses.clone(),
     });
-    assert_eq!(serde_json::from_str::<Answer>(&answer).unwrap(), expected);
+    assert_eq!(serde_json::from_str::<AdminResponse>(&answer).unwrap(), expected);
     running.stop().await;
 }
 
@@ -114,14 +116,14 @@ async fn the_status_says_where_the_node_listens() {
 fn a_page_of_the_longest_names_fits_a_line() {
     let name = |number: usize| BareJid::parse(&format!("{number:0>width$}@localhost", width = ACCOUNT_BYTES_MAX - 10)).unwrap();
     let accounts: Vec<BareJid> = (0..LIST_MAX + 1).map(name).collect();
-    let full = page(&accounts);
+    let full = page_of(&accounts);
     assert!(serde_json::to_string(&full).unwrap().len() < LINE_BYTES_MAX);
     let counted = |answer| match answer {
-        Answer::Accounts { accounts, more } => (accounts.len(), more),
+        AdminResponse::Accounts { accounts, more } => (accounts.len(), more),
         other => panic!("{other:?}"),
     };
     assert_eq!(counted(full), (LIST_MAX, true));
-    assert_eq!(counted(page(&accounts[..LIST_MAX])), (LIST_MAX, false));
+    assert_eq!(counted(page_of(&accounts[..LIST_MAX])), (LIST_MAX, false));
 }
 
 #[tokio::test]
@@ -145,4 +147,13 @@ async fn settings_of_the_service_are_listed_and_set() {
         {"answer":"refused","reason":"unavailable","text":"`domain` cannot be changed after the cluster is created: it is part of every account or room address"}
     "#]].assert_eq(&format!("{set}\n"));
     running.stop().await;
+}
+
+#[test]
+fn a_change_is_recorded_without_its_secrets() {
+    let say = RoomSay { room: "garden".to_owned(), body: "the key is under the mat".to_owned(), id: None };
+    assert_eq!(AdminRequest::RoomSay(say).change().as_deref(), Some("send a message to the room garden"));
+    let set = RoomSet { room: "garden".to_owned(), options: [("roomsecret".to_owned(), vec!["mat".to_owned()])].into() };
+    assert_eq!(AdminRequest::RoomSet(set).change().as_deref(), Some("set roomsecret of the room garden"));
+    assert_eq!(AdminRequest::ClusterStatus.change(), None);
 }

@@ -1,26 +1,18 @@
-//! The command line. Each command has a file of its own.
-
-mod backup;
-mod cluster;
-mod room;
-mod session;
-mod settings;
-mod token;
-mod user;
+//! The list of commands, and the arguments that they share. Subcommands are defined in the module of their command.
 
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
-use conclave_node::logging::check_directives;
-use conclave_node::settings::SettingFlags;
+use conclave_config::{DIRECTORY_DEFAULT, SettingFlags, Settings, SettingsError, check_directives, variable_of};
 
-pub use backup::{Backup, BackupCommand};
-pub use cluster::{Cluster, ClusterCommand, ClusterDrain, ClusterInit, ClusterJoin, ClusterRoll};
-pub use room::{Room, RoomCommand};
-pub use session::{Session, SessionCommand};
-pub use settings::{ServiceSettings, SettingsCommand};
-pub use token::{Token, TokenCommand};
-pub use user::{User, UserCommand, WithPassword};
+use super::backup::Backup;
+use super::cluster::ClusterArgs;
+use super::room::RoomArgs;
+use super::session::SessionArgs;
+use super::settings::SettingsArgs;
+use super::token::TokenArgs;
+use super::user::User;
+use crate::admin::operations::upkeep::Log;
 
 /// A clustered group-chat (MUC) server for XMPP.
 #[derive(Parser, Debug)]
@@ -50,26 +42,26 @@ pub enum Command {
     Demo,
     /// Create a cluster, show its status, and add, drain, upgrade or remove nodes.
     #[command(after_help = CLUSTER_HELP)]
-    Cluster(Cluster),
+    Cluster(ClusterArgs),
     /// List and change the cluster-wide settings of a running cluster.
     #[command(after_help = SETTINGS_HELP)]
-    Settings(ServiceSettings),
+    Settings(SettingsArgs),
     /// List, create, configure, moderate and destroy rooms, and send messages and invitations.
     #[command(after_help = NODE_HELP)]
-    Room(Room),
+    Room(RoomArgs),
     /// Create, list and delete accounts, change and check passwords, and list an account's rooms.
     #[command(after_help = USER_HELP)]
     User(User),
     /// List and close client sessions.
     #[command(after_help = NODE_HELP)]
-    Session(Session),
+    Session(SessionArgs),
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
-    Token(Token),
+    Token(TokenArgs),
     /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),
     /// Show what uses the disk of this node. The node need not run.
-    Disk(crate::disk_command::Disk),
+    Disk(crate::cli::disk::DiskArgs),
     /// Reload the certificate of a running node, as SIGHUP does. Exits with 1 if the node refuses the new one.
     Reload {
         #[command(flatten)]
@@ -77,13 +69,8 @@ pub enum Command {
     },
     /// Change the log level of a running node.
     Log {
-        /// off, error, warn, info, debug or trace, or a comma-separated list of levels by target, as in the setting `log`.
-        /// Libraries log at debug and trace only if they are named, as in debug,h2=debug
-        #[arg(value_name = "LEVEL", value_parser = log_directives)]
-        level: String,
-        /// Reset to the configured level after this duration, such as 90s, 10m or 2h
-        #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
-        seconds: Option<u64>,
+        #[command(flatten)]
+        request: Log,
         #[command(flatten)]
         node: WhichNode,
     },
@@ -185,7 +172,20 @@ pub struct WhichNode {
     pub config: Option<PathBuf>,
 }
 
-/// The form of the output.
+impl WhichNode {
+    /// The data directory of the node.
+    pub fn directory(&self) -> Result<PathBuf, SettingsError> {
+        match (&self.dir, &self.config) {
+            (Some(dir), _) => Ok(dir.clone()),
+            (None, Some(config)) => {
+                let settings = Settings::load(Some(config), std::env::vars_os(), &SettingFlags::default());
+                settings.map(|settings| settings.dir)
+            }
+            (None, None) => Ok(std::env::var_os(variable_of("dir")).unwrap_or_else(|| DIRECTORY_DEFAULT.into()).into()),
+        }
+    }
+}
+
 #[derive(Args, Clone, Debug)]
 pub struct AsJson {
     /// Print the output as JSON
@@ -193,7 +193,16 @@ pub struct AsJson {
     pub json: bool,
 }
 
-fn log_directives(text: &str) -> Result<String, String> {
+/// A request whose result can be printed as JSON.
+#[derive(Args, Clone, Debug)]
+pub struct WithJson<T: Args> {
+    #[command(flatten)]
+    pub request: T,
+    #[command(flatten)]
+    pub form: AsJson,
+}
+
+pub(crate) fn log_directives(text: &str) -> Result<String, String> {
     check_directives(text).map(|()| text.to_owned())
 }
 
@@ -204,13 +213,19 @@ fn named_account(text: &str) -> Result<(String, String), String> {
     }
 }
 
-/// Reads a time such as `90s`, `10m` or `2h`.
-fn seconds(text: &str) -> Result<u64, String> {
+pub(crate) fn within_a_week(text: &str) -> Result<u64, String> {
     time_in_seconds(text)
         .filter(|seconds| (1..=604_800).contains(seconds))
         .ok_or_else(|| "expected a duration of at most a week, such as 90s, 10m or 2h".to_owned())
 }
 
+/// The room checks the upper limit.
+pub(crate) fn within_a_year(text: &str) -> Result<u32, String> {
+    let seconds = time_in_seconds(text).and_then(|seconds| u32::try_from(seconds).ok());
+    seconds.filter(|seconds| *seconds > 0).ok_or_else(|| "expected a duration such as 30m, 2h or 7d".to_owned())
+}
+
+/// Parses a duration such as `90s`, `10m`, `2h` or `7d`.
 fn time_in_seconds(text: &str) -> Option<u64> {
     let (number, unit) = text.split_at(text.len() - text.chars().last().map_or(0, char::len_utf8));
     let unit = match unit {

@@ -1,10 +1,19 @@
 //! `conclave backup`.
 
-use std::path::PathBuf;
+mod check;
+mod create;
+mod output;
+mod restore;
+mod salvage;
+
+use std::fs::File;
+use std::io::{self, BufReader, Read, Write};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use super::WhichNode;
+use crate::admin::call::AskError;
+use crate::cli::args::WhichNode;
 
 const HELP: &str = "A backup contains the password keys of all accounts, so consider encrypting it:
 
@@ -14,7 +23,6 @@ const HELP: &str = "A backup contains the password keys of all accounts, so cons
 A backup contains accounts, settings, and rooms with their affiliations and history, but no sessions. A restored cluster gets a \
 new name and a new CA, so nodes of the old cluster cannot join it.";
 
-/// The arguments of `conclave backup`.
 #[derive(Args, Debug)]
 #[command(after_help = HELP)]
 pub struct Backup {
@@ -22,7 +30,6 @@ pub struct Backup {
     pub command: BackupCommand,
 }
 
-/// What can be done with backups.
 #[derive(Subcommand, Debug)]
 pub enum BackupCommand {
     /// Back up the whole cluster while it runs, from any node. The backup contains everything acknowledged before it started
@@ -61,4 +68,39 @@ pub enum BackupCommand {
         #[arg(required = true, value_name = "DIR")]
         dirs: Vec<PathBuf>,
     },
+}
+
+pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), AskError> {
+    match &asked.command {
+        BackupCommand::Create { file, node } => create::create(file, node, out),
+        BackupCommand::Check { file } => check::check(file, out),
+        BackupCommand::Restore { file, peer, node } => {
+            restore::restore(file, peer.clone(), &node.directory().map_err(AskError::Settings)?, out)
+        }
+        BackupCommand::Salvage { accept_loss: _, without_shards, file, dirs } => {
+            salvage::salvage(file, dirs, without_shards, out)
+        }
+    }
+}
+
+/// Whether the name stands for standard input or output.
+fn is_standard(file: &Path) -> bool {
+    file.as_os_str() == "-"
+}
+
+fn open(file: &Path) -> Result<Box<dyn Read>, AskError> {
+    if is_standard(file) {
+        return Ok(Box::new(io::stdin().lock()));
+    }
+    let opened = File::open(file).map_err(|cause| refused(format!("cannot open {}: {cause}", file.display())))?;
+    Ok(Box::new(BufReader::new(opened)))
+}
+
+/// The name of a file, for people.
+fn name_of(file: &Path) -> String {
+    if is_standard(file) { "standard input".to_owned() } else { file.display().to_string() }
+}
+
+fn refused(text: String) -> AskError {
+    AskError::Refused(text)
 }

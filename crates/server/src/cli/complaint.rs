@@ -3,9 +3,9 @@
 use std::fmt::Display;
 use std::io::{self, Write};
 
-use crate::terminal;
+use crate::cli::terminal;
 
-/// Writes a message. If that fails, nobody can be told, so the failure is ignored.
+/// Writes a message. A failure is ignored, because there is no other place to report it.
 pub(crate) fn complain(what: &dyn Display) {
     let _ = write_line(&mut io::stderr(), what);
 }
@@ -21,7 +21,7 @@ fn write_line(to: &mut impl Write, what: &dyn Display) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    /// Keeps every write by itself.
+    /// Records each write separately.
     struct Writes(Vec<Vec<u8>>);
 
     impl Write for Writes {

@@ -3,15 +3,15 @@
 use std::io::Write;
 
 use clap::Args;
-use conclave_node::space::Usage;
+use conclave_node::storage::space::DiskUsage;
 
-use crate::admin::asking::AskError;
-use crate::args::{AsJson, WhichNode};
-use crate::listing;
+use crate::admin::call::AskError;
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::listing;
 
 /// The arguments of `conclave disk`.
 #[derive(Args, Debug)]
-pub struct Disk {
+pub struct DiskArgs {
     /// How many of the rooms with the largest archives to list
     #[arg(long, value_name = "COUNT", default_value_t = 10)]
     pub rooms: usize,
@@ -22,9 +22,9 @@ pub struct Disk {
 }
 
 /// Prints what uses the disk.
-pub fn run(asked: &Disk, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), AskError> {
     let dir = asked.node.directory().map_err(AskError::Settings)?;
-    let usage = Usage::of(&dir, asked.rooms).map_err(|cause| {
+    let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| {
         AskError::Refused(format!(
             "cannot read the data of a node in {}: {cause}. Pass its data directory with --dir, and run this command as the \
              user that the node runs as",
@@ -35,7 +35,7 @@ pub fn run(asked: &Disk, out: &mut impl Write) -> Result<(), AskError> {
     out.write_all(text.as_bytes()).map_err(AskError::Output)
 }
 
-fn for_people(usage: &Usage) -> String {
+fn for_people(usage: &DiskUsage) -> String {
     let figures = [
         ("archives", usage.archive_bytes),
         ("log", usage.log_bytes),

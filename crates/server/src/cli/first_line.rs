@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-use conclave_node::settings::decode_text;
+use conclave_config::decode_text;
 
 /// The most bytes of the line. The longest, a join token, has about 2 KiB, and twice that in UTF-16.
 const BYTES_MAX: usize = 64 * 1024;

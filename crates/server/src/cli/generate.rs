@@ -12,7 +12,7 @@ use clap_complete::{Shell, generate_to};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, roman};
 
-use crate::args::Arguments;
+use crate::cli::args::Arguments;
 
 /// The directory of the manual pages. All of them are commands, so they are in section 1.
 const PAGES: &str = "man1";

@@ -9,11 +9,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{env, error, fmt, io, thread};
 
-use conclave_node::settings::{SettingFlags, Settings, variable_of};
+use conclave_config::{SettingFlags, Settings, variable_of};
 
-use crate::admin::asking::{AskError, connect};
-use crate::admin::{Answer, Ask};
-use crate::args::WhichNode;
+use crate::admin::call::{AskError, connect};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::WhichNode;
 
 /// The timeout for asking the node for its addresses. After it, the address comes from the settings.
 const ASK_MAX: Duration = Duration::from_secs(1);
@@ -58,12 +58,12 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
     let (said, hears) = mpsc::channel();
     // The socket has longer limits of its own. The thread ends with the program.
     thread::spawn(move || {
-        let answer = connect(&node).and_then(|mut client| client.obtain(&Ask::Status));
+        let answer = connect(&node).and_then(|mut client| client.obtain(&AdminRequest::Status));
         // The receiver is gone if it has timed out.
         drop(said.send(answer));
     });
     match hears.recv_timeout(ASK_MAX) {
-        Ok(Ok(Answer::Status(status))) => Ok(status.addresses.http),
+        Ok(Ok(AdminResponse::Status(status))) => Ok(status.addresses.http),
         Ok(Err(AskError::Starting(starting))) => Ok(starting.http),
         Ok(Ok(_)) => Err(AskError::strange()),
         Ok(Err(cause)) => Err(cause),

@@ -1,8 +1,8 @@
 //! Makes text from users, or from other machines, safe to print. Raw, it could forge lines, move the cursor or reverse its
 //! neighbours.
 
-pub(crate) use conclave_node::logging::escaped;
-use conclave_node::logging::is_control;
+pub(crate) use conclave_node::telemetry::logging::escaped;
+use conclave_node::telemetry::logging::is_control;
 
 /// Exactly one line of output.
 pub(crate) fn line(text: &str) -> String {

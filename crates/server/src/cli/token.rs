@@ -1,15 +1,16 @@
-//! `conclave token`: makes, lists and deletes the tokens of the HTTP API.
+//! `conclave token`: creates, lists and deletes the tokens of the HTTP API.
 
 use std::io::Write;
 
+use clap::{Args, Subcommand};
 use conclave_xmpp::Timestamp;
 use serde::Serialize;
 
-use crate::admin::asking::{AskError, connect};
-use crate::admin::tokens::{TokenLine, now};
-use crate::admin::{Answer, Ask};
-use crate::args::{Token, TokenCommand};
-use crate::{listing, terminal};
+use crate::admin::call::{AskError, connect};
+use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenLine, now};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{listing, terminal};
 
 /// A token as JSON.
 #[derive(Serialize)]
@@ -19,24 +20,43 @@ struct Listed<'a> {
     has_run_out: bool,
 }
 
-/// Carries out a command, and prints the result.
-pub fn run(asked: &Token, out: &mut impl Write) -> Result<(), AskError> {
+#[derive(Args, Debug)]
+pub struct TokenArgs {
+    #[command(subcommand)]
+    pub command: TokenCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum TokenCommand {
+    /// Create a token and print it; it cannot be shown again
+    Add(TokenAdd),
+    /// List the tokens, without their secrets
+    List(AsJson),
+    /// Delete a token, which revokes it on all nodes
+    Del(TokenDel),
+}
+
+pub fn run(asked: &TokenArgs, out: &mut impl Write) -> Result<(), AskError> {
     let mut client = connect(&asked.node)?;
     let text = match &asked.command {
-        TokenCommand::Add { name, may, days } => {
-            let may = may.iter().map(|right| right.trim().to_owned()).collect();
-            let ask = Ask::TokenAdd { name: name.clone(), may, days: *days };
-            let Answer::TokenMade { token } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+        TokenCommand::Add(request) => {
+            let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
+            let ask = AdminRequest::TokenAdd(TokenAdd { may, ..request.clone() });
+            let AdminResponse::TokenMade { token } = client.obtain(&ask)? else { return Err(AskError::strange()) };
             // Nothing else is printed, so that scripts can take the output as it is.
             token + "\n"
         }
         TokenCommand::List(form) => {
-            let Answer::Tokens { tokens } = client.obtain(&Ask::TokenList)? else { return Err(AskError::strange()) };
+            let AdminResponse::Tokens { tokens } = client.obtain(&AdminRequest::TokenList)? else {
+                return Err(AskError::strange());
+            };
             if form.json { json(&tokens, now())? } else { for_people(&tokens, now()) }
         }
-        TokenCommand::Del { name } => {
-            let ask = Ask::TokenDel { name: name.clone() };
-            let Answer::TokenDeleted { name } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+        TokenCommand::Del(request) => {
+            let ask = AdminRequest::TokenDel(request.clone());
+            let AdminResponse::TokenDeleted { name } = client.obtain(&ask)? else { return Err(AskError::strange()) };
             terminal::line(&format!("{name} deleted"))
         }
     };

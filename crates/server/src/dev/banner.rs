@@ -4,13 +4,13 @@ use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
 use std::path::Path;
 
-use super::{ACCOUNTS, ADMIN, DOMAIN, Line, PASSWORD, ROOM, SERVICE_DOMAIN};
+use super::{ACCOUNTS, ADMIN, DOMAIN, DevNodeLine, PASSWORD, ROOM, SERVICE_DOMAIN};
 
 /// The default port of clients (RFC 6120 §14.7).
 const CLIENT_PORT: u16 = 5222;
 
 /// The text after a successful start. The help of `conclave dev` has the rest.
-pub(super) fn of(nodes: &[Line], page: &str) -> String {
+pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
     let mut text = format!("Serving {DOMAIN}, with rooms at {SERVICE_DOMAIN}\n\n");
     row(&mut text, &"node", &"pid", "clients", "clients, TLS", "metrics and health");
     for node in nodes {
@@ -71,9 +71,9 @@ mod tests {
 
     use super::*;
 
-    fn line(node: usize, port: u16) -> Line {
+    fn line(node: usize, port: u16) -> DevNodeLine {
         let at = |offset: u16| Some(SocketAddr::from(([127, 0, 0, 1], port + offset)));
-        Line { node, pid: 7, c2s: at(0), c2s_tls: at(100), http: at(200), websocket: None, peer: at(300) }
+        DevNodeLine { node, pid: 7, c2s: at(0), c2s_tls: at(100), http: at(200), websocket: None, peer: at(300) }
     }
 
     #[test]

@@ -7,7 +7,6 @@ mod speaker;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,14 +17,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::admin::client::{Client, ClientError};
-use crate::admin::{Answer, Ask};
-use crate::args::Dev;
+use crate::admin::client::{AdminClient, ClientError};
+use crate::admin::operations::rooms::RoomShow;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::Dev;
 use crate::dev::{DevError, Nodes};
 use crate::run::Signals;
 use client::ClientFailure;
-use ledger::{Ledger, Verdict};
-use speaker::Speaker;
+use ledger::{DemoLog, DemoVerdict};
+use speaker::DemoSpeaker;
 
 /// The accounts and nicks of the speakers. Speaker N is on node N. `conclave dev` has these accounts.
 const SPEAKERS: [(&str, &str); 3] = [("user", "Romeo"), ("user2", "Juliet"), ("user3", "Mercutio")];
@@ -36,28 +36,32 @@ const ROOM: &str = "demo";
 const BEFORE: Duration = Duration::from_secs(3);
 const BEHIND: Duration = Duration::from_secs(6);
 
-/// The limit for steps that should be quick: entering the room, coming back, receiving the last message.
+/// The timeout for quick steps: joining the room, reconnecting, receiving the last message.
 const SOON: Duration = Duration::from_secs(10);
 
-/// Between two looks at the ledger.
+/// How often the demo polls the ledger.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Why the demo has ended early.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum DemoError {
-    /// The nodes do not run, or did not end in order.
+    #[error("{0}")]
     Nodes(DevError),
-    /// The directory of the nodes cannot be made.
+    #[error("cannot create a temporary directory for the nodes: {0}; set TMPDIR to use another location")]
     Directory(std::io::Error),
-    /// The client with this nick cannot chat at all.
+    #[error("{0} cannot chat: {1}")]
     Client(&'static str, ClientFailure),
-    /// The node cannot be asked for the home of the room.
+    /// The request for the room's home failed.
+    #[error("{0}")]
     Ask(ClientError),
     /// A signal ended the demo, or a part of it did something unexpected.
+    #[error("{0}")]
     Unexpected(String),
-    /// A client did not do something in time. The text says what.
+    /// A step of a client timed out.
+    #[error("{0}")]
     Late(String),
-    /// A guarantee was violated. The verdict, printed before, says which.
+    /// The verdict, printed before, names the guarantee.
+    #[error("Conclave violated its guarantees; please report this as a bug")]
     Broken,
 }
 
@@ -79,7 +83,7 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
     let doors =
         nodes.lines().iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));
     let doors = doors.collect::<Result<Vec<SocketAddr>, DemoError>>()?;
-    let ledger = Arc::new(Mutex::new(Ledger::default()));
+    let ledger = Arc::new(Mutex::new(DemoLog::default()));
     let (talk, talking) = watch::channel(false);
     let mut speakers = start_speakers(&doors, &ledger, &talking).await?;
     // The speakers wait until all are in the room, because those outside would miss messages.
@@ -113,14 +117,14 @@ type Ended = Result<(), (&'static str, ClientFailure)>;
 /// The speakers enter one after the other, because the first one creates the room.
 async fn start_speakers(
     doors: &[SocketAddr],
-    ledger: &Arc<Mutex<Ledger>>,
+    ledger: &Arc<Mutex<DemoLog>>,
     talking: &watch::Receiver<bool>,
 ) -> Result<JoinSet<Ended>, DemoError> {
     let mut speakers = JoinSet::new();
     for (number, (account, nick)) in SPEAKERS.into_iter().enumerate() {
         let mut doors = doors.to_vec();
         doors.rotate_left(number);
-        let speaker = Speaker { account, nick, number, doors, room: ROOM, ledger: ledger.clone(), talking: talking.clone() };
+        let speaker = DemoSpeaker { account, nick, number, doors, room: ROOM, ledger: ledger.clone(), talking: talking.clone() };
         let client = timeout(SOON, speaker.begin())
             .await
             .map_err(|_| DemoError::Late(format!("timed out waiting for {nick} to join the room")))?;
@@ -130,19 +134,20 @@ async fn start_speakers(
     Ok(speakers)
 }
 
-/// The number of the room's home, as `conclave room show` tells it.
+/// The node number of the room's home, as `conclave room show` reports it.
 async fn home(dir: &Path) -> Result<usize, DemoError> {
     let first: PathBuf = dir.join("node1");
     let asked = tokio::task::spawn_blocking(move || {
-        Client::connect(&first).and_then(|mut client| client.ask(&Ask::RoomShow { room: ROOM.to_owned() }))
+        AdminClient::connect(&first)
+            .and_then(|mut client| client.ask(&AdminRequest::RoomShow(RoomShow { room: ROOM.to_owned() })))
     });
     let answer = asked.await.map_err(|cause| DemoError::Unexpected(cause.to_string()))?.map_err(DemoError::Ask)?;
     match answer {
-        Answer::Room(shown) => match shown.home {
+        AdminResponse::Room(shown) => match shown.home {
             Some(home @ 1..=3) => Ok(home as usize),
             _ => Err(DemoError::Unexpected("the room has no home".to_owned())),
         },
-        Answer::Refused { text, .. } => Err(DemoError::Unexpected(text)),
+        AdminResponse::Refused { text, .. } => Err(DemoError::Unexpected(text)),
         other => Err(DemoError::Unexpected(format!("unexpected response from node 1: {other:?}"))),
     }
 }
@@ -155,7 +160,7 @@ fn kill(nodes: &Nodes, node: usize) -> Result<(), DemoError> {
 }
 
 /// Waits until the client whose connection broke is in the room again. Returns how long that took.
-async fn await_return(ledger: &Mutex<Ledger>, nick: &'static str, since: Instant) -> Result<Duration, DemoError> {
+async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instant) -> Result<Duration, DemoError> {
     while since.elapsed() < SOON {
         if let Some(back) = locked(ledger).entered_behind(nick, since) {
             return Ok(back);
@@ -165,15 +170,15 @@ async fn await_return(ledger: &Mutex<Ledger>, nick: &'static str, since: Instant
     Err(DemoError::Late(format!("timed out waiting for {nick} to rejoin the room")))
 }
 
-/// Waits until everything that was said has been heard, but no longer than [`SOON`].
-async fn await_silence(ledger: &Mutex<Ledger>) {
+/// Waits until the speakers have received all messages, but no longer than [`SOON`].
+async fn await_silence(ledger: &Mutex<DemoLog>) {
     let start = Instant::now();
     while start.elapsed() < SOON && !locked(ledger).verdict().lost.is_empty() {
         sleep(LOOK_AGAIN).await;
     }
 }
 
-fn tell(verdict: &Verdict) -> Result<(), DemoError> {
+fn tell(verdict: &DemoVerdict) -> Result<(), DemoError> {
     say(&verdict.to_string());
     if verdict.holds() { Ok(()) } else { Err(DemoError::Broken) }
 }
@@ -183,23 +188,6 @@ fn say(text: &str) {
     let _ = std::io::Write::write_all(&mut std::io::stdout(), format!("{text}\n").as_bytes());
 }
 
-fn locked(ledger: &Mutex<Ledger>) -> std::sync::MutexGuard<'_, Ledger> {
+fn locked(ledger: &Mutex<DemoLog>) -> std::sync::MutexGuard<'_, DemoLog> {
     ledger.lock().unwrap_or_else(PoisonError::into_inner)
 }
-
-impl fmt::Display for DemoError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DemoError::Nodes(cause) => cause.fmt(f),
-            DemoError::Directory(cause) => {
-                write!(f, "cannot create a temporary directory for the nodes: {cause}; set TMPDIR to use another location")
-            }
-            DemoError::Client(nick, failure) => write!(f, "{nick} cannot chat: {failure}"),
-            DemoError::Ask(cause) => cause.fmt(f),
-            DemoError::Unexpected(text) | DemoError::Late(text) => f.write_str(text),
-            DemoError::Broken => f.write_str("Conclave violated its guarantees; please report this as a bug"),
-        }
-    }
-}
-
-impl std::error::Error for DemoError {}

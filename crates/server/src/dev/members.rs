@@ -8,7 +8,7 @@ use conclave_node::loopback::{free_port, own_host};
 use conclave_node::membership;
 
 use super::DevError;
-use crate::args::Dev;
+use crate::cli::args::Dev;
 
 /// The offsets from `--port` of each kind of port. The gaps leave room for all nodes.
 const TLS_OFFSET: u16 = 100;
@@ -22,7 +22,7 @@ const PEERS: &str = "peers.json";
 
 /// The directory and the ports of one node. If a port is 0, the system chooses it.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct NodeLayout {
     pub number: usize,
     pub dir: PathBuf,
     pub c2s: u16,
@@ -33,7 +33,7 @@ pub(super) struct Place {
     pub peer: SocketAddr,
 }
 
-impl Place {
+impl NodeLayout {
     /// The path of the node's configuration file.
     pub(super) fn settings(&self) -> PathBuf {
         self.dir.join("conclave.toml")
@@ -44,15 +44,15 @@ impl Place {
 pub(super) fn places(
     dir: &Path,
     dev: &Dev,
-    check: impl Fn(&[Place], bool) -> Result<(), DevError>,
-) -> Result<Vec<Place>, DevError> {
+    check: impl Fn(&[NodeLayout], bool) -> Result<(), DevError>,
+) -> Result<Vec<NodeLayout>, DevError> {
     let known = known_peers(dir, dev)?;
     let peers = match &known {
         Some(peers) => peers.clone(),
         None => new_peers(dev).map_err(DevError::Process)?,
     };
     let port = |number: u16, offset: u16| if dev.port == 0 { 0 } else { dev.port + offset + number - 1 };
-    let place = |(number, peer): (u16, SocketAddr)| Place {
+    let place = |(number, peer): (u16, SocketAddr)| NodeLayout {
         number: number.into(),
         dir: dir.join(format!("node{number}")),
         c2s: port(number, 0),
@@ -61,7 +61,7 @@ pub(super) fn places(
         http: port(number, HTTP_OFFSET),
         peer,
     };
-    let places: Vec<Place> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
+    let places: Vec<NodeLayout> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
     check(&places, known.is_some())?;
     if known.is_none() {
         // Only after the check: if it fails, the user retries with other ports, which changes the peer addresses.
@@ -71,7 +71,7 @@ pub(super) fn places(
 }
 
 /// Creates an identity in one common cluster for each node that lacks one.
-pub(super) fn prepare(places: &[Place]) -> Result<(), DevError> {
+pub(super) fn prepare(places: &[NodeLayout]) -> Result<(), DevError> {
     let dirs: Vec<_> = places.iter().map(|place| (place.dir.clone(), place.peer.to_string())).collect();
     membership::prepare(&dirs, None).map_err(|error| DevError::Members(error.to_string()))
 }
@@ -111,7 +111,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::args::{Arguments, Command};
+    use crate::cli::args::{Arguments, Command};
 
     fn dev(words: &str) -> Dev {
         let arguments = ["conclave", "dev"].into_iter().chain(words.split(' '));
@@ -121,7 +121,7 @@ mod tests {
         }
     }
 
-    fn ports(places: &[Place]) -> Vec<[u16; 4]> {
+    fn ports(places: &[NodeLayout]) -> Vec<[u16; 4]> {
         places.iter().map(|place| [place.c2s, place.c2s_tls, place.http, place.peer.port()]).collect()
     }
 

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use conclave_node::settings::{CertificateFiles, variable_of};
+use conclave_config::{CertificateFiles, variable_of};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
-use super::members::Place;
+use super::members::NodeLayout;
 use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory, probe, write_file};
-use crate::admin::Status;
-use crate::args::Dev;
+use crate::admin::NodeStatus;
+use crate::cli::args::Dev;
 
 /// The limits that `dev` turns off, because tests send faster than people, from few accounts and one address.
 const UNLIMITED: [&str; 7] = [
@@ -79,7 +79,7 @@ impl Launcher {
     }
 
     /// Spawns a node with the file that [`write_settings`] wrote.
-    pub(super) fn spawn(&self, place: &Place) -> Result<Node, DevError> {
+    pub(super) fn spawn(&self, place: &NodeLayout) -> Result<Node, DevError> {
         let mut command = Command::new(&self.program);
         command.arg("serve").arg("--config").arg(place.settings()).arg("--end-with-stdin");
         // If `conclave dev` runs as a service, the nodes must not notify its service manager.
@@ -106,7 +106,7 @@ impl Node {
     }
 
     /// Waits until the node has joined its cluster and responds. Returns its addresses.
-    pub(super) async fn ready(&mut self) -> Result<Status, DevError> {
+    pub(super) async fn ready(&mut self) -> Result<NodeStatus, DevError> {
         let (dir, pid) = (self.dir.clone(), self.pid());
         let responds = async {
             loop {
@@ -152,14 +152,14 @@ impl Node {
 }
 
 /// Creates the directory of a node and writes its configuration file.
-pub(super) fn write_settings(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> Result<(), DevError> {
+pub(super) fn write_settings(place: &NodeLayout, dev: &Dev, certificates: &CertificateFiles) -> Result<(), DevError> {
     create_directory(&place.dir)?;
-    // A trial cluster may rest for months, so its nodes believe the clock after any downtime.
-    let _ = std::fs::remove_file(place.dir.join(conclave_node::probes::TIME_FILE));
+    // A trial cluster may rest for months, so its nodes trust the system clock after any downtime.
+    let _ = std::fs::remove_file(place.dir.join(conclave_node::shards::probes::TIME_FILE));
     write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
 }
 
-fn settings_text(place: &Place, dev: &Dev, certificates: &CertificateFiles) -> String {
+fn settings_text(place: &NodeLayout, dev: &Dev, certificates: &CertificateFiles) -> String {
     // A JSON string is also a TOML string, except for a few control characters.
     let text = |path: &Path| serde_json::Value::from(path.to_string_lossy().into_owned()).to_string();
     let mut settings = String::new();

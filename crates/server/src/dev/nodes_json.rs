@@ -6,14 +6,12 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use super::members::Place;
+use super::members::NodeLayout;
 use super::{DevError, write_file};
-use crate::admin::Status;
+use crate::admin::NodeStatus;
 
-/// One node.
 #[derive(Serialize, Debug)]
-pub struct Line {
-    /// The number of the node.
+pub struct DevNodeLine {
     pub node: usize,
     /// The id of the last process that served as this node.
     pub pid: u32,
@@ -29,10 +27,10 @@ pub struct Line {
     pub peer: Option<SocketAddr>,
 }
 
-impl Line {
+impl DevNodeLine {
     /// Takes the addresses that the node reports.
-    pub(super) fn of(place: &Place, status: &Status) -> Line {
-        Line {
+    pub(super) fn of(place: &NodeLayout, status: &NodeStatus) -> DevNodeLine {
+        DevNodeLine {
             node: place.number,
             pid: status.pid,
             c2s: status.addresses.c2s.first().copied(),
@@ -45,7 +43,7 @@ impl Line {
 }
 
 /// Replaces the file atomically, so that a reader never sees a partial one.
-pub(super) fn write(dir: &Path, nodes: &[Line]) -> Result<(), DevError> {
+pub(super) fn write(dir: &Path, nodes: &[DevNodeLine]) -> Result<(), DevError> {
     let (path, new) = (path(dir), dir.join("nodes.json.new"));
     let failed = |cause| DevError::File(path.clone(), cause);
     let mut text = serde_json::to_string_pretty(nodes).map_err(|cause| failed(cause.into()))?;

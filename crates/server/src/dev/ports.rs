@@ -1,18 +1,17 @@
 //! Checks that the ports of all nodes are free before any node starts.
 
-use std::fmt;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use super::DevError;
-use super::members::Place;
+use super::members::NodeLayout;
 
 /// The purpose of a peer port, as the error names it.
 const PEERS: &str = "the other nodes";
 
 /// A port that cannot be bound.
 #[derive(Debug)]
-pub struct Refused {
+pub struct BindError {
     address: SocketAddr,
     node: usize,
     purpose: &'static str,
@@ -21,9 +20,9 @@ pub struct Refused {
 
 /// Tries all ports, so that the error lists every one that is in use. `has_run` says that an earlier start has fixed the peer
 /// addresses.
-pub(super) fn check(places: &[Place], has_run: bool) -> Result<(), DevError> {
+pub(super) fn check(places: &[NodeLayout], has_run: bool) -> Result<(), DevError> {
     let here = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let refused: Vec<Refused> = places
+    let refused: Vec<BindError> = places
         .iter()
         .flat_map(|place| {
             [
@@ -37,23 +36,21 @@ pub(super) fn check(places: &[Place], has_run: bool) -> Result<(), DevError> {
         })
         .filter_map(|(node, address, purpose)| {
             let cause = TcpListener::bind(address).err()?;
-            Some(Refused { address, node, purpose, cause })
+            Some(BindError { address, node, purpose, cause })
         })
         .collect();
     if refused.is_empty() { Ok(()) } else { Err(DevError::Ports { refused, has_run }) }
 }
 
 /// Lists the ports and what the user can do.
-pub(super) fn explain(refused: &[Refused], has_run: bool, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    f.write_str("no node was started, because these ports cannot be bound:")?;
-    for Refused { address, node, purpose, cause } in refused {
-        write!(f, "\n  {address}, node {node} for {purpose}: {cause}")?;
+pub(super) fn explain(refused: &[BindError], has_run: bool) -> String {
+    let mut text = "no node was started, because these ports cannot be bound:".to_owned();
+    for BindError { address, node, purpose, cause } in refused {
+        text += &format!("\n  {address}, node {node} for {purpose}: {cause}");
     }
-    f.write_str(
-        "\nStop the programs that use them (`ss -ltnp` lists them), or choose other ports: --port 6222, or --port 0 for free ones",
-    )?;
+    text += "\nStop the programs that use them (`ss -ltnp` lists them), or choose other ports: --port 6222, or --port 0 for free ones";
     if has_run && refused.iter().any(|refused| refused.purpose == PEERS) {
-        f.write_str("; an existing cluster keeps its peer ports, so also pass --dir with a new directory")?;
+        text += "; an existing cluster keeps its peer ports, so also pass --dir with a new directory";
     }
-    Ok(())
+    text
 }

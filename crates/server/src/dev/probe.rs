@@ -6,30 +6,32 @@ use std::path::Path;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::admin::{ANSWER_BYTES_MAX, Answer, Ask, Status, socket};
+use crate::admin::operations::rooms::RoomShow;
+use crate::admin::operations::upkeep::Log;
+use crate::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
 
 /// The process id and addresses of the node that uses this directory.
-pub(super) async fn status(dir: &Path) -> io::Result<Status> {
-    match ask(dir, &Ask::Status).await? {
-        Answer::Status(status) => Ok(status),
+pub(super) async fn status(dir: &Path) -> io::Result<NodeStatus> {
+    match ask(dir, &AdminRequest::Status).await? {
+        AdminResponse::Status(status) => Ok(status),
         _ => Err(io::ErrorKind::InvalidData.into()),
     }
 }
 
 /// The home of a room, if it responds. Takes several seconds while the room has no home.
 pub(super) async fn home(dir: &Path, room: &str) -> Option<usize> {
-    match ask(dir, &Ask::RoomShow { room: room.to_owned() }).await {
-        Ok(Answer::Room(shown)) if shown.home_answered => shown.home?.try_into().ok(),
+    match ask(dir, &AdminRequest::RoomShow(RoomShow { room: room.to_owned() })).await {
+        Ok(AdminResponse::Room(shown)) if shown.home_answered => shown.home?.try_into().ok(),
         _ => None,
     }
 }
 
 /// Changes the log filter of a node until it restarts.
 pub(super) async fn set_log(dir: &Path, filter: &str) -> io::Result<()> {
-    ask(dir, &Ask::Log { level: filter.to_owned(), seconds: None }).await.map(drop)
+    ask(dir, &AdminRequest::Log(Log { level: filter.to_owned(), seconds: None })).await.map(drop)
 }
 
-async fn ask(dir: &Path, ask: &Ask) -> io::Result<Answer> {
+async fn ask(dir: &Path, ask: &AdminRequest) -> io::Result<AdminResponse> {
     let mut stream = UnixStream::connect(socket(dir)).await?;
     stream.write_all((serde_json::to_string(ask)? + "\n").as_bytes()).await?;
     let mut line = String::new();

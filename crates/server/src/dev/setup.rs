@@ -5,12 +5,13 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::members::Place;
+use super::members::NodeLayout;
 use super::{ACCOUNTS, DevError, PASSWORD};
-use crate::admin::client::Client;
+use crate::admin::client::AdminClient;
 use crate::admin::cluster::ClusterStatus;
-use crate::admin::{Answer, Ask, Reason, Status};
-use crate::args::Dev;
+use crate::admin::operations::accounts::{UserList, UserPassword};
+use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
+use crate::cli::args::Dev;
 
 /// The timeout for a cluster to become fully available.
 pub(super) const COMPLETE_MAX: Duration = Duration::from_secs(30);
@@ -33,7 +34,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 }
 
 /// Creates the accounts that do not exist yet, through the first node.
-pub(super) async fn prepare_accounts(places: &[Place], dev: &Dev) -> Result<(), DevError> {
+pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &Dev) -> Result<(), DevError> {
     let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(()) };
     let usual = ACCOUNTS.iter().map(|name| ((*name).to_owned(), PASSWORD.to_owned()));
     let accounts: Vec<(String, String)> = usual.chain(dev.users.iter().cloned()).collect();
@@ -44,18 +45,20 @@ pub(super) async fn prepare_accounts(places: &[Place], dev: &Dev) -> Result<(), 
 /// Creates an account. Retries while there is no leader: a new cluster may not have elected one yet, or lose it on a busy machine.
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
     loop {
-        match ask(dir, &Ask::UserAdd { name: name.to_owned(), password: password.to_owned() })? {
-            Answer::Done { .. } | Answer::Refused { reason: Reason::Exists, .. } => return Ok(()),
-            Answer::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => std::thread::sleep(POLL_INTERVAL),
-            Answer::Refused { text, .. } => return Err(DevError::Account(text)),
+        match ask(dir, &AdminRequest::UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }))? {
+            AdminResponse::Done { .. } | AdminResponse::Refused { reason: Reason::Exists, .. } => return Ok(()),
+            AdminResponse::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => {
+                std::thread::sleep(POLL_INTERVAL)
+            }
+            AdminResponse::Refused { text, .. } => return Err(DevError::Account(text)),
             other => return Err(DevError::Account(format!("unexpected response {other:?}"))),
         }
     }
 }
 
 /// Waits until every node is ready and knows the accounts, and every shard has a leader and its replicas.
-pub(super) async fn complete(places: &[Place], statuses: &[Status]) -> Result<(), DevError> {
-    let nodes: Vec<(Place, Option<SocketAddr>)> =
+pub(super) async fn complete(places: &[NodeLayout], statuses: &[NodeStatus]) -> Result<(), DevError> {
+    let nodes: Vec<(NodeLayout, Option<SocketAddr>)> =
         places.iter().zip(statuses).map(|(place, status)| (place.clone(), status.addresses.http.first().copied())).collect();
     blocking(move || {
         let start = Instant::now();
@@ -71,7 +74,7 @@ pub(super) async fn complete(places: &[Place], statuses: &[Status]) -> Result<()
 }
 
 /// Describes the first condition that does not hold yet.
-fn missing(nodes: &[(Place, Option<SocketAddr>)]) -> Result<Option<String>, DevError> {
+fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>, DevError> {
     let Some((first, _)) = nodes.first() else { return Ok(None) };
     let accounts = accounts(&first.dir)?;
     for (place, http) in nodes {
@@ -86,9 +89,9 @@ fn missing(nodes: &[(Place, Option<SocketAddr>)]) -> Result<Option<String>, DevE
         // A single node that is ready has no replicas to wait for.
         return Ok(None);
     }
-    match ask(&first.dir, &Ask::ClusterStatus)? {
-        Answer::Cluster(status) => Ok(lacking(&status, nodes.len())),
-        Answer::Refused { text, .. } => Ok(Some(text)),
+    match ask(&first.dir, &AdminRequest::ClusterStatus)? {
+        AdminResponse::Cluster(status) => Ok(lacking(&status, nodes.len())),
+        AdminResponse::Refused { text, .. } => Ok(Some(text)),
         other => Ok(Some(format!("unexpected response from node 1: {other:?}"))),
     }
 }
@@ -106,14 +109,14 @@ fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
 
 /// The first page of the account list, which is enough to compare nodes.
 fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
-    match ask(dir, &Ask::UserList { behind: None })? {
-        Answer::Accounts { accounts, .. } => Ok(accounts),
+    match ask(dir, &AdminRequest::UserList(UserList { after: None }))? {
+        AdminResponse::Accounts { accounts, .. } => Ok(accounts),
         other => Err(DevError::Account(format!("unexpected response {other:?}"))),
     }
 }
 
-fn ask(dir: &Path, ask: &Ask) -> Result<Answer, DevError> {
-    Client::connect(dir).and_then(|mut client| client.ask(ask)).map_err(DevError::Admin)
+fn ask(dir: &Path, ask: &AdminRequest) -> Result<AdminResponse, DevError> {
+    AdminClient::connect(dir).and_then(|mut client| client.ask(ask)).map_err(DevError::Admin)
 }
 
 /// Fails with the body of `/readyz` unless that is "ok". The status code is not enough: it is 200 even while a few shards have

@@ -13,9 +13,9 @@ use serde::Serialize;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::{DevError, Line, Nodes, greeting, nodes_json, probe};
-use crate::admin::Status;
-use crate::complaint::complain;
+use super::{DevError, DevNodeLine, Nodes, banner, nodes_json, probe};
+use crate::admin::NodeStatus;
+use crate::cli::complaint::complain;
 
 /// How often the nodes that are not ready children are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -122,7 +122,7 @@ impl Supervisor {
                     return exit;
                 }
                 complain(&format_args!("{exit}; {}", self.what_is_left()));
-                complain(&greeting::to_restart(node, &nodes.launcher.program, &nodes.places[node - 1].settings()));
+                complain(&banner::to_restart(node, &nodes.launcher.program, &nodes.places[node - 1].settings()));
             }
         }
     }
@@ -168,10 +168,10 @@ impl Supervisor {
         exits
     }
 
-    fn came_up(&self, nodes: &mut Nodes, node: usize, status: &Status) {
+    fn came_up(&self, nodes: &mut Nodes, node: usize, status: &NodeStatus) {
         let place = &nodes.places[node - 1];
         // With `--port 0` the client ports have changed too.
-        let line = Line::of(place, status);
+        let line = DevNodeLine::of(place, status);
         let view = NodeView::up(&line, place.dir.clone());
         let clients = line.c2s.map(|address| format!(", clients on {address}")).unwrap_or_default();
         nodes.lines[node - 1] = line;
@@ -199,12 +199,12 @@ impl Supervisor {
 
     fn what_is_left(&self) -> String {
         let all = self.views.borrow().len();
-        greeting::what_is_left(self.running(), all)
+        banner::what_is_left(self.running(), all)
     }
 }
 
 impl NodeView {
-    fn up(line: &Line, dir: PathBuf) -> NodeView {
+    fn up(line: &DevNodeLine, dir: PathBuf) -> NodeView {
         NodeView {
             node: line.node,
             state: State::Up,
@@ -225,7 +225,7 @@ async fn kill(nodes: &mut Nodes, node: usize) -> Result<(), DevError> {
     kill_process(pid, Signal::KILL).map_err(|cause| DevError::Process(cause.into()))
 }
 
-async fn status(dir: &Path) -> io::Result<Status> {
+async fn status(dir: &Path) -> io::Result<NodeStatus> {
     timeout(POLL_MAX, probe::status(dir)).await?
 }
 

@@ -1,39 +1,46 @@
 //! The HTTP API: what the commands do, for programs with a token.
 //!
-//! Each call becomes a request of the administration socket. On addresses that only this machine reaches there is no TLS.
+//! Each call becomes a request of the administration socket. Loopback addresses are served without TLS.
 
 mod bearer;
 mod body;
-mod calls;
-mod fields;
-mod given;
+pub(crate) mod calls;
 mod openapi;
-mod path;
+mod percent;
 mod problem;
-mod reply;
-mod serving;
+pub(crate) mod reply;
+mod routes;
+pub(crate) mod schema;
+mod service;
 #[cfg(test)]
 mod tests;
-mod work;
+mod validate;
+pub(crate) mod work;
 
-use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
+use axum::body::Body;
 use conclave_node::Node;
-use conclave_streams::places::{Place, Places};
+use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
 use conclave_streams::tls::Tls;
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
-use hyper::service::service_fn;
+use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use serving::Api;
+use super::listener::accept;
+use service::Api;
 
 /// The connection limits: in total, and per address so that one client cannot use them all. Further connections are closed. A
 /// client needs only a few.
@@ -46,62 +53,60 @@ const HEAD_MAX: Duration = Duration::from_secs(15);
 /// The maximum lifetime of a connection. It frees the slot of a client that never reads; other clients reconnect.
 const CONNECTION_MAX: Duration = Duration::from_secs(300);
 
-/// The time left for the last response after that; longer than the timeout of a cluster request.
+/// The time that a closing connection has for its last response. It is longer than the timeout of a cluster request.
 const LAST_ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// The most bytes of a request's head: two of the longest addresses fit, also if all their characters are encoded.
+/// The size limit of a request's head. Two of the longest addresses fit, even if all their characters are percent-encoded.
 const HEAD_BYTES_MAX: usize = 32 * 1024;
 
-/// The most header fields of a request. Proxies add some.
+/// The maximum number of headers in a request. Proxies add some.
 const HEADERS_MAX: usize = 64;
 
 /// Serves the API on this socket until the node shuts down.
 pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>) {
     let Ok(address) = listener.local_addr() else { return };
     let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
-    // The settings do not allow that. If they did, tokens would cross the network in the clear.
+    // The settings refuse such an address already. Without TLS, tokens would cross the network in plain text.
     if !address.ip().is_loopback() && tls.is_none() {
         return warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
     }
-    info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, path::BASE);
-    let api = Api { node: node.clone(), work: Arc::new(Semaphore::new(serving::WORK_MAX)) };
-    tokio::spawn(accept(listener, Arc::new(api), tls));
+    info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, routes::BASE);
+    let api = Api { node: node.clone(), work: Arc::new(Semaphore::new(service::WORK_MAX)) };
+    let (router, shutdown) = (routes::router(api), node.ended.clone());
+    let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
+    tokio::spawn(accept(listener, slots, node.ended.clone(), "the HTTP API", move |stream, slot| {
+        // New connections get the newest certificate.
+        secure(stream, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), Arc::new(slot), shutdown.clone())
+    }));
 }
 
-async fn accept(listener: TcpListener, api: Arc<Api>, tls: Option<watch::Receiver<Tls>>) {
-    let (places, ended) = (Places::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX), api.node.ended.clone());
-    loop {
-        match ended.run_until_cancelled(listener.accept()).await {
-            None => return,
-            Some(Ok((stream, from))) => {
-                let Ok(place) = places.take().and_then(|place| places.take_for(place, from.ip())) else {
-                    debug!(%from, "too many HTTP API connections; closing this one");
-                    continue;
-                };
-                // New connections get the newest certificate.
-                let tls = tls.as_ref().map(|tls| tls.borrow().clone());
-                tokio::spawn(secure(stream, tls, api.clone(), Arc::new(place)));
-            }
-            Some(Err(cause)) => {
-                warn!("cannot accept an HTTP API connection: {cause}; retrying");
-                sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-}
-
-async fn secure(stream: TcpStream, tls: Option<Tls>, api: Arc<Api>, place: Arc<Place>) {
-    let Some(tls) = tls else { return converse(stream, &api, &place).await };
+async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ConnectionSlot>, shutdown: CancellationToken) {
+    let Some(tls) = tls else { return converse(stream, router, &slot, &shutdown).await };
     // This acceptor does not require the XMPP ALPN protocol.
     match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
-        Ok(Ok(stream)) => converse(stream, &api, &place).await,
+        Ok(Ok(stream)) => converse(stream, router, &slot, &shutdown).await,
         Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),
         Err(_) => debug!("TLS handshake with an HTTP API client timed out"),
     }
 }
 
-async fn converse(stream: impl AsyncRead + AsyncWrite + Unpin + Send, api: &Api, place: &Arc<Place>) {
-    let service = service_fn(|request| async { Ok::<_, Infallible>(serving::serve(request, api, place).await) });
+/// Serves one connection. `axum::serve` has none of these limits, so hyper drives the router.
+async fn converse(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send,
+    router: Router,
+    slot: &Arc<ConnectionSlot>,
+    shutdown: &CancellationToken,
+) {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(|request: Request<Incoming>| async {
+        let mut request = request.map(Body::new);
+        // The router would take an empty segment for a parameter.
+        if request.uri().path().contains("//") {
+            return Ok(routes::unknown_path(request).await);
+        }
+        request.extensions_mut().insert(slot.clone());
+        router.call(request).await
+    });
     let mut http = http1::Builder::new();
     http.half_close(true).max_buf_size(HEAD_BYTES_MAX).max_headers(HEADERS_MAX);
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_MAX);
@@ -109,7 +114,7 @@ async fn converse(stream: impl AsyncRead + AsyncWrite + Unpin + Send, api: &Api,
     let ended = tokio::select! {
         ended = connection.as_mut() => Some(ended),
         () = sleep(CONNECTION_MAX) => None,
-        () = api.node.ended.cancelled() => None,
+        () = shutdown.cancelled() => None,
     };
     let ended = match ended {
         Some(ended) => Ok(ended),

@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 const FRESH_MAX: Duration = Duration::from_secs(1);
 
 /// What can be seen at one moment.
-pub struct View {
+pub struct BoardSnapshot {
     /// For `/status.json`.
     pub json: Bytes,
     /// For `/can-stop`. An error says why this node cannot be stopped.
@@ -19,12 +19,12 @@ pub struct View {
 }
 
 /// A look at the cluster. It takes a second if a node is silent.
-pub type Looking = Pin<Box<dyn Future<Output = View> + Send>>;
+pub type Looking = Pin<Box<dyn Future<Output = BoardSnapshot> + Send>>;
 
 /// The last view, and the way to a new one.
 pub struct Board {
     look: Box<dyn Fn() -> Looking + Send + Sync>,
-    last: Mutex<Option<(Instant, Arc<View>)>>,
+    last: Mutex<Option<(Instant, Arc<BoardSnapshot>)>>,
 }
 
 impl Board {
@@ -33,7 +33,7 @@ impl Board {
     }
 
     /// The status, at most a second old. Concurrent viewers wait for the same refresh.
-    pub(super) async fn now(&self) -> Arc<View> {
+    pub(super) async fn now(&self) -> Arc<BoardSnapshot> {
         let mut last = self.last.lock().await;
         if let Some((at, view)) = &*last
             && at.elapsed() < FRESH_MAX

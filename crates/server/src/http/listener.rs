@@ -1,11 +1,11 @@
-//! An HTTP/1.1 accept loop for small listeners without TLS. A connection serves one request, within fixed limits.
+//! The accept loop of all HTTP listeners, and a small HTTP/1.1 server without TLS that serves one request per connection.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_streams::places::Places;
+use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
@@ -29,7 +29,7 @@ pub(super) const CONNECTION_MAX: Duration = Duration::from_secs(5);
 /// The size limit of the request line and the headers.
 pub(super) const HEAD_BYTES_MAX: usize = 8 * 1024;
 
-/// The most header fields of a request.
+/// The maximum number of headers in a request.
 pub(super) const HEADERS_MAX: usize = 32;
 
 /// What a listener serves.
@@ -41,25 +41,35 @@ pub(crate) trait Routes: Send + Sync + 'static {
     fn respond(&self, request: &Parts) -> impl Future<Output = Response<Full<Bytes>>> + Send;
 }
 
-/// Accepts connections until `shutdown`.
+/// Serves `routes` until `shutdown`.
 pub(crate) async fn serve<R: Routes>(listener: TcpListener, routes: Arc<R>, shutdown: CancellationToken) {
-    let places = Places::for_monitoring(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
-    loop {
-        let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await else { return };
+    let slots = ConnectionSlots::for_monitoring(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
+    let connection = |stream, slot| {
+        let (routes, shutdown) = (routes.clone(), shutdown.clone());
+        async move {
+            let _ = shutdown.run_until_cancelled(timeout(CONNECTION_MAX, serve_connection(stream, &*routes))).await;
+            drop(slot);
+        }
+    };
+    accept(listener, slots, shutdown.clone(), R::PURPOSE, connection).await;
+}
+
+/// Spawns `connection` for each client that gets a slot, until `shutdown`. `purpose` names the listener in log messages.
+pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
+    listener: TcpListener,
+    slots: ConnectionSlots,
+    shutdown: CancellationToken,
+    purpose: &'static str,
+    connection: impl Fn(TcpStream, ConnectionSlot) -> F,
+) {
+    while let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok((stream, from)) => {
-                let Ok(place) = places.take().and_then(|place| places.take_for(place, from.ip())) else {
-                    debug!(%from, "too many connections for {}; closing this one", R::PURPOSE);
-                    continue;
-                };
-                let (routes, shutdown) = (routes.clone(), shutdown.clone());
-                tokio::spawn(async move {
-                    let _ = shutdown.run_until_cancelled(timeout(CONNECTION_MAX, serve_connection(stream, &*routes))).await;
-                    drop(place);
-                });
-            }
+            Ok((stream, from)) => match slots.take().and_then(|slot| slots.take_for(slot, from.ip())) {
+                Ok(slot) => drop(tokio::spawn(connection(stream, slot))),
+                Err(_) => debug!(%from, "too many connections for {purpose}; closing this one"),
+            },
             Err(cause) => {
-                warn!("could not accept a connection for {}: {cause}; retrying", R::PURPOSE);
+                warn!("could not accept a connection for {purpose}: {cause}; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }

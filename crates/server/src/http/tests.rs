@@ -39,7 +39,7 @@ async fn watched() -> Watched {
         board: Board::new(Box::new(move || {
             let number = count.fetch_add(1, Ordering::SeqCst);
             let can_stop = Err(format!("node 1 cannot be stopped now: look {number}"));
-            Box::pin(async move { View { json: format!("{{\"look\":{number}}}").into(), can_stop } })
+            Box::pin(async move { BoardSnapshot { json: format!("{{\"look\":{number}}}").into(), can_stop } })
         })),
     };
     tokio::spawn(serve(listener, Arc::new(answers), shutdown.clone()));

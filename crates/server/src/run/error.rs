@@ -1,71 +1,50 @@
-//! The errors of a node's start, in words for people.
+//! Why a node does not start, or must stop.
 
+use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::{fmt, io};
+use std::path::{Path, PathBuf};
 
 use conclave_node::membership::ClusterError;
 use conclave_streams::tls::TlsError;
 
-/// Why a node does not start, or has to end.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The data directory cannot be made.
+    #[error("cannot create the data directory {0}: {1}; set `dir` to use another one")]
     Directory(PathBuf, io::Error),
-    /// The node cannot be a member of its cluster.
+    #[error("{0}")]
     Cluster(ClusterError),
-    /// The certificate or its key cannot be used.
+    #[error("{0}")]
     Tls(TlsError),
-    /// The node cannot listen on an address.
+    #[error("cannot listen on {0}: {1}{advice}", advice = listen_advice(.0, .1))]
     Listen(SocketAddr, io::Error),
-    /// The administration socket cannot be made.
+    #[error("cannot create the admin socket {0}: {1}{advice}", advice = socket_advice(.0))]
     Admin(PathBuf, io::Error),
-    /// The process cannot listen for the signals that end it.
+    #[error("cannot install the signal handlers: {0}")]
     Signals(io::Error),
-    /// The process cannot run its program again.
+    #[error("this node has stopped, but cannot restart itself: {0}; start it again")]
     Restart(io::Error),
     /// The node can no longer be a member of its cluster.
+    #[error("{0}")]
     Failed(String),
 }
 
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StartError::Directory(path, cause) => {
-                write!(f, "cannot create the data directory {}: {cause}; set `dir` to use another one", path.display())
-            }
-            StartError::Cluster(cause) => cause.fmt(f),
-            StartError::Failed(reason) => f.write_str(reason),
-            StartError::Tls(cause) => cause.fmt(f),
-            StartError::Listen(address, cause) => {
-                write!(f, "cannot listen on {address}: {cause}")?;
-                match cause.kind() {
-                    io::ErrorKind::AddrInUse if address.ip().is_unspecified() => f.write_str(
-                        ". Another process uses this port, or another address in `c2s` or `c2s_tls` overlaps it: [::] \
-                         includes IPv4",
-                    ),
-                    io::ErrorKind::AddrInUse => f.write_str(". Another process uses this port; stop it, or choose another port"),
-                    io::ErrorKind::PermissionDenied => f.write_str(". Ports below 1024 need privileges; choose another port"),
-                    _ if address.is_ipv6() => f.write_str(". On a machine without IPv6, use 0.0.0.0 in place of [::]"),
-                    _ => Ok(()),
-                }
-            }
-            StartError::Admin(path, cause) => {
-                let length = path.as_os_str().len();
-                write!(f, "cannot create the admin socket {}: {cause}", path.display())?;
-                if length > 100 {
-                    write!(
-                        f,
-                        ". Its path is {length} bytes long, and the system limit is about 100; choose a data directory \
-                         with a shorter path"
-                    )?;
-                }
-                Ok(())
-            }
-            StartError::Restart(cause) => write!(f, "this node has stopped, but cannot restart itself: {cause}; start it again"),
-            StartError::Signals(cause) => write!(f, "cannot install the signal handlers: {cause}"),
+fn listen_advice(address: &SocketAddr, cause: &io::Error) -> &'static str {
+    match cause.kind() {
+        io::ErrorKind::AddrInUse if address.ip().is_unspecified() => {
+            ". Another process uses this port, or another address in `c2s` or `c2s_tls` overlaps it: [::] includes IPv4"
         }
+        io::ErrorKind::AddrInUse => ". Another process uses this port; stop it, or choose another port",
+        io::ErrorKind::PermissionDenied => ". Ports below 1024 need privileges; choose another port",
+        _ if address.is_ipv6() => ". On a machine without IPv6, use 0.0.0.0 in place of [::]",
+        _ => "",
     }
 }
 
-impl std::error::Error for StartError {}
+fn socket_advice(path: &Path) -> String {
+    match path.as_os_str().len() {
+        ..=100 => String::new(),
+        length => format!(
+            ". Its path is {length} bytes long, and the system limit is about 100; choose a data directory with a shorter path"
+        ),
+    }
+}

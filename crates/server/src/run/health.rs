@@ -1,4 +1,4 @@
-//! The figures and the health of a node, for monitoring.
+//! A node's metrics and health checks, for monitoring.
 
 mod overview;
 mod readiness;
@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use conclave_cluster::meta::NodeEntry;
 use conclave_node::membership::Cluster;
-use conclave_node::metrics::{Metrics, ShardFigures};
-use conclave_node::shard_task::Replicas;
+use conclave_node::shards::shard_task::Replicas;
+use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
 use conclave_raft::{Group, Leader};
 
-pub use readiness::{Health, Stage};
+pub use readiness::{Health, StartStage};
 
 /// How long a shard may have no home before this node counts as not ready. A home that moves or dies is replaced sooner.
 pub const PAUSE_MAX: Duration = Duration::from_secs(3);
 
-/// Makes the metrics ask for the figures of the shards and of the log at each reading.
+/// Makes the metrics sample the figures of the shards and of the log at each scrape.
 pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     let (of_shards, replicas) = (cluster.clone(), replicas.clone());
     metrics.register_shards(Box::new(move || {
@@ -37,7 +37,7 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     metrics.register_log(Box::new(move || raft.log_stats()));
 }
 
-/// The meta group has no home, but it is led and replicated as the others are.
+/// The figures of the meta group. It has no home, so `is_home` means that this node leads it.
 fn meta_figures(cluster: &Cluster) -> ShardFigures {
     let status = cluster.meta_group().map(|group| group.status());
     let leader = status.as_ref().and_then(|status| u32::try_from(status.leader?.0).ok());
@@ -56,7 +56,11 @@ fn leads(group: &Group) -> bool {
     matches!(group.leader().now(), Leader::Us(_))
 }
 
-fn shard_figures(cluster: &Cluster, shard: u16, figures: Option<&conclave_node::shard_task::Figures>) -> ShardFigures {
+fn shard_figures(
+    cluster: &Cluster,
+    shard: u16,
+    figures: Option<&conclave_node::shards::shard_task::ReplicaFigures>,
+) -> ShardFigures {
     let status = cluster.group(shard).map(|group| group.status());
     ShardFigures {
         shard: Some(shard),

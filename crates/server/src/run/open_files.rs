@@ -1,18 +1,18 @@
 //! How many files and connections this process may have open.
 
-use conclave_node::listening::descriptors::{Purpose, connections_max};
+use conclave_node::listeners::descriptors::{Purpose, connections_max};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;
 
-/// A lower limit is worth a warning. Every client needs an open file, and the usual limit of 1024 is soon reached.
+/// An open file limit below this causes a warning. Every client needs a descriptor, and the usual limit of 1024 is soon reached.
 const ENOUGH: u64 = 65_536;
 
-/// Raises the limit as far as this process may, and warns if that is not enough for many clients.
+/// Raises the soft limit to the hard limit, and warns if that is not enough for many clients.
 pub fn raise() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = match setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
         Ok(()) => maximum,
-        // Some systems allow less than they say. Then the limit stays as it was.
+        // Some systems report a higher hard limit than they allow. The soft limit then stays unchanged.
         Err(_) => current,
     };
     if let Some(limit) = raised.filter(|limit| *limit < ENOUGH) {

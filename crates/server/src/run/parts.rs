@@ -8,22 +8,26 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::meta::{Deletion, MetaRequest};
-use conclave_node::accounts::Accounts;
-use conclave_node::archives::{self, Archives, ArchivesServer};
-use conclave_node::delivery::replica_end::DeliveryService;
-use conclave_node::home_terms::HomeTerms;
-use conclave_node::homes::Homes;
-use conclave_node::hub::Hub;
-use conclave_node::journal::Journal;
-use conclave_node::journal::keeper::Keeper;
+use conclave_config::Settings;
+use conclave_node::membership::accounts::AccountStore;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
-use conclave_node::metrics::Metrics;
-use conclave_node::probes::{ProbeServer, Probes};
-use conclave_node::session::binding;
-use conclave_node::session::table::SessionTable;
-use conclave_node::settings::Settings;
-use conclave_node::shard_task::{Cleared, Replicas};
-use conclave_node::{edge_task, home_terms, letters, shard_task, space, vital};
+use conclave_node::sessions::homes::Homes;
+use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::resumption::JournalWriter;
+use conclave_node::sessions::resumption::standby::Standby;
+use conclave_node::sessions::session::binding;
+use conclave_node::sessions::session::table::SessionTable;
+use conclave_node::sessions::{edge_task, letters};
+use conclave_node::shards::delivery::replica_end::DeliveryService;
+use conclave_node::shards::home_terms::HomeTerms;
+use conclave_node::shards::letters::Posted;
+use conclave_node::shards::probes::{ProbeServer, Probes};
+use conclave_node::shards::shard_task::{Cleared, Replicas};
+use conclave_node::shards::{home_terms, shard_task};
+use conclave_node::storage::archives::{self, Archives, ArchivesServer};
+use conclave_node::storage::space;
+use conclave_node::telemetry::metrics::Metrics;
+use conclave_node::vital;
 use conclave_streams::clients;
 use conclave_xmpp::BareJid;
 use tokio::sync::{mpsc, watch};
@@ -31,14 +35,13 @@ use tonic::service::Routes;
 use tracing::debug;
 
 use super::Addresses;
-use crate::admin::standing::StandingServer;
-use crate::health;
-use crate::health::Health;
+use crate::admin::node_states::StandingServer;
+use crate::run::health;
+use crate::run::health::Health;
 
-/// The running parts of a node, wired to each other.
 pub(super) struct Parts {
     pub cluster: Cluster,
-    pub accounts: Arc<Accounts>,
+    pub accounts: Arc<AccountStore>,
     pub sessions: Arc<SessionTable>,
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
@@ -47,7 +50,7 @@ pub(super) struct Parts {
     pub metrics: Arc<Metrics>,
 }
 
-/// Starts them from the bottom up.
+/// Starts the parts in dependency order.
 pub(super) async fn start(
     settings: &Settings,
     addresses: &Addresses,
@@ -55,48 +58,49 @@ pub(super) async fn start(
     health: &Health,
 ) -> Result<Parts, ClusterError> {
     let replicas = Arc::new(Replicas::default());
-    // Replicas start before the parts that take them. Each change of placement brings a few.
+    // Replicas start before their shard tasks can, so queue them. A placement change adds only a few, so the queue needs no
+    // bound.
     let (started, mut replicas_started) = mpsc::unbounded_channel();
     let on_replica = move |shard, group, applied| drop(started.send((shard, group, applied)));
     let standing = health.standing.clone();
     space::make_room_to_start(&settings.dir);
     let archives = Archives::start(settings.dir.join(archives::DIR))
         .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
-    let keeper = Keeper::default();
+    let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
-        .add_service(keeper.service())
+        .add_service(standby.service())
         .add_service(ProbeServer::new(probes.clone()))
         .add_service(StandingServer::new(standing.clone()))
         .add_service(ArchivesServer::new(archives.clone()));
     let mut cluster_settings = ClusterSettings::of(settings, addresses);
     cluster_settings.timing.raft.elect_on_death = settings.elect_on_death;
     if !settings.elect_on_death {
-        // A refused connection then proves nothing; only silence does.
+        // With this setting off, only missing heartbeats mark a node as dead; a refused connection does not.
         cluster_settings.timing.dead_max = Duration::MAX;
     }
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
-    cluster.keep_archives(archives.clone());
+    archives.guard_removals(&cluster);
     space::watch(settings, &cluster, &archives, &metrics);
     standing.open(cluster.raft());
     vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
     probes.compared().await;
     let sessions = Arc::new(clients::session_table(&settings.limits, cluster.me().borrow().node, metrics.clone()));
-    let accounts = Arc::new(Accounts::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
+    let accounts = Arc::new(AccountStore::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
     let (bounces, bounced) = mpsc::channel(BOUNCES_MAX);
     let (cleared, deleted_accounts) = mpsc::channel(CLEARED_MAX);
     vital::spawn("the cleanup of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
     let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta());
-    let shard_shared = shard_task::Shared {
+    let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),
         cleared,
         replicas: replicas.clone(),
         me: cluster.me(),
         meta: cluster.meta(),
-        lives: conclave_node::membership::narrowed::lives(cluster.meta()),
+        lives: conclave_node::membership::watches::lives(cluster.meta()),
         terms: terms.clone(),
         rooms: Arc::new(AtomicUsize::new(0)),
         metrics: metrics.clone(),
@@ -113,7 +117,7 @@ pub(super) async fn start(
         settings,
         terms,
         &cluster,
-        (sessions.clone(), keeper),
+        (sessions.clone(), standby),
         replicas.clone(),
         metrics.clone(),
         (letters, bounces, bounced),
@@ -129,7 +133,7 @@ const LETTERS_MAX: usize = 1024;
 /// The capacity of the queue of shards that have cleared a deleted account. Homes retry the reports that do not fit.
 const CLEARED_MAX: usize = 1024;
 
-/// Tells meta which shards have cleared which deleted accounts.
+/// Reports to meta which shards have cleared which deleted accounts.
 async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<Cleared>) {
     let mut all = Vec::new();
     while cleared.recv_many(&mut all, CLEARED_MAX).await > 0 {
@@ -154,16 +158,16 @@ fn edges(
     settings: &Settings,
     terms: watch::Receiver<HomeTerms>,
     cluster: &Cluster,
-    (sessions, keeper): (Arc<SessionTable>, Keeper),
+    (sessions, standby): (Arc<SessionTable>, Standby),
     replicas: Arc<Replicas>,
     metrics: Arc<Metrics>,
-    (letters, bounces, bounced): (mpsc::Sender<letters::Posted>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
+    (letters, bounces, bounced): (mpsc::Sender<Posted>, mpsc::Sender<Bounce>, mpsc::Receiver<Bounce>),
 ) -> Arc<Hub> {
     let shards = cluster.meta().borrow().shards();
     let missed = watch::Sender::new(BTreeSet::new());
-    let shared = edge_task::Shared {
+    let shared = edge_task::EdgeContext {
         sessions,
-        journal: Journal::new(shards),
+        journal: JournalWriter::new(shards),
         replicas,
         raft: cluster.raft().clone(),
         me: cluster.me(),
@@ -174,13 +178,13 @@ fn edges(
         letters,
         metrics,
     };
-    let hub = Hub::start(settings.domain.clone(), settings.service_domain.clone(), terms, (shards, keeper), shared, bounced);
+    let hub = Hub::start(settings.domain.clone(), settings.service_domain.clone(), terms, (shards, standby), shared, bounced);
     vital::spawn("the incarnation watcher", live_on(cluster.me(), hub.clone()));
     vital::spawn("the session rebinding task", bind_what_was_missed(missed, hub.clone()));
     hub
 }
 
-/// Binds sessions again that may have missed the news that another session replaced them.
+/// Rebinds sessions that may have missed the notice that another session replaced them.
 async fn bind_what_was_missed(missed: watch::Sender<BTreeSet<u16>>, hub: Arc<Hub>) {
     let mut news = missed.subscribe();
     while news.changed().await.is_ok() {
@@ -193,7 +197,7 @@ async fn bind_what_was_missed(missed: watch::Sender<BTreeSet<u16>>, hub: Arc<Hub
     }
 }
 
-/// Binds all sessions again when this node becomes another incarnation, because the cluster had taken it for dead.
+/// Rebinds all sessions when this node becomes another incarnation, because the cluster had declared it dead.
 async fn live_on(mut me: watch::Receiver<Incarnation>, hub: Arc<Hub>) {
     while me.changed().await.is_ok() {
         binding::rebind_all(&hub);

@@ -4,10 +4,10 @@ use std::os::unix::process::CommandExt;
 use std::{env, io, process};
 
 use clap::Parser;
-use conclave_node::settings::Settings;
+use conclave_config::Settings;
 use conclave_streams::tls::Tls;
 
-use crate::args::{Arguments, Command};
+use crate::cli::args::{Arguments, Command};
 
 /// Checks the settings and the certificate, which may have been edited since the last start.
 pub(crate) fn check() -> Result<(), String> {
@@ -20,8 +20,8 @@ pub(crate) fn check() -> Result<(), String> {
 
 /// Runs the same program with the same arguments. Returns only if that fails.
 pub(super) fn exec() -> io::Error {
-    // A restart must not be an upgrade. If the file was replaced, Linux names a path that does not exist, and only /proc leads to
-    // the running program. The path is better otherwise, because it becomes the name of the process.
+    // A restart must not run a newer binary. If the file was replaced, `current_exe` returns a path that does not exist, and only
+    // /proc leads to the running program. Otherwise prefer the path, because it becomes the process name.
     let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
     let mut arguments = env::args_os();
     process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()

@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use conclave_cluster::meta::MetaRequest;
-use conclave_node::session::handle::End;
-use conclave_node::settings::SettingFlags;
+use conclave_config::SettingFlags;
+use conclave_node::sessions::session::handle::EndCause;
 use conclave_xmpp::BareJid;
 use expect_test::expect;
 use tokio::net::TcpStream;
@@ -38,7 +38,7 @@ async fn a_node_that_stopped_listens_no_more_and_can_start_again() {
     let running = Running::start(settings(dir.path(), &[])).await.unwrap();
     let address = running.node.addresses.c2s[0];
     assert_ne!(address.port(), 0);
-    // This client says nothing, and must not keep the node from ending.
+    // This silent client must not delay the node's shutdown.
     let _silent = TcpStream::connect(address).await.unwrap();
     tokio::time::timeout(Duration::from_secs(10), running.stop()).await.unwrap();
     TcpStream::connect(address).await.unwrap_err();
@@ -87,7 +87,7 @@ async fn the_sessions_of_a_deleted_account_end() {
     running.node.accounts.add("romeo", "secret").await.unwrap();
     let handle = running.node.sessions.begin(&BareJid::parse("romeo@localhost").unwrap(), 0, "phone").unwrap();
     running.node.accounts.delete("romeo").await.unwrap();
-    assert_eq!(tokio::time::timeout(Duration::from_secs(1), handle.ended()).await.unwrap(), End::AccountDeleted);
+    assert_eq!(tokio::time::timeout(Duration::from_secs(1), handle.ended()).await.unwrap(), EndCause::AccountDeleted);
     running.stop().await;
 }
 
@@ -99,7 +99,7 @@ async fn what_a_node_is_told_of_the_service_counts_at_the_beginning_only() {
     running.stop().await;
     let running = Running::start(settings(dir.path(), &[("CONCLAVE_ROOMS_MAX", "7")])).await.unwrap();
     assert_eq!(holds(&running, "rooms_max"), "5");
-    let terms = conclave_node::home_terms::follow(&running.node.settings, [0; 32], running.node.cluster.meta());
+    let terms = conclave_node::shards::home_terms::follow(&running.node.settings, [0; 32], running.node.cluster.meta());
     assert_eq!(terms.borrow().rooms_max, 5);
     let set = |key: &str, value: &str| MetaRequest::Set { key: key.to_owned(), value: value.to_owned() };
     running.node.cluster.ask(set("rooms_max", "9")).await.unwrap();

@@ -1,6 +1,6 @@
 //! How healthy a cluster is, and why.
 
-use super::{ClusterStatus, GroupLine, Health, NodeLine, NodeStands, named};
+use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named};
 
 /// How many entries a replica may lag before the status reports it: a few seconds of traffic on a busy shard.
 const BEHIND_MAX: u64 = 10_000;
@@ -11,7 +11,7 @@ const VOTERS: usize = 3;
 impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
     pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeLine>, groups: Vec<GroupLine>) -> ClusterStatus {
-        let (health, reasons) = (Health::Healthy, Vec::new());
+        let (health, reasons) = (ClusterHealth::Healthy, Vec::new());
         let (time, last_backup, warnings, may_stop, failovers) = (0, None, Vec::new(), Vec::new(), Vec::new());
         let mut status = ClusterStatus {
             cluster,
@@ -62,7 +62,7 @@ impl ClusterStatus {
         if !homeless.is_empty() {
             let verb = if homeless.len() == 1 { "has" } else { "have" };
             self.say(
-                Health::Unavailable,
+                ClusterHealth::Unavailable,
                 format!("{} {verb} no reachable leader; check that a majority of the replicas is running", named(&homeless)),
             );
         }
@@ -73,14 +73,14 @@ impl ClusterStatus {
         if self.members() == 2 && all_serve {
             let text =
                 "the cluster has only two nodes and loses quorum if either fails; add a third node to tolerate one failure";
-            self.say(Health::Degraded, text.to_owned());
+            self.say(ClusterHealth::Degraded, text.to_owned());
         }
         let said: Vec<String> = self.nodes.iter().filter_map(|line| self.against(line)).collect();
-        said.into_iter().for_each(|text| self.say(Health::Degraded, text));
+        said.into_iter().for_each(|text| self.say(ClusterHealth::Degraded, text));
         if self.nodes.iter().any(|line| self.is_missed(line)) {
             let text = "the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If \
                 their disks are lost, recover the data of the other nodes with `conclave backup salvage`";
-            self.say(Health::Unavailable, text.to_owned());
+            self.say(ClusterHealth::Unavailable, text.to_owned());
         }
     }
 
@@ -127,7 +127,7 @@ impl ClusterStatus {
         if !few.is_empty() {
             let replicas = members.min(VOTERS);
             self.say(
-                Health::Degraded,
+                ClusterHealth::Degraded,
                 format!(
                     "{} {} fewer than {replicas} replicas; more are being added",
                     named(&few),
@@ -139,17 +139,17 @@ impl ClusterStatus {
         let late = |group: &&GroupLine| group.behind.iter().any(|behind| behind.entries > BEHIND_MAX && is_up(behind.node));
         let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
         if !late.is_empty() {
-            self.say(Health::Degraded, format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)));
+            self.say(ClusterHealth::Degraded, format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)));
         }
     }
 
     fn judge_alarms(&mut self) {
         for text in self.alarms() {
-            self.say(Health::Degraded, text);
+            self.say(ClusterHealth::Degraded, text);
         }
     }
 
-    fn say(&mut self, health: Health, reason: String) {
+    fn say(&mut self, health: ClusterHealth, reason: String) {
         self.health = self.health.max(health);
         self.reasons.push(reason);
     }

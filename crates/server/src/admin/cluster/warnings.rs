@@ -1,6 +1,6 @@
 //! Warnings: problems that need attention but do not reduce fault tolerance yet.
 
-use conclave_node::space;
+use conclave_node::storage::space;
 use conclave_xmpp::Timestamp;
 
 use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};

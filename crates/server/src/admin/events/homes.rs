@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use conclave_node::Node;
-use conclave_node::homes::Move;
+use conclave_node::sessions::homes::Move;
 use conclave_raft::{PeerState, Timing};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
@@ -12,7 +12,7 @@ use tracing::{info, warn};
 use super::nodes::Ended;
 use super::{FAILOVER, News, note};
 use crate::admin::cluster::named;
-use crate::admin::standing;
+use crate::admin::node_states;
 
 /// Moves within this time become one event. It covers the failover of all shards of a crashed or unresponsive node.
 const TOGETHER: Duration = Duration::from_millis(1500);
@@ -69,7 +69,7 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
 /// Finds out what happened to the old home.
 async fn why(node: &Node, ended: &Ended, moved: &Move) -> Why {
     let raft = node.cluster.raft();
-    if standing::answers(raft, moved.from, ANSWER_MAX).await {
+    if node_states::answers(raft, moved.from, ANSWER_MAX).await {
         return Why::HandedOver;
     }
     // The node's shutdown notice, or the proof that it crashed, may still be in flight.

@@ -2,7 +2,8 @@
 
 use std::time::UNIX_EPOCH;
 
-use conclave_node::{Node, space};
+use conclave_node::Node;
+use conclave_node::storage::space;
 use rustix::fs::statvfs;
 
 use super::{installed, wire};
@@ -13,7 +14,7 @@ impl NodeFigures {
     pub async fn of(node: &Node) -> NodeFigures {
         let disk = statvfs(&node.settings.dir).ok();
         let disk_size = disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize));
-        let count = |gauge: &conclave_node::metrics::Gauge| u64::try_from(gauge.get()).unwrap_or(0);
+        let count = |gauge: &conclave_node::telemetry::metrics::Gauge| u64::try_from(gauge.get()).unwrap_or(0);
         let end = (node.about.certificate_end)();
         NodeFigures {
             began_ms: node.about.began_ms,

@@ -1,15 +1,31 @@
 //! Ends a drain. A drain ends the node's incarnation and closes its listeners, so the node restarts itself. Nothing is stored.
 
+use clap::Args;
 use conclave_cluster::meta::{MetaRefusal, NodeState};
 use conclave_node::Node;
+use serde::{Deserialize, Serialize};
 
-use super::listener::unavailable;
-use super::of_node::cluster_status_now;
-use super::{Answer, standing};
+use crate::admin::of_node::cluster_status_now;
+use crate::admin::{AdminResponse, Outcome, Refusal, node_states};
 use crate::run::restart;
 
-pub(super) async fn answer(number: u32, force: bool, node: &Node) -> Answer {
-    undrain(number, force, node).await.map_or_else(unavailable, |ending| Answer::Undrains { ending })
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+// clap would name an argument group after this struct, and the command has one of that name.
+#[group(skip)]
+pub struct Undrain {
+    /// The node number
+    pub node: u32,
+    /// Also if some shards have no quorum until the node is back
+    #[arg(long)]
+    #[serde(default)]
+    pub force: bool,
+}
+
+impl Undrain {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        Ok(AdminResponse::Undrains { ending: undrain(self.node, self.force, node).await.map_err(Refusal::unavailable)? })
+    }
 }
 
 /// Returns the incarnation that ends, if the node was drained.
@@ -34,13 +50,13 @@ async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, S
     if node.cluster.me().borrow().node == number {
         obey(node, entry.incarnation)?;
     } else {
-        standing::undrain(node.cluster.raft(), number, entry.incarnation).await?;
+        node_states::undrain(node.cluster.raft(), number, entry.incarnation).await?;
     }
     Ok(Some(entry.incarnation))
 }
 
 /// Restarts this node, unless it has restarted since that incarnation.
-pub(super) fn obey(node: &Node, incarnation: u32) -> Result<(), String> {
+pub(crate) fn obey(node: &Node, incarnation: u32) -> Result<(), String> {
     let me = *node.cluster.me().borrow();
     if me.number <= incarnation {
         restart::check().map_err(|why| format!("node {} stays drained, because it could not start again: {why}", me.node))?;

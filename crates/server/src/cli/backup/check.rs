@@ -3,15 +3,15 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_node::backup::{Contents, Head, Reader};
+use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 use conclave_xmpp::Timestamp;
 
 use super::{name_of, open, refused};
-use crate::admin::asking::AskError;
-use crate::complaint::complain;
+use crate::admin::call::AskError;
+use crate::cli::complaint::complain;
 
 pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), AskError> {
-    let read = Reader::open(open(file)?).and_then(|(head, mut reader)| {
+    let read = BackupReader::open(open(file)?).and_then(|(head, mut reader)| {
         let contents = Contents::read(&mut reader)?;
         reader.close().map(|()| (head, contents))
     });
@@ -27,13 +27,13 @@ pub(super) fn complain_of(contents: &Contents) {
 }
 
 /// What is in a backup, in a few words.
-pub(super) fn summary(head: &Head, contents: &Contents) -> String {
+pub(super) fn summary(head: &BackupHeader, contents: &Contents) -> String {
     let counted = |count: u64, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
     let (accounts, rooms) = (counted(contents.accounts, "account"), counted(contents.rooms, "room"));
     format!("{accounts} of {}, and {rooms} at {}", head.domain, head.service_domain)
 }
 
-fn described(name: &str, head: &Head, contents: &Contents) -> String {
+fn described(name: &str, head: &BackupHeader, contents: &Contents) -> String {
     let made = Timestamp(head.time.saturating_mul(1000));
     let how = if head.salvaged { "salvaged" } else { "created" };
     let missing = contents.missing(head);
@@ -64,7 +64,7 @@ fn described(name: &str, head: &Head, contents: &Contents) -> String {
 
 #[cfg(test)]
 mod tests {
-    use conclave_node::backup::{Record, Writer};
+    use conclave_node::storage::backup::{Record, Writer};
     use conclave_raft::GroupId;
     use expect_test::expect;
 
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn a_backup_is_described() {
-        let head = Head {
+        let head = BackupHeader {
             version: "0.3.0".to_owned(),
             feature_level: 3,
             time: 1_793_239_200,

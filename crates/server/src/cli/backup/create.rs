@@ -4,20 +4,20 @@ use std::cell::Cell;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use conclave_node::backup::{Contents, Head, Reader};
+use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 
-use super::checking::{complain_of, summary};
+use super::check::{complain_of, summary};
 use super::output::Output;
 use super::{is_standard, refused};
-use crate::admin::asking::{AskError, connect};
 use crate::admin::backup::{KEPT, SILENCE_MAX};
-use crate::admin::{Answer, Ask};
-use crate::args::WhichNode;
+use crate::admin::call::{AskError, connect};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::WhichNode;
 
 pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let mut output = Output::open(file)?;
     let mut client = connect(node)?;
-    let Answer::BackupFollows = client.obtain(&Ask::Backup)? else { return Err(AskError::strange()) };
+    let AdminResponse::BackupFollows = client.obtain(&AdminRequest::Backup)? else { return Err(AskError::strange()) };
     let mut stream = client.into_stream();
     let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
     stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
@@ -33,9 +33,9 @@ pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Res
     writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(AskError::Output)
 }
 
-fn copy(from: &mut impl Read, output: &mut Output) -> Result<(Head, Contents), AskError> {
+fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Contents), AskError> {
     let unwritten = Cell::new(None);
-    let copied = Reader::open(Copying { from, to: &mut *output, unwritten: &unwritten })
+    let copied = BackupReader::open(Copying { from, to: &mut *output, unwritten: &unwritten })
         .and_then(|(head, mut reader)| Ok((head, Contents::read(&mut reader)?)));
     match (copied, unwritten.take()) {
         (_, Some(cause)) => Err(output.failed(&cause)),

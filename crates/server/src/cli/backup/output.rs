@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 use super::{is_standard, refused};
-use crate::admin::asking::AskError;
+use crate::admin::call::AskError;
 
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
 pub(super) struct Output {

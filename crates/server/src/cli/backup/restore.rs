@@ -4,16 +4,17 @@ use std::io::Write;
 use std::path::Path;
 
 use conclave_node::membership;
+use conclave_node::storage::restore;
 
-use super::checking::{complain_of, summary};
+use super::check::{complain_of, summary};
 use super::{name_of, open, refused};
-use crate::admin::asking::AskError;
+use crate::admin::call::AskError;
 
 pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), AskError> {
     if let Some(peer) = peer.as_ref().filter(|peer| !membership::is_address(peer)) {
         return Err(refused(format!("{peer:?} is not a valid peer address: expected HOST:PORT, such as 10.0.0.1:7400")));
     }
-    let restored = membership::restore(dir, peer, open(file)?);
+    let restored = restore::restore(dir, peer, open(file)?);
     let restored = restored.map_err(|error| refused(format!("{} was not restored: {error}", name_of(file))))?;
     complain_of(&restored.contents);
     let head = &restored.head;

@@ -3,12 +3,12 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use conclave_node::backup::{self, SalvageError};
+use conclave_node::storage::backup::{self, SalvageError};
 
 use super::output::Output;
 use super::{is_standard, refused};
-use crate::admin::asking::AskError;
-use crate::complaint::complain;
+use crate::admin::call::AskError;
+use crate::cli::complaint::complain;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), AskError> {
     let mut output = Output::open(file)?;

@@ -4,27 +4,52 @@ use std::io::Write;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::waiting::{Pending, look, poll};
-use super::{ClusterError, say};
-use crate::admin::asking::{AskError, connect};
-use crate::admin::cluster::{ClusterStatus, NodeLine};
-use crate::admin::drained::AfterDrain;
-use crate::admin::{Answer, Ask};
-use crate::args::{ClusterDrain, WhichNode};
+use clap::Args;
 
-/// The pause before the node is asked again.
+use super::say;
+use super::wait::{Pending, look, poll};
+use crate::admin::after_drain::AfterDrain;
+use crate::admin::call::{AskError, connect};
+use crate::admin::cluster::{ClusterStatus, NodeLine};
+use crate::admin::operations::undrain::Undrain;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::WhichNode;
+
+/// The polling interval.
 pub(super) const AGAIN: Duration = Duration::from_secs(1);
 
-pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+#[derive(Args, Debug)]
+pub struct ClusterDrain {
+    /// The node number
+    #[arg(required_unless_present = "itself", conflicts_with = "itself")]
+    pub node: Option<u32>,
+    /// Drain the local node
+    #[arg(long = "self")]
+    pub itself: bool,
+    /// First wait until it is safe: the other replicas have caught up, and no other node is unavailable
+    #[arg(long)]
+    pub when_safe: bool,
+    /// Fail /readyz first, so that load balancers react, and disconnect clients this many seconds later. Local node only
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=600))]
+    pub linger: u32,
+    /// Wait until the node has no clients left. Exits with 1 if stopping it is not safe then; with --when-safe, waits until it
+    /// is
+    #[arg(long)]
+    pub wait: bool,
+}
+
+pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let number = number.map_or_else(|| asked_node(which), Ok)?;
-    let Answer::CanStop { reasons } = ask(which, &Ask::CanStop { node: number })? else { return Err(strange()) };
+    let AdminResponse::CanStop { reasons } = ask(which, &AdminRequest::CanStop { node: number })? else {
+        return Err(AskError::strange());
+    };
     if reasons.is_empty() {
         return say(out, &format!("node {number} can be stopped"));
     }
-    Err(ClusterError::NotNow(format!("node {number} cannot be stopped now: {}", reasons.join("; "))))
+    Err(AskError::NotNow(format!("node {number} cannot be stopped now: {}", reasons.join("; "))))
 }
 
-pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let number = match asked.node {
         Some(number) if asked.linger == 0 => number,
         number => {
@@ -33,18 +58,18 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
                 let text = format!(
                     "--linger works only for the local node, which is node {itself}; run the command on the node to drain"
                 );
-                return Err(ClusterError::Ask(AskError::Refused(text)));
+                return Err(AskError::Refused(text));
             }
             itself
         }
     };
     if asked.linger > 0 {
-        ask(which, &Ask::Linger { seconds: asked.linger })?;
+        ask(which, &AdminRequest::Linger { seconds: asked.linger })?;
     }
     if asked.when_safe {
         drain_when_safe(number, None, which, out)?;
     } else {
-        ask(which, &Ask::Drain { node: number })?;
+        ask(which, &AdminRequest::Drain { node: number })?;
     }
     if !asked.wait {
         let said = format!("node {number} is draining; it is done when `conclave cluster status` shows `drained`");
@@ -54,7 +79,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     match after_drain(number, asked.when_safe, u64::MAX, which, out)? {
         AfterDrain::Safe => say(out, &format!("node {number} is drained; it can be stopped")),
         AfterDrain::NobodyServes => say(out, &format!("no other node serves clients, so node {number} can be stopped")),
-        AfterDrain::Wait(reasons) | AfterDrain::Harm(reasons) => Err(ClusterError::NotNow(not_safe(number, &reasons))),
+        AfterDrain::Wait(reasons) | AfterDrain::Harm(reasons) => Err(AskError::NotNow(not_safe(number, &reasons))),
     }
 }
 
@@ -64,15 +89,17 @@ pub(super) fn drain_when_safe(
     seconds: Option<u64>,
     which: &WhichNode,
     out: &mut impl Write,
-) -> Result<(), ClusterError> {
+) -> Result<(), AskError> {
     let (began, mut said) = (Instant::now(), Vec::new());
     loop {
-        let Answer::Drains { waits, .. } = ask(which, &Ask::DrainWhenSafe { node: number })? else { return Err(strange()) };
+        let AdminResponse::Drains { waits, .. } = ask(which, &AdminRequest::DrainWhenSafe { node: number })? else {
+            return Err(AskError::strange());
+        };
         if waits.is_empty() {
             return Ok(());
         }
         if let Some(seconds) = seconds.filter(|seconds| began.elapsed() >= Duration::from_secs(*seconds)) {
-            return Err(ClusterError::NotNow(format!(
+            return Err(AskError::NotNow(format!(
                 "timed out after {seconds} s waiting to drain node {number} safely: {}",
                 waits.join("; ")
             )));
@@ -86,12 +113,12 @@ pub(super) fn drain_when_safe(
 }
 
 /// Waits until a node that is being drained has no clients any more.
-pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), ClusterError> {
+pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), AskError> {
     loop {
-        match ask(which, &Ask::DrainWhenSafe { node: number })? {
-            Answer::Drains { is_done: true, .. } => return Ok(()),
-            Answer::Drains { .. } => sleep(AGAIN / 5),
-            _ => return Err(strange()),
+        match ask(which, &AdminRequest::DrainWhenSafe { node: number })? {
+            AdminResponse::Drains { is_done: true, .. } => return Ok(()),
+            AdminResponse::Drains { .. } => sleep(AGAIN / 5),
+            _ => return Err(AskError::strange()),
         }
     }
 }
@@ -104,7 +131,7 @@ pub(super) fn after_drain(
     seconds: u64,
     which: &WhichNode,
     out: &mut impl Write,
-) -> Result<AfterDrain, ClusterError> {
+) -> Result<AfterDrain, AskError> {
     poll(seconds, out, || match status(which).map(|status| (status.after_drain(number, when_safe), status)) {
         Ok((AfterDrain::Wait(reasons), status)) => Err(Pending::new(not_safe(number, &reasons), &status)),
         other => Ok(other.map(|(verdict, _)| verdict)),
@@ -115,14 +142,11 @@ fn not_safe(number: u32, reasons: &[String]) -> String {
     format!("node {number} is drained, but stopping it is not safe: {}", reasons.join("; "))
 }
 
-pub(super) fn undrain(
-    number: u32,
-    force: bool,
-    seconds: u64,
-    which: &WhichNode,
-    out: &mut impl Write,
-) -> Result<(), ClusterError> {
-    let Answer::Undrains { ending } = ask(which, &Ask::Undrain { node: number, force })? else { return Err(strange()) };
+pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let number = request.node;
+    let AdminResponse::Undrains { ending } = ask(which, &AdminRequest::Undrain(request.clone()))? else {
+        return Err(AskError::strange());
+    };
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
     // A node reports its figures once it has started all its parts.
     let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
@@ -133,23 +157,19 @@ pub(super) fn undrain(
     say(out, &format!("node {number} serves again"))
 }
 
-pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, ClusterError> {
-    match ask(which, &Ask::ClusterStatus)? {
-        Answer::Cluster(status) => Ok(status),
-        _ => Err(strange()),
+pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, AskError> {
+    match ask(which, &AdminRequest::ClusterStatus)? {
+        AdminResponse::Cluster(status) => Ok(status),
+        _ => Err(AskError::strange()),
     }
 }
 
 /// The number of the node that is asked.
-fn asked_node(which: &WhichNode) -> Result<u32, ClusterError> {
+fn asked_node(which: &WhichNode) -> Result<u32, AskError> {
     Ok(status(which)?.told_by)
 }
 
 /// Each request opens a new connection, because the node closes idle ones.
-fn ask(which: &WhichNode, ask: &Ask) -> Result<Answer, ClusterError> {
-    connect(which).and_then(|mut client| client.obtain(ask)).map_err(ClusterError::Ask)
-}
-
-fn strange() -> ClusterError {
-    ClusterError::Ask(AskError::strange())
+fn ask(which: &WhichNode, ask: &AdminRequest) -> Result<AdminResponse, AskError> {
+    connect(which)?.obtain(ask)
 }

@@ -2,20 +2,22 @@
 
 use std::io::Write;
 
-use crate::admin::asking::{AskError, connect};
+use crate::admin::call::{AskError, connect};
 use crate::admin::cluster::utc;
-use crate::admin::events::Event;
-use crate::admin::{Answer, Ask};
-use crate::args::{AsJson, WhichNode};
-use crate::{listing, terminal};
+use crate::admin::events::NodeEvent;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{listing, terminal};
 
 pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    let Answer::Events { events } = connect(which)?.obtain(&Ask::Events)? else { return Err(AskError::strange()) };
+    let AdminResponse::Events { events } = connect(which)?.obtain(&AdminRequest::Events)? else {
+        return Err(AskError::strange());
+    };
     let text = if form.json { listing::json(&events)? } else { lines(&events) };
     out.write_all(text.as_bytes()).map_err(AskError::Output)
 }
 
-fn lines(events: &[Event]) -> String {
+fn lines(events: &[NodeEvent]) -> String {
     events.iter().map(|event| terminal::line(&format!("{}  {}", utc(event.time_ms), event.text))).collect()
 }
 
@@ -26,7 +28,7 @@ mod tests {
     #[test]
     fn an_event_is_a_line_with_its_time_in_utc() {
         let (event, text) = ("node_ended".to_owned(), "node 2 was stopped".to_owned());
-        let event = Event { time_ms: 1_793_239_200_120, node: 1, event, about: Some(2), life: Some(3), text };
+        let event = NodeEvent { time_ms: 1_793_239_200_120, node: 1, event, about: Some(2), life: Some(3), text };
         assert_eq!(lines(&[event]), "2026-10-29 02:00:00 UTC  node 2 was stopped\n");
     }
 }

@@ -2,22 +2,23 @@
 
 use std::io::Write;
 
-use super::waiting::{poll, settled};
-use super::{ClusterError, decide, directory, say};
+use super::wait::{poll, settled};
+use super::{decide, directory, say};
+use crate::admin::call::AskError;
 use crate::admin::cluster::ClusterStatus;
-use crate::admin::{Ask, identity};
-use crate::args::WhichNode;
+use crate::admin::{AdminRequest, identity};
+use crate::cli::args::WhichNode;
 
 /// With a timeout in `wait`, returns when the node is gone and the cluster is healthy without it. The local node exits when it is
 /// removed, so then only its directory can confirm the removal.
-pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let dir = directory(which)?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
-    match (decide(which, &Ask::Remove { node: number }, &said, out), wait) {
+    match (decide(which, &AdminRequest::Remove { node: number }, &said, out), wait) {
         // A node without replicas may exit before it has answered.
         (Err(_), _) if has_left() => {}
-        (Err(error), _) => return Err(ClusterError::Ask(error)),
+        (Err(error), _) => return Err(error),
         (Ok(()), None) => return Ok(()),
         (Ok(()), Some(seconds)) => {
             poll(seconds, out, || if has_left() { Ok(()) } else { settled(which, |status| is_gone(status, number)).map(drop) })?;

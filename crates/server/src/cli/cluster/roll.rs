@@ -4,13 +4,41 @@ use std::io::Write;
 use std::net::Ipv6Addr;
 use std::process::Command;
 
-use super::stopping::{after_drain, await_drained, drain_when_safe, status};
-use super::waiting::until;
-use super::{ClusterError, say};
-use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
-use crate::args::{ClusterRoll, WhichNode};
+use clap::Args;
 
-pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+use super::drain::{after_drain, await_drained, drain_when_safe, status};
+use super::say;
+use super::wait::until;
+use crate::admin::call::AskError;
+use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use crate::cli::args::WhichNode;
+
+pub(super) const HELP: &str = "\
+COMMAND runs in a shell on this machine, once for each node. In it, {node} is replaced with the node number, {address} with the \
+node's peer address, and {host} with the host of that address. COMMAND must install the new version, if there is one, and \
+restart the node. Examples:
+
+  conclave cluster roll --run 'ssh {host} systemctl restart conclave'
+  conclave cluster roll --to 0.6.0 --run 'scp conclave_0.6.0-1_amd64.deb {host}: && \
+ssh {host} \"apt-get install -y ./conclave_0.6.0-1_amd64.deb && systemctl restart conclave\"'
+
+The roll stops at the first failure. If you run it again, it starts with the node that it left drained or stopped. With \
+--to, it skips nodes that already run that version.";
+
+#[derive(Args, Debug)]
+pub struct ClusterRoll {
+    /// The command that restarts a node
+    #[arg(long, value_name = "COMMAND")]
+    pub run: String,
+    /// The version that each node must run afterwards
+    #[arg(long, value_name = "VERSION")]
+    pub to: Option<String>,
+    /// The timeout for each node to restart and catch up, in seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    pub timeout: u64,
+}
+
+pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let before = status(which)?;
     let mut left = in_turn(&before);
     let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.stands == NodeStands::Serving;
@@ -22,7 +50,7 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     while let Some(node) = left.first() {
         if let Err(error) = restart(node, asked, which, out) {
             let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
-            return Err(ClusterError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
+            return Err(AskError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
         }
         left.remove(0);
     }
@@ -44,7 +72,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     nodes
 }
 
-fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), ClusterError> {
+fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let number = node.node;
     let command = filled_in(&asked.run, node)?;
     // A node that was drained or stopped by an earlier attempt is no reason to wait.
@@ -61,9 +89,9 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;
     let ended = Command::new("/bin/sh").arg("-c").arg(&command).status();
-    let ended = ended.map_err(|cause| ClusterError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
+    let ended = ended.map_err(|cause| AskError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
     if !ended.success() {
-        return Err(ClusterError::NotNow(format!(
+        return Err(AskError::NotNow(format!(
             "the command for node {number} failed ({ended}); the node accepts no clients until a restart or `conclave cluster \
              undrain {number}`"
         )));
@@ -85,19 +113,19 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
 }
 
 /// Fills in the node's number and address. Both go through a shell, and the address comes from the settings of another machine.
-fn filled_in(command: &str, node: &NodeLine) -> Result<String, ClusterError> {
+fn filled_in(command: &str, node: &NodeLine) -> Result<String, AskError> {
     let command = command.replace("{node}", &node.node.to_string());
     match plain_host(&node.peer) {
         Some(host) => Ok(command.replace("{host}", host).replace("{address}", &node.peer)),
         None if !command.contains("{host}") && !command.contains("{address}") => Ok(command),
-        None => Err(ClusterError::NotNow(format!(
+        None => Err(AskError::NotNow(format!(
             "the peer address of node {} is not a valid HOST:PORT: {:?}; correct its `peer_advertise`, and restart it by hand",
             node.node, node.peer
         ))),
     }
 }
 
-/// The host of an address in which a shell finds no code, and a program no option.
+/// The host of an address. `None` if a shell could read the address as code, or a program could read it as an option.
 fn plain_host(address: &str) -> Option<&str> {
     let (host, port) = address.rsplit_once(':')?;
     let is_name = host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter));

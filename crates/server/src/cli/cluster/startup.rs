@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::table::{aligned, wrapped};
-use crate::admin::cluster::Health;
-use crate::admin::starting::Starting;
-use crate::terminal;
+use crate::admin::cluster::ClusterHealth;
+use crate::admin::startup::Starting;
+use crate::cli::terminal;
 
 const ADVICE: &str = "if the other nodes are down, start them. If most disks are lost, stop this node, and recover its data with \
                       `conclave backup salvage`";
@@ -26,7 +26,7 @@ pub(super) fn table(starting: &Starting) -> String {
 pub(super) fn object(starting: &Starting) -> Value {
     let identity = starting.identity.as_ref();
     json!({
-        "health": Health::Unavailable,
+        "health": ClusterHealth::Unavailable,
         "reasons": [starting.to_string()],
         "waits": starting.waits,
         "cluster": identity.map(|identity| &identity.cluster),

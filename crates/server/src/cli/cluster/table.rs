@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use super::figures;
-use crate::admin::cluster::{ClusterStatus, GroupLine, Health, NodeLine, NodeStands, ranges, utc};
-use crate::terminal::{self, escaped};
+use crate::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, ranges, utc};
+use crate::cli::terminal::{self, escaped};
 
 /// The columns of a terminal that is as wide as most.
 const WIDTH: usize = 120;
@@ -62,10 +62,10 @@ pub(super) fn wrapped(sentence: &str) -> String {
 
 fn health(status: &ClusterStatus) -> &'static str {
     match status.health {
-        Health::Healthy => "healthy",
-        Health::Degraded if !status.alarms().is_empty() => "degraded: an alarm needs attention",
-        Health::Degraded => "degraded: everything works, but one more failure may interrupt it",
-        Health::Unavailable => "unavailable: some rooms or accounts are not served",
+        ClusterHealth::Healthy => "healthy",
+        ClusterHealth::Degraded if !status.alarms().is_empty() => "degraded: an alarm needs attention",
+        ClusterHealth::Degraded => "degraded: everything works, but one more failure may interrupt it",
+        ClusterHealth::Unavailable => "unavailable: some rooms or accounts are not served",
     }
 }
 

@@ -7,35 +7,45 @@ use clap::Parser;
 use expect_test::expect;
 
 use super::*;
-use crate::admin::cluster::{Behind, ClusterStatus, GroupLine, Later, Membership, NodeFigures, NodeLine, NodeStands};
-use crate::admin::events::Event;
-use crate::admin::{listener, scripted};
-use crate::args::{Arguments, Command};
+use crate::admin::cluster::{Behind, ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, PendingResponse};
+use crate::admin::events::NodeEvent;
+use crate::admin::{Target, scripted_node};
+use crate::cli::args::{Arguments, Command};
 
 /// A cluster that records its requests. Before the third upgrade the last node gets the new version.
 #[derive(Default)]
 struct Asked(Mutex<Vec<String>>);
 
+impl Target for Asked {
+    fn node(&self) -> &conclave_node::Node {
+        unreachable!("only membership requests are sent")
+    }
+
+    fn membership(&self) -> &dyn Membership {
+        self
+    }
+}
+
 impl Membership for Asked {
-    fn status(&self) -> Later<'_, ClusterStatus> {
+    fn status(&self) -> PendingResponse<'_, ClusterStatus> {
         Box::pin(async { Ok(three()) })
     }
 
-    fn invite(&self, peer: String) -> Later<'_, String> {
+    fn invite(&self, peer: String) -> PendingResponse<'_, String> {
         self.0.lock().unwrap().push(format!("invite {peer}"));
         Box::pin(async { Ok("TOKEN".to_owned()) })
     }
 
-    fn drain(&self, node: u32) -> Later<'_, ()> {
+    fn drain(&self, node: u32) -> PendingResponse<'_, ()> {
         self.0.lock().unwrap().push(format!("drain {node}"));
         Box::pin(async { Ok(()) })
     }
 
-    fn remove(&self, node: u32) -> Later<'_, ()> {
+    fn remove(&self, node: u32) -> PendingResponse<'_, ()> {
         Box::pin(async move { Err(format!("node {node} still has replicas; drain it first")) })
     }
 
-    fn upgrade(&self) -> Later<'_, Upgraded> {
+    fn upgrade(&self) -> PendingResponse<'_, Upgraded> {
         let mut asked = self.0.lock().unwrap();
         asked.push("upgrade".to_owned());
         let outcome = match asked.iter().filter(|what| *what == "upgrade").count() {
@@ -89,7 +99,7 @@ fn three() -> ClusterStatus {
     status.look_ahead(NOW, Some(NOW - 27 * 3600));
     let text = "shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s".to_owned();
     let event = "failover".to_owned();
-    status.failovers = vec![Event { time_ms: (NOW - 60) * 1000, node: 1, event, about: Some(3), life: None, text }];
+    status.failovers = vec![NodeEvent { time_ms: (NOW - 60) * 1000, node: 1, event, about: Some(3), life: None, text }];
     status
 }
 
@@ -187,9 +197,9 @@ fn a_running_node_is_asked() {
     let mut said = typed("status --dir DIR", dir.path());
     let asked = Arc::new(Asked::default());
     let node = asked.clone();
-    scripted::serve(dir.path(), move |ask| {
+    scripted_node::serve(dir.path(), move |ask| {
         let node = node.clone();
-        Box::pin(async move { listener::cluster(ask, node.as_ref()).await })
+        Box::pin(async move { ask.answer(node.as_ref()).await })
     });
     for words in ["invite 10.0.0.4:7400", "drain 2", "remove 2", "upgrade", "upgrade", "upgrade"] {
         said += &typed(&format!("{words} --dir DIR"), dir.path());

@@ -6,12 +6,12 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_node::Addresses;
+use conclave_config::Addresses;
 use tempfile::tempdir;
 
 use super::{probe, reachable, run};
-use crate::admin::{Answer, Status, scripted, socket};
-use crate::args::WhichNode;
+use crate::admin::{AdminResponse, NodeStatus, scripted_node, socket};
+use crate::cli::args::WhichNode;
 
 /// Answers one request for `/healthz`.
 fn http(status: &'static str, text: &'static str) -> SocketAddr {
@@ -29,10 +29,10 @@ fn http(status: &'static str, text: &'static str) -> SocketAddr {
 
 /// A node that runs, and says that it listens there for monitoring.
 fn serves(dir: &Path, http: Vec<SocketAddr>) -> WhichNode {
-    scripted::serve(dir, move |_| {
+    scripted_node::serve(dir, move |_| {
         let addresses = Addresses { c2s: Vec::new(), c2s_tls: Vec::new(), websocket: Vec::new(), http: http.clone(), peer: None };
         let (domain, service_domain) = ("localhost".to_owned(), "conference.localhost".to_owned());
-        Box::pin(async { Answer::Status(Status { pid: 1, domain, service_domain, addresses }) })
+        Box::pin(async { AdminResponse::Status(NodeStatus { pid: 1, domain, service_domain, addresses }) })
     });
     WhichNode { dir: Some(dir.to_owned()), config: None }
 }

@@ -2,19 +2,19 @@
 
 mod directory;
 mod ports;
-mod running;
+mod running_node;
 
 use std::error::Error;
 use std::fmt::Display;
 use std::io::Write;
 use std::time::SystemTime;
 
-use conclave_node::listening::descriptors::{self, Purpose};
-use conclave_node::logging::escaped;
-use conclave_node::settings::{InForce, Settings};
+use conclave_config::{InForce, Settings};
+use conclave_node::listeners::descriptors::{self, Purpose};
+use conclave_node::telemetry::logging::escaped;
 use conclave_streams::tls::Tls;
 
-use running::RunningNode;
+use running_node::RunningNode;
 
 /// The width of the column of values, in characters. A longer value pushes its source to the right.
 const VALUE_COLUMNS: usize = 30;
@@ -55,7 +55,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     let mut findings = Findings::default();
     let member = directory::check(settings, &mut findings);
     certificate(settings, &mut findings);
-    match settings.entering.as_ref().map(|entering| entering.check_secret()) {
+    match settings.entering.as_ref().map(conclave_node::membership::check_secret) {
         Some(Ok(())) => findings.ok("secret", "`cluster_secret_file` holds a usable secret"),
         Some(Err(cause)) if member.is_some() => findings.warn("secret", cause),
         Some(Err(cause)) => findings.fail("secret", cause),
@@ -65,7 +65,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     open_files(settings, &mut findings);
     directory::free_space(settings, &cluster, &mut findings);
     if member.is_some() {
-        running::compare(settings, &cluster, &mut findings);
+        running_node::compare(settings, &cluster, &mut findings);
     }
     settings.contradictions(&cluster).into_iter().for_each(|text| findings.warn("settings", text));
 
@@ -107,7 +107,7 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
 
 /// The node raises its limit to the hard limit, and so does this check.
 fn open_files(settings: &Settings, findings: &mut Findings) {
-    crate::open_files::raise();
+    crate::run::open_files::raise();
     descriptors::reserve_for(settings.shards.into());
     let (limit, clients) = (descriptors::limit(), descriptors::connections_max(Purpose::Client));
     let text = format!("the limit of this process is {limit}, which allows {clients} clients");

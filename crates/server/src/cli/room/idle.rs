@@ -1,14 +1,15 @@
-//! `conclave room idle`: finds rooms that nobody uses, and destroys them.
+//! `conclave room idle`: lists and destroys unused rooms.
 
 use std::io::Write;
 
 use conclave_xmpp::Timestamp;
 
-use crate::admin::asking::{AskError, connect};
+use crate::admin::call::{AskError, connect};
+use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
 use crate::admin::rooms::IdleRoomLine;
-use crate::admin::{Answer, Ask, Reason};
-use crate::args::{AsJson, WhichNode};
-use crate::{listing, terminal};
+use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{listing, terminal};
 
 /// `garden@conference.example.org: last used on 2026-01-31`
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
@@ -24,17 +25,17 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     let mut client = connect(node)?;
     let mut destroyed = Vec::new();
     for IdleRoomLine { room, .. } in rooms {
-        let ask = Ask::RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) };
+        let ask = AdminRequest::RoomDestroy(RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) });
         match client.ask(&ask).map_err(AskError::Client)? {
-            Answer::RoomDestroyed { room } => {
+            AdminResponse::RoomDestroyed { room } => {
                 if !form.json {
                     writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(AskError::Output)?;
                 }
                 destroyed.push(room);
             }
             // A user has joined or destroyed the room since it was listed.
-            Answer::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
-            Answer::Refused { text, .. } => return Err(AskError::Refused(text)),
+            AdminResponse::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
+            AdminResponse::Refused { text, .. } => return Err(AskError::Refused(text)),
             _ => return Err(AskError::strange()),
         }
     }
@@ -45,9 +46,5 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
 }
 
 fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, AskError> {
-    let take = |answer| match answer {
-        Answer::IdleRooms { rooms, more } => Some((rooms, more)),
-        _ => None,
-    };
-    listing::all(node, |behind| Ask::RoomIdle { days, behind }, take, |line: &IdleRoomLine| &line.room)
+    listing::all(node, |after| AdminRequest::RoomIdle(RoomIdle { days, after }))
 }

@@ -1,26 +1,25 @@
 //! What `conclave room` lists.
 
 use super::of_room;
-use crate::admin::asking::{AskError, connect};
+use crate::admin::call::{AskError, connect};
 use crate::admin::cluster::utc;
-use crate::admin::rooms::{AffiliationLine, ModerationLine, OccupantLine, OptionLine, RoomLine};
-use crate::admin::{Answer, Ask};
-use crate::args::{AsJson, WhichNode};
-use crate::listing;
+use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
+use crate::admin::operations::occupants::RoomOccupants;
+use crate::admin::operations::rooms::{RoomList, RoomShow};
+use crate::admin::rooms::{AffiliationLine, ModerationLine, OccupantLine, OptionLine, RoomRow};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::listing;
 
 /// `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`
 pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    let take = |answer| match answer {
-        Answer::Rooms { rooms, more } => Some((rooms, more)),
-        _ => None,
-    };
-    let rooms = listing::all(node, |behind| Ask::RoomList { behind }, take, |line: &RoomLine| &line.room)?;
+    let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after }))?;
     listing::print(&rooms, form, "there are no rooms", |line| format!("{}: {}", line.room, of_room(line)))
 }
 
 /// `membersonly=0  Only members may enter`
-pub(super) fn options(room: &str, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    let Answer::Options { options } = connect(node)?.obtain(&Ask::RoomOptions { room: room.to_owned() })? else {
+pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let AdminResponse::Options { options } = connect(node)?.obtain(&AdminRequest::RoomOptions(request))? else {
         return Err(AskError::strange());
     };
     listing::print(&options, form, "the room has no options", |OptionLine { name, label, values, choices }| {
@@ -32,13 +31,9 @@ pub(super) fn options(room: &str, node: &WhichNode, form: &AsJson) -> Result<Str
 }
 
 /// `romeo@example.org: owner, with the nick Romeo (founder)`
-pub(super) fn affiliations(room: &str, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    let ask = |behind| Ask::RoomAffiliations { room: room.to_owned(), behind };
-    let take = |answer| match answer {
-        Answer::Affiliations { affiliations, more } => Some((affiliations, more)),
-        _ => None,
-    };
-    let all = listing::all(node, ask, take, |line: &AffiliationLine| &line.jid)?;
+pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let all: Vec<AffiliationLine> =
+        listing::all(node, |after| AdminRequest::RoomAffiliations(RoomAffiliations { after, ..request.clone() }))?;
     listing::print(&all, form, "this room has no affiliations", |line| {
         let nick = line.nick.as_ref().map_or_else(String::new, |nick| format!(", with the nick {nick}"));
         let reason = line.reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
@@ -47,13 +42,9 @@ pub(super) fn affiliations(room: &str, node: &WhichNode, form: &AsJson) -> Resul
 }
 
 /// `Romeo: romeo@example.org, moderator, owner`
-pub(super) fn occupants(room: &str, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    let ask = |behind| Ask::RoomOccupants { room: room.to_owned(), behind };
-    let take = |answer| match answer {
-        Answer::Occupants { occupants, more } => Some((occupants, more)),
-        _ => None,
-    };
-    let all = listing::all(node, ask, take, |line: &OccupantLine| &line.nick)?;
+pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let all: Vec<OccupantLine> =
+        listing::all(node, |after| AdminRequest::RoomOccupants(RoomOccupants { after, ..request.clone() }))?;
     listing::print(&all, form, "this room has no occupants", |line| {
         let rank = if line.affiliation == "none" { String::new() } else { format!(", {}", line.affiliation) };
         format!("{}: {}, {}{}{rank}", line.nick, line.jid, line.role, until(line.until))
@@ -61,13 +52,9 @@ pub(super) fn occupants(room: &str, node: &WhichNode, form: &AsJson) -> Result<S
 }
 
 /// `2026-10-29 02:00:00 UTC  romeo@example.org: tybalt@example.org is outcast until 2026-10-29 04:00:00 UTC now (brawling)`
-pub(super) fn moderations(room: &str, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    let ask = |behind| Ask::RoomModerations { room: room.to_owned(), behind };
-    let take = |answer| match answer {
-        Answer::Moderations { moderations, more } => Some((moderations, more)),
-        _ => None,
-    };
-    let all = listing::all(node, ask, take, |line: &ModerationLine| &line.id)?;
+pub(super) fn moderations(request: &RoomModerations, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let all: Vec<ModerationLine> =
+        listing::all(node, |after| AdminRequest::RoomModerations(RoomModerations { after, ..request.clone() }))?;
     listing::print(&all, form, "the moderation log of this room is empty", |line| {
         let given = match (&line.role, &line.affiliation) {
             (Some(role), _) if role == "none" => "was kicked".to_owned(),

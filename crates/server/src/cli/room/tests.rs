@@ -9,28 +9,42 @@ use conclave_xmpp::{BareJid, Element};
 use expect_test::expect;
 
 use super::*;
-use crate::admin::acting::NotDone;
 use crate::admin::addresses::Domains;
-use crate::admin::cluster::Later;
+use crate::admin::cluster::PendingResponse;
+use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
-use crate::admin::{room_requests, scripted};
-use crate::args::{Arguments, Command};
+use crate::admin::{Target, scripted_node};
+use crate::cli::args::{Arguments, Command};
 
 /// A node with this many rooms. Only the first two have something special.
 struct House(usize);
 
-fn room(number: usize) -> RoomLine {
+fn room(number: usize) -> RoomRow {
     let (persistent, detached) = (number == 0, u64::from(number == 1));
     let traits = if number == 0 { vec!["members-only".to_owned(), "password".to_owned()] } else { Vec::new() };
-    RoomLine { room: format!("r{number:04}@conference.localhost"), occupants: number as u64 + 1, detached, persistent, traits }
+    RoomRow { room: format!("r{number:04}@conference.localhost"), occupants: number as u64 + 1, detached, persistent, traits }
+}
+
+impl Target for House {
+    fn node(&self) -> &conclave_node::Node {
+        unreachable!("only room requests are sent")
+    }
+
+    fn rooms(&self) -> &dyn Rooms {
+        self
+    }
 }
 
 impl Rooms for House {
-    fn list(&self) -> Later<'_, Vec<RoomLine>> {
+    fn domains(&self) -> Domains {
+        Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("conference.localhost").unwrap() }
+    }
+
+    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>> {
         Box::pin(async { Ok((0..self.0).rev().map(room).collect()) })
     }
 
-    fn show(&self, asked: BareJid) -> Later<'_, RoomShown> {
+    fn show(&self, asked: BareJid) -> PendingResponse<'_, RoomShown> {
         let exists = (0..self.0).map(room).find(|line| line.room == asked.as_str());
         let (home, epoch) = if asked.as_str().starts_with("lost") { (None, None) } else { (Some(2), Some(17)) };
         Box::pin(async move {
@@ -39,7 +53,7 @@ impl Rooms for House {
     }
 
     /// Refuses with the request in its text, so that the test can see it.
-    fn act(&self, asked: BareJid, request: ServiceRequest) -> Later<'_, Result<Option<Element>, NotDone>> {
+    fn act(&self, asked: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>> {
         let exists = (0..self.0).map(room).any(|line| line.room == asked.as_str());
         Box::pin(async move {
             match request {
@@ -50,11 +64,11 @@ impl Rooms for House {
         })
     }
 
-    fn search(&self, _: Search) -> Later<'_, Vec<FoundRoom>> {
+    fn search(&self, _: Search) -> PendingResponse<'_, Vec<FoundRoom>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    fn invite(&self, _: BareJid, _: BareJid, _: Element) -> Later<'_, bool> {
+    fn invite(&self, _: BareJid, _: BareJid, _: Element) -> PendingResponse<'_, bool> {
         Box::pin(async { Ok(false) })
     }
 }
@@ -77,13 +91,9 @@ fn rooms_are_listed_and_shown() {
     let dir = tempfile::tempdir().unwrap();
     // They do not fit into one answer.
     let count = 6000;
-    scripted::serve(dir.path(), move |ask| {
-        let domain = |text| BareJid::parse(text).unwrap();
-        let domains = Domains { accounts: domain("localhost"), rooms: domain("conference.localhost") };
-        Box::pin(async move { room_requests::answer(ask, &House(count), &domains).await })
-    });
+    scripted_node::serve(dir.path(), move |ask| Box::pin(async move { ask.answer(&House(count)).await }));
     let listed = typed("list --dir DIR", dir.path());
-    let json: Vec<RoomLine> = serde_json::from_str(&typed("list --json --dir DIR", dir.path())).unwrap();
+    let json: Vec<RoomRow> = serde_json::from_str(&typed("list --json --dir DIR", dir.path())).unwrap();
     assert_eq!(json, (0..count).map(room).collect::<Vec<_>>());
     let mut said: String = listed.lines().take(3).map(|line| format!("{line}\n")).collect();
     for words in [
@@ -151,9 +161,9 @@ fn rooms_are_listed_and_shown() {
         - destroy nowhere --dir DIR
         not done: there is no room nowhere@conference.localhost
         - destroy r0001 --reason flood --alternate r0002 --dir DIR
-        not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(r0002@conference.localhost), password: None, reason: Some("flood"), grave_until: None }, idle_days: None }
+        not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(r0002@conference.localhost), password: None, reason: Some("flood"), tombstone_until: None }, idle_days: None }
         - destroy r0001 --alternate meadow@rooms.example --dir DIR
-        not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(meadow@rooms.example), password: None, reason: None, grave_until: None }, idle_days: None }
+        not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(meadow@rooms.example), password: None, reason: None, tombstone_until: None }, idle_days: None }
         - destroy r0001 --alternate r0002/nick --dir DIR
         not done: "r0002/nick" is not a valid room address: "r0002/nick@conference.localhost" is not a JID: it must not have a resource
         - destroy garden@localhost --dir DIR

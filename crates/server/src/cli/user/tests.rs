@@ -1,8 +1,10 @@
+use std::path::Path;
+
 use clap::Parser;
 use expect_test::expect;
 
 use super::*;
-use crate::args::{Arguments, Command};
+use crate::cli::args::{Arguments, Command};
 use crate::run::Running;
 use crate::run::tests::settings;
 

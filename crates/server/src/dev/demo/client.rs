@@ -1,6 +1,5 @@
 //! A client of the demo, with an account of `conclave dev`. It waits for stanzas as long as its connection lives.
 
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,39 +11,39 @@ use tokio::time::Instant;
 /// The password of all accounts of `conclave dev`.
 const PASSWORD: &str = "password";
 
-/// Longer than any demo. Callers set their own limits.
+/// A timeout that is longer than any demo. Callers set their own.
 const PATIENCE: Duration = Duration::from_secs(3600);
 
 /// A client that is logged in.
-pub struct Client(Connection);
+pub struct DemoClient(Connection);
 
 /// Why a client cannot chat.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ClientFailure {
-    /// The connection cannot be made, or broke.
+    #[error("the connection failed: {0}")]
     Broken(io::Error),
-    /// The server closed the stream.
+    #[error("the server closed the stream")]
     Closed,
-    /// The server sent something that is no XMPP stream.
+    #[error("the server sent an invalid XMPP stream: {0}")]
     Strange(String),
-    /// The server refused a step. It may agree later.
+    /// A retry may succeed.
+    #[error("the server refused the request: {0}")]
     Refused(String),
 }
 
-impl Client {
+impl DemoClient {
     /// Logs in and binds a resource.
-    pub async fn log_in(door: SocketAddr, account: &str) -> Result<Client, ClientFailure> {
+    pub async fn log_in(door: SocketAddr, account: &str) -> Result<DemoClient, ClientFailure> {
         let jid = FullJid::parse(&format!("{account}@localhost/demo"));
         let jid = jid.map_err(|error| ClientFailure::Refused(error.to_string()))?;
-        Ok(Client(Connection::open(&door.to_string(), jid, PASSWORD, deadline()).await?))
+        Ok(DemoClient(Connection::open(&door.to_string(), jid, PASSWORD, deadline()).await?))
     }
 
-    /// Sends a stanza.
     pub async fn send(&mut self, stanza: &Element) -> Result<(), ClientFailure> {
         Ok(self.0.send(stanza, deadline()).await?)
     }
 
-    /// The next stanza. Dropping the future loses nothing.
+    /// The next stanza. Cancel-safe.
     pub async fn next(&mut self) -> Result<Element, ClientFailure> {
         self.0.next(deadline()).await?.ok_or(ClientFailure::Closed)
     }
@@ -62,17 +61,6 @@ impl From<ConnectionError> for ClientFailure {
             ConnectionError::Xml(text) => ClientFailure::Strange(text),
             ConnectionError::Refused { answer, .. } => ClientFailure::Refused(answer),
             other => ClientFailure::Refused(other.to_string()),
-        }
-    }
-}
-
-impl fmt::Display for ClientFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ClientFailure::Broken(cause) => write!(f, "the connection failed: {cause}"),
-            ClientFailure::Closed => f.write_str("the server closed the stream"),
-            ClientFailure::Strange(text) => write!(f, "the server sent an invalid XMPP stream: {text}"),
-            ClientFailure::Refused(text) => write!(f, "the server refused the request: {text}"),
         }
     }
 }

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// Everything that the speakers noticed.
 #[derive(Default)]
-pub struct Ledger {
+pub struct DemoLog {
     /// The ids of each speaker's messages, in the order in which it said them.
     said: BTreeMap<&'static str, Vec<String>>,
-    /// Ids that the server gave back as not delivered.
+    /// The ids of the messages that the server bounced.
     refused: BTreeSet<String>,
     heard: BTreeMap<&'static str, Vec<(String, Instant)>>,
     entered: BTreeMap<&'static str, Vec<Instant>>,
@@ -19,14 +18,14 @@ pub struct Ledger {
 
 /// Whether the guarantees held.
 #[derive(PartialEq, Eq, Debug, Default)]
-pub struct Verdict {
+pub struct DemoVerdict {
     /// Messages that every speaker who stayed must have heard.
     pub messages: usize,
     /// The longest time in which a speaker who stayed heard nothing.
     pub gap: Duration,
     /// The speakers whose connections broke.
     pub broken: Vec<&'static str>,
-    /// The nicks that were seen leaving to a speaker who stayed.
+    /// The nicks that a speaker who stayed saw leave.
     pub left: BTreeSet<String>,
     /// Messages that a speaker who stayed must have heard, and has not.
     pub lost: BTreeSet<String>,
@@ -36,8 +35,8 @@ pub struct Verdict {
     pub disordered: BTreeSet<&'static str>,
 }
 
-impl Ledger {
-    /// Notes that a speaker says its next message. Returns the id for it.
+impl DemoLog {
+    /// Records a speaker's next message, and returns its id.
     pub fn say(&mut self, nick: &'static str) -> String {
         let said = self.said.entry(nick).or_default();
         let id = format!("{nick}-{}", said.len() + 1);
@@ -45,22 +44,21 @@ impl Ledger {
         id
     }
 
-    /// Notes that a message came back as not delivered.
+    /// Records that the server bounced a message.
     pub fn refuse(&mut self, id: &str) {
         self.refused.insert(id.to_owned());
     }
 
-    /// Notes that a speaker heard a message.
     pub fn hear(&mut self, nick: &'static str, id: &str, at: Instant) {
         self.heard.entry(nick).or_default().push((id.to_owned(), at));
     }
 
-    /// Notes that a speaker has entered the room, for the first time or again.
+    /// Records that a speaker has entered the room, for the first time or again.
     pub fn enter(&mut self, nick: &'static str, at: Instant) {
         self.entered.entry(nick).or_default().push(at);
     }
 
-    /// Notes that a speaker saw `who` leave.
+    /// Records that a speaker saw `who` leave.
     pub fn see_leave(&mut self, nick: &'static str, who: &str) {
         self.left.push((nick, who.to_owned()));
     }
@@ -71,12 +69,11 @@ impl Ledger {
         Some(*entered - since)
     }
 
-    /// Judges everything that was noted.
-    pub fn verdict(&self) -> Verdict {
+    pub fn verdict(&self) -> DemoVerdict {
         let (stayed, broken): (Vec<_>, Vec<_>) = self.entered.keys().partition(|nick| self.entered[*nick].len() == 1);
         let owed = self.owed(&stayed);
         let ids = |nick: &str| self.heard.get(nick).into_iter().flatten().map(|(id, _)| id.as_str());
-        let mut verdict = Verdict { messages: owed.len(), broken, ..Verdict::default() };
+        let mut verdict = DemoVerdict { messages: owed.len(), broken, ..DemoVerdict::default() };
         for nick in &stayed {
             let heard: BTreeSet<&str> = ids(nick).collect();
             verdict.lost.extend(owed.iter().filter(|id| !heard.contains(*id)).map(|id| (*id).to_owned()));
@@ -92,8 +89,8 @@ impl Ledger {
         verdict
     }
 
-    /// Messages that every speaker who stayed must have heard: those that a speaker who stayed has said, and those that came back
-    /// to their sender. Refused messages do not count.
+    /// Messages that every speaker who stayed must have heard: those that a speaker who stayed has said, and those that the room
+    /// reflected to their sender. Bounced messages do not count.
     fn owed(&self, stayed: &[&'static str]) -> BTreeSet<&str> {
         let own = |nick: &str, id: &str| self.heard.get(nick).into_iter().flatten().any(|(heard, _)| heard == id);
         let said = self.said.iter().flat_map(|(nick, ids)| ids.iter().map(move |id| (*nick, id.as_str())));
@@ -108,7 +105,7 @@ impl Ledger {
     }
 }
 
-impl Verdict {
+impl DemoVerdict {
     /// Whether all guarantees held.
     pub fn holds(&self) -> bool {
         // One speaker is connected to the node that is killed.
@@ -129,7 +126,7 @@ fn is_within<'a>(ids: impl Iterator<Item = &'a str>, order: &[&str]) -> bool {
     found.is_sorted()
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for DemoVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let named = |ids: &BTreeSet<String>| match ids.len() {
             0 => "0".to_owned(),
@@ -167,8 +164,8 @@ mod tests {
     use super::*;
 
     /// `A` and `B` stay, and `C` comes back. `hears` has the messages that each of them hears, and when, in milliseconds.
-    fn check(hears: [&[(&str, u64)]; 3], more: impl FnOnce(&mut Ledger), expected: Expect) {
-        let (mut ledger, start) = (Ledger::default(), Instant::now());
+    fn check(hears: [&[(&str, u64)]; 3], more: impl FnOnce(&mut DemoLog), expected: Expect) {
+        let (mut ledger, start) = (DemoLog::default(), Instant::now());
         for nick in ["A", "B", "C"] {
             ledger.enter(nick, start);
             ledger.say(nick);
@@ -284,6 +281,6 @@ mod tests {
             broken
         "#]],
         );
-        assert!(!Ledger::default().verdict().holds());
+        assert!(!DemoLog::default().verdict().holds());
     }
 }

@@ -1,4 +1,4 @@
-//! A client that chats. It sends messages, notes everything that it hears, and comes back through another node when its
+//! A client that chats. It sends messages, records all that it receives, and reconnects through another node when its
 //! connection breaks.
 
 use std::net::SocketAddr;
@@ -9,8 +9,8 @@ use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
-use super::client::{Client, ClientFailure};
-use super::ledger::Ledger;
+use super::client::{ClientFailure, DemoClient};
+use super::ledger::DemoLog;
 use super::locked;
 
 /// The time between two messages, from whichever speaker.
@@ -23,37 +23,34 @@ const SPEAKERS: u32 = 3;
 const AGAIN: Duration = Duration::from_millis(50);
 
 /// How long a login may take before the speaker tries the next node. There is no such limit for entering the room: the node will
-/// answer, and the others would see it if the speaker went away then.
+/// answer, and the others would see it if the speaker left then.
 const LOG_IN_MAX: Duration = Duration::from_secs(3);
 
 /// The status code in an occupant's own presence (XEP-0045 §7.2.2).
 const SELF: &str = "110";
 
-/// A client that chats.
-pub struct Speaker {
+pub struct DemoSpeaker {
     /// The account's name.
     pub account: &'static str,
-    /// The speaker's nick in the room.
     pub nick: &'static str,
-    /// The speaker's place in the order of turns, from 0.
+    /// The speaker's position in the order of turns, from 0.
     pub number: usize,
     /// The addresses of the nodes. The speaker begins with the first.
     pub doors: Vec<SocketAddr>,
-    /// The room's name.
     pub room: &'static str,
     /// Records what all speakers say and hear.
-    pub ledger: Arc<Mutex<Ledger>>,
+    pub ledger: Arc<Mutex<DemoLog>>,
     /// Whether the speakers should send messages.
     pub talking: watch::Receiver<bool>,
 }
 
-impl Speaker {
-    /// Enters the room for the first time. The speaker with the number 0 also opens it.
-    pub async fn begin(&self) -> Result<Client, ClientFailure> {
+impl DemoSpeaker {
+    /// Enters the room for the first time. The speaker with the number 0 also unlocks it.
+    pub async fn begin(&self) -> Result<DemoClient, ClientFailure> {
         let Some(door) = self.doors.first() else { return Err(ClientFailure::Closed) };
         let mut client = self.enter(*door).await?;
         if self.number == 0 {
-            // An empty form opens the room with its default configuration (XEP-0045 §10.1.2).
+            // An empty form unlocks the room with its default configuration (XEP-0045 §10.1.2).
             let form = Element::new("x", ns::DATA).with("type", "submit");
             let query = Element::new("query", ns::MUC_OWNER).with_child(form);
             let iq = Element::new("iq", ns::CLIENT).with("type", "set").with("id", "open").with("to", &self.address());
@@ -64,7 +61,7 @@ impl Speaker {
     }
 
     /// Chats until the task is aborted.
-    pub async fn chat(self, mut client: Client) -> Result<(), ClientFailure> {
+    pub async fn chat(self, mut client: DemoClient) -> Result<(), ClientFailure> {
         let mut doors = self.doors.iter().cycle().skip(1);
         loop {
             // The speaker tries another node after every end of a connection.
@@ -79,7 +76,7 @@ impl Speaker {
         }
     }
 
-    async fn talk(&self, client: &mut Client) -> Result<(), ClientFailure> {
+    async fn talk(&self, client: &mut DemoClient) -> Result<(), ClientFailure> {
         // The speakers' turns are spread evenly over time.
         sleep(EVERY * self.number as u32).await;
         let mut turns = interval(EVERY * SPEAKERS);
@@ -95,9 +92,9 @@ impl Speaker {
         }
     }
 
-    async fn enter(&self, door: SocketAddr) -> Result<Client, ClientFailure> {
+    async fn enter(&self, door: SocketAddr) -> Result<DemoClient, ClientFailure> {
         let late = |_| ClientFailure::Refused(format!("login timed out after {} s", LOG_IN_MAX.as_secs()));
-        let mut client = timeout(LOG_IN_MAX, Client::log_in(door, self.account)).await.map_err(late)??;
+        let mut client = timeout(LOG_IN_MAX, DemoClient::log_in(door, self.account)).await.map_err(late)??;
         loop {
             let nothing = Element::new("history", ns::MUC).with("maxstanzas", "0");
             let x = Element::new("x", ns::MUC).with_child(nothing);

@@ -11,7 +11,7 @@ async fn the_three_chat() {
         running.node.accounts.add(account, "password").await.unwrap();
     }
     let doors = [running.node.addresses.c2s[0]; 3];
-    let ledger = Arc::new(Mutex::new(Ledger::default()));
+    let ledger = Arc::new(Mutex::new(DemoLog::default()));
     let (talk, talking) = watch::channel(false);
     let mut speakers = start_speakers(&doors, &ledger, &talking).await.unwrap();
     talk.send_replace(true);

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use axum::body::Body;
 use bytes::{Buf, Bytes};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
-use hyper::body::{Body, Incoming};
+use hyper::body::Body as _;
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, StatusCode};
 use serde_json::Value;
@@ -12,7 +13,7 @@ use tokio::time::timeout;
 
 use super::problem::Problem;
 
-/// The most bytes of a body, as of a line on the administration socket.
+/// The size limit of a body. It equals that of a line on the admin socket.
 pub const BODY_BYTES_MAX: usize = crate::admin::LINE_BYTES_MAX;
 
 /// How long a client may take to send its body.
@@ -22,7 +23,7 @@ const BODY_MAX: Duration = Duration::from_secs(10);
 const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Reads a JSON text.
-pub async fn read(headers: &HeaderMap, body: &mut Incoming) -> Result<Value, Problem> {
+pub async fn read(headers: &HeaderMap, body: &mut Body) -> Result<Value, Problem> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     if !kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {
         let text = "the body must be JSON, with the header Content-Type: application/json";
@@ -55,7 +56,7 @@ fn parse(bytes: &Bytes) -> Result<Value, Problem> {
 }
 
 /// Reads and discards the rest of a body, up to a size limit and a timeout.
-pub async fn pass_over(body: &mut Incoming) {
+pub async fn pass_over(body: &mut Body) {
     let rest = async {
         let mut bytes = 0;
         while let Some(Ok(frame)) = body.frame().await {

@@ -3,13 +3,15 @@
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
-use super::calls::{Call, Gives, all};
-use super::fields::{Field, example_of, object_schema};
-use super::path::BASE;
+use super::calls::{Call, Gives, Place, all};
+use super::routes::BASE;
+use super::schema::{Field, remove, type_of};
 
 const ABOUT: &str = "Manage the rooms, messages, accounts and sessions of a Conclave cluster. Any node serves requests for the \
 whole cluster. Each request needs a token with the permission that its description names; create one with `conclave token add \
 NAME --may RIGHTS --days DAYS`. A request that fails with 503 can be retried.";
+
+const JSON: &str = "application/json";
 
 /// All error statuses.
 const FAILURES: &[u16] = &[400, 401, 403, 404, 408, 409, 413, 415, 422, 431, 500, 503];
@@ -41,8 +43,8 @@ pub fn document() -> Value {
 }
 
 fn operation(call: &Call) -> Value {
-    let in_path = call.in_path().map(|field| parameter(field, "path"));
-    let parameters: Vec<Value> = in_path.chain(call.query.iter().map(|field| parameter(field, "query"))).collect();
+    let in_path = call.fields(Place::Path).map(|field| parameter(field, "path"));
+    let parameters: Vec<Value> = in_path.chain(call.fields(Place::Query).map(|field| parameter(field, "query"))).collect();
     let right = call.right.name();
     let mut operation = json!({
         "operationId": call.id,
@@ -52,23 +54,30 @@ fn operation(call: &Call) -> Value {
         "parameters": parameters,
         "responses": responses(call),
     });
-    if !call.body.is_empty() {
-        let content = content("application/json", object_schema(call.body, false), &example_of(call.body));
-        operation["requestBody"] = json!({"required": true, "content": content});
+    if call.has_body() {
+        operation["requestBody"] = json!({"required": true, "content": body(call)});
     }
     operation
 }
 
+fn body(call: &Call) -> Value {
+    let fields = || call.fields(Place::Body);
+    let properties: Value = fields().map(|field| (&field.name, field.schema.clone())).collect();
+    let required: Vec<_> = fields().filter(|field| field.is_required).map(|field| &field.name).collect();
+    let schema = json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false});
+    let example = fields().filter_map(|field| Some((&field.name, field.example.clone()?))).collect();
+    content(JSON, &schema, &example)
+}
+
 fn parameter(field: &Field, place: &str) -> Value {
-    let mut parameter = json!({
-        "name": field.name,
-        "in": place,
-        "required": field.is_needed,
-        "description": field.about,
-        "schema": field.kind.schema(),
-    });
-    if !field.example.is_empty() {
-        parameter["example"] = field.example();
+    let mut schema = field.schema.clone();
+    // A URL cannot express null.
+    schema["type"] = type_of(&field.schema).into();
+    let about = remove(&mut schema, "description");
+    let mut parameter =
+        json!({"name": field.name, "in": place, "required": field.is_required, "description": about, "schema": schema});
+    if let Some(example) = &field.example {
+        parameter["example"] = example.clone();
     }
     parameter
 }
@@ -77,25 +86,21 @@ fn responses(call: &Call) -> Value {
     let mut responses = Map::new();
     let (status, said) = match &call.gives {
         Gives::Nothing => (204, json!({"description": "Success"})),
-        Gives::Object(fields) => (200, json!({"description": "Success", "content": answer(fields)})),
-        Gives::Made(fields) => {
+        Gives::Object { schema, example } => (200, json!({"description": "Success", "content": content(JSON, schema, example)})),
+        Gives::Made { schema, example } => {
             let location = json!({"description": "The path of the new resource", "schema": {"type": "string"}, "required": true});
-            (201, json!({"description": "Created", "headers": {"Location": location}, "content": answer(fields)}))
+            (201, json!({"description": "Created", "headers": {"Location": location}, "content": content(JSON, schema, example)}))
         }
     };
     responses.insert(status.to_string(), said);
-    let of_body: &[u16] = if call.body.is_empty() { &[] } else { &[408, 413, 415] };
+    let of_body: &[u16] = if call.has_body() { &[408, 413, 415] } else { &[] };
     for status in [400, 401, 403, 431, 500, 503].iter().chain(of_body).chain(call.fails) {
         responses.insert(status.to_string(), json!({"$ref": format!("#/components/responses/{}", name_of(*status))}));
     }
     responses.into()
 }
 
-fn answer(fields: &'static [Field]) -> Value {
-    content("application/json", object_schema(fields, true), &example_of(fields))
-}
-
-fn content(kind: &str, schema: Value, example: &Value) -> Value {
+fn content(kind: &str, schema: &Value, example: &Value) -> Value {
     json!({kind: {"schema": schema, "example": example}})
 }
 
@@ -129,7 +134,7 @@ fn failure(status: u16) -> Value {
     }
     let example = json!({"type": "about:blank", "title": title_of(status), "status": status, "detail": about});
     let schema = json!({"$ref": "#/components/schemas/Problem"});
-    let mut failure = json!({"description": about, "content": content("application/problem+json", schema, &example)});
+    let mut failure = json!({"description": about, "content": content("application/problem+json", &schema, &example)});
     let header = |about: &str, kind: &str| json!({"description": about, "schema": {"type": kind}, "required": true});
     match status {
         401 | 403 => {

@@ -1,11 +1,11 @@
-//! The one form of all errors (RFC 9457).
+//! The format of all errors (RFC 9457).
 
 use hyper::StatusCode;
 use serde::Serialize;
 use serde_json::json;
 
 use super::reply::Reply;
-use crate::admin::Reason;
+use crate::admin::{Reason, Refusal};
 
 /// Why a call was not carried out.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -13,13 +13,12 @@ pub struct Problem {
     pub status: StatusCode,
     /// For people: what is wrong, and what to do.
     pub detail: String,
-    /// The fields that are wrong.
     pub errors: Vec<Wrong>,
-    /// More header fields of the response.
+    /// Additional headers of the response.
     pub headers: Vec<(&'static str, String)>,
 }
 
-/// A field that is wrong: of the body, or a parameter of the path or the query.
+/// An invalid field of the body, or an invalid parameter of the path or the query.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Wrong {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -33,7 +32,7 @@ pub struct Wrong {
 const RETRY_SECONDS: u32 = 2;
 
 impl Wrong {
-    /// Of the body, at this JSON pointer.
+    /// A field of the body, at this JSON pointer.
     pub fn body(at: &str, detail: &str) -> Wrong {
         Wrong { pointer: Some(format!("#{at}")), parameter: None, detail: detail.to_owned() }
     }
@@ -49,7 +48,6 @@ impl Problem {
         Problem { status, detail: detail.into(), errors: Vec::new(), headers: Vec::new() }
     }
 
-    /// Fields are wrong.
     pub fn of_fields(errors: Vec<Wrong>) -> Problem {
         let named = |wrong: &Wrong| {
             let name = wrong.pointer.as_ref().or(wrong.parameter.as_ref());
@@ -59,7 +57,6 @@ impl Problem {
         Problem { errors, ..Problem::new(StatusCode::BAD_REQUEST, detail) }
     }
 
-    /// The node refuses the request.
     pub fn refused(reason: Reason, text: String) -> Problem {
         let status = match reason {
             Reason::Malformed => StatusCode::BAD_REQUEST,
@@ -76,7 +73,7 @@ impl Problem {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, text).with("retry-after", RETRY_SECONDS.to_string())
     }
 
-    /// The response is missing or of the wrong type.
+    /// An internal error: the operation's response is missing or of the wrong type.
     pub fn strange() -> Problem {
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the node's log")
     }
@@ -84,6 +81,12 @@ impl Problem {
     pub fn with(mut self, header: &'static str, value: String) -> Problem {
         self.headers.push((header, value));
         self
+    }
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        Problem::refused(refusal.reason, refusal.text)
     }
 }
 

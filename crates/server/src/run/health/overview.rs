@@ -1,36 +1,36 @@
-//! The state of the whole cluster, for the page of a node and for `/can-stop`.
+//! The state of the whole cluster, for a node's status page and for `/can-stop`.
 
-use conclave_node::settings::Settings;
+use conclave_config::Settings;
 use serde::Serialize;
 
 use super::Health;
 use crate::admin::cluster::ClusterStatus;
-use crate::admin::events::Event;
-use crate::admin::standing;
-use crate::http::View;
+use crate::admin::events::NodeEvent;
+use crate::admin::node_states;
+use crate::http::BoardSnapshot;
 
-/// How many events of each node the page has. `conclave cluster events` has the others.
+/// How many events of each node the status page shows. `conclave cluster events` shows more.
 const EVENTS_SHOWN: usize = 30;
 
-/// The members of `/status.json`: those of `conclave cluster status --json`, and some more.
+/// The body of `/status.json`: the fields of `conclave cluster status --json`, and some more.
 #[derive(Serialize)]
 struct Overview {
     /// The domain of the accounts.
     domain: String,
     /// The domain of the rooms.
     service_domain: String,
-    /// What this node waits for before it takes clients. Null: it does not wait.
+    /// What this node waits for before it accepts clients; null if it does not wait.
     waits: Option<String>,
     /// The newest events of all nodes, by time.
-    events: Vec<Event>,
+    events: Vec<NodeEvent>,
     /// Null while this node waits for a majority.
     totals: Option<Totals>,
-    /// Nothing is known of the cluster while this node waits for a majority.
+    /// `None` while this node waits for a majority.
     #[serde(flatten)]
     status: Option<ClusterStatus>,
 }
 
-/// The size of the service. Sessions and rooms are those of the nodes that answer.
+/// Cluster-wide counts. Sessions and rooms include only the nodes that answered.
 #[derive(Serialize)]
 struct Totals {
     accounts: usize,
@@ -38,16 +38,16 @@ struct Totals {
     rooms: u64,
 }
 
-/// Looks at the cluster from this node.
-pub(super) async fn of(health: &Health, settings: &Settings) -> View {
+/// Collects the cluster's state, as this node sees it.
+pub(super) async fn of(health: &Health, settings: &Settings) -> BoardSnapshot {
     let waits = health.waits_for();
     let (status, events, totals) = match health.standing.node() {
         Some(node) => {
-            let (status, events) = standing::overview(&node, EVENTS_SHOWN).await;
+            let (status, events) = node_states::overview(&node, EVENTS_SHOWN).await;
             let meta = node.cluster.meta().borrow().clone();
             let figures = || status.nodes.iter().filter_map(|line| line.figures.as_ref());
             let totals = Totals {
-                accounts: meta.accounts().behind(None).count(),
+                accounts: meta.accounts().after(None).count(),
                 sessions: figures().map(|figures| figures.sessions).sum(),
                 rooms: figures().map(|figures| figures.rooms).sum(),
             };
@@ -58,10 +58,10 @@ pub(super) async fn of(health: &Health, settings: &Settings) -> View {
     let can_stop = can_stop(status.as_ref(), waits.as_deref());
     let (domain, service_domain) = (settings.domain.to_string(), settings.service_domain.to_string());
     let json = serde_json::to_vec(&Overview { domain, service_domain, waits, events, totals, status }).unwrap_or_default();
-    View { json: json.into(), can_stop }
+    BoardSnapshot { json: json.into(), can_stop }
 }
 
-/// Says the same as `conclave cluster can-stop` for this node.
+/// Gives the same answer as `conclave cluster can-stop` for this node.
 fn can_stop(status: Option<&ClusterStatus>, waits: Option<&str>) -> Result<String, String> {
     let Some(status) = status else {
         return Err(format!("cannot tell whether this node can be stopped: it waits {}", waits.unwrap_or("for its shutdown")));

@@ -5,83 +5,80 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use conclave_config::Settings;
 use conclave_node::Node;
-use conclave_node::metrics::Metrics;
-use conclave_node::settings::Settings;
+use conclave_node::telemetry::metrics::Metrics;
 use conclave_raft::Leader;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::{PAUSE_MAX, overview};
-use crate::admin::standing::{self, StandingService};
+use crate::admin::node_states::{self, StandingService};
 use crate::http::{Answers, Board, Looking};
 
 /// How many entries a replica may lag and still count as caught up.
 const LAG_MAX: u64 = 100;
 
-/// How long a node waits for the leaders of all groups, which know how far its replicas lag. A group that has lost its majority
-/// must not keep the node from taking clients.
+/// How long the readiness check waits for every group to have a leader; only leaders know how far a replica lags. The timeout
+/// keeps a group without a majority from blocking readiness.
 const LEADERS_MAX: Duration = Duration::from_secs(10);
 
 /// The pause before the leaders are asked again.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
-/// How far a starting node has come.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub enum Stage {
+pub enum StartStage {
     /// The node opens its files and its listeners.
     #[default]
     Opens,
-    /// The node itself is fine, and waits for something. The text says for what.
+    /// The node is healthy, but waits for what the text describes.
     Waits(String),
-    /// The node takes clients.
+    /// The node accepts clients.
     Serves,
 }
 
-/// The health of a node. It can be asked before the whole node exists.
+/// The health of a node. It can be queried while the node is still starting.
 #[derive(Default)]
 pub struct Health {
-    stage: watch::Sender<Stage>,
+    stage: watch::Sender<StartStage>,
     node: OnceLock<Weak<Node>>,
-    /// What other nodes are told about this one.
+    /// The gRPC service that reports this node's state to its peers.
     pub standing: StandingService,
-    /// Whether its replicas have caught up with the others since this start.
+    /// Whether this node's replicas have caught up at least once since it started.
     has_caught_up: AtomicBool,
 }
 
 impl Health {
-    /// Follows the stages of the start.
-    pub fn stage(&self) -> watch::Receiver<Stage> {
+    pub fn stage(&self) -> watch::Receiver<StartStage> {
         self.stage.subscribe()
     }
 
-    /// Notes what the node waits for.
     pub fn waits(&self, why: String) {
-        self.stage.send_replace(Stage::Waits(why));
+        self.stage.send_replace(StartStage::Waits(why));
     }
 
-    /// What the node waits for before it takes clients.
+    /// What the node waits for before it accepts clients; `None` once it serves.
     pub fn waits_for(&self) -> Option<String> {
         match &*self.stage.borrow() {
-            Stage::Opens => Some("for its data files to open".to_owned()),
-            Stage::Waits(why) => Some(why.clone()),
-            Stage::Serves => None,
+            StartStage::Opens => Some("for its data files to open".to_owned()),
+            StartStage::Waits(why) => Some(why.clone()),
+            StartStage::Serves => None,
         }
     }
 
-    /// Notes that the node takes clients from now on.
+    /// Records that the node accepts clients from now on.
     pub fn serves(&self, node: &Arc<Node>) {
-        // It is set only here, and once.
+        // Cannot fail: this is the only call of `set`, and it runs once.
         let _ = self.node.set(Arc::downgrade(node));
-        self.stage.send_replace(Stage::Serves);
+        self.stage.send_replace(StartStage::Serves);
     }
 
-    /// Watches the replicas of this node until they have caught up with the others once.
+    /// Polls until this node's replicas have caught up with their leaders, then sets `has_caught_up`.
     pub async fn follow_replicas(self: Arc<Self>, node: Arc<Node>) {
         self.standing.know(&node);
         let (began, raft) = (Instant::now(), node.cluster.raft());
         loop {
-            let led = standing::gather(raft).await.groups;
+            let led = node_states::gather(raft).await.groups;
             let me = node.cluster.me().borrow().node;
             let is_behind = led.values().flat_map(|group| &group.behind).any(|lag| lag.node == me && lag.entries > LAG_MAX);
             let are_led = raft.stored_groups().iter().all(|group| led.contains_key(&group.0));
@@ -92,7 +89,7 @@ impl Health {
         }
     }
 
-    /// The answers for the HTTP listener.
+    /// The callbacks with which the HTTP listener answers requests.
     pub fn answers(self: &Arc<Self>, metrics: Arc<Metrics>, settings: Arc<Settings>) -> Answers {
         let (alive, ready, seen) = (self.clone(), self.clone(), self.clone());
         let look = move || -> Looking {
@@ -115,9 +112,9 @@ impl Health {
 
     fn is_ready(&self) -> Result<String, String> {
         match &*self.stage.borrow() {
-            Stage::Opens => return Err("this node is opening its data files".to_owned()),
-            Stage::Waits(why) => return Err(format!("this node waits {why}")),
-            Stage::Serves => {}
+            StartStage::Opens => return Err("this node is opening its data files".to_owned()),
+            StartStage::Waits(why) => return Err(format!("this node waits {why}")),
+            StartStage::Serves => {}
         }
         let Some(node) = self.node.get().and_then(Weak::upgrade).filter(|node| !node.shutdown.is_cancelled()) else {
             return Err("this node is shutting down or drained".to_owned());
@@ -140,14 +137,15 @@ impl Health {
     }
 }
 
-/// A home that has lost its quorum commits nothing. It stays the home until another node is elected, which needs a quorum.
+/// Whether this node is the shard's home but has lost its quorum, and so commits nothing. It stays the home until another node is
+/// elected, which needs a quorum too.
 fn is_home_in_vain(node: &Node, shard: u16) -> bool {
     let leads = || node.cluster.group(shard).is_some_and(|group| matches!(group.leader().now(), Leader::Us(_)));
     node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
 }
 
-/// One shard without a home is no reason to send clients elsewhere, because it is unavailable on every node. A node that knows no
-/// home for most shards is on the minority side of a network partition.
+/// The node is ready unless most shards have no known home, which means that it is on the minority side of a network partition. A
+/// few such shards are no reason to send clients elsewhere: they are unavailable on every node.
 fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
     let Some(first) = homeless.first() else { return Ok("ok".to_owned()) };
     let missing = format!("{} of {shards} shards have no known home, including shard {first}", homeless.len());

@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use conclave_node::accounts::*;
+use conclave_node::membership::accounts::*;
 use expect_test::expect;
 
 use super::*;
@@ -11,11 +11,11 @@ async fn start(directory: &Path) -> Running {
     Running::start(settings(directory, &[("CONCLAVE_DOMAIN", "example.org")])).await.unwrap()
 }
 
-fn names(accounts: &Accounts) -> String {
-    accounts.behind(None, 10).iter().map(BareJid::to_string).collect::<Vec<_>>().join(" ")
+fn names(accounts: &AccountStore) -> String {
+    accounts.after(None, 10).iter().map(BareJid::to_string).collect::<Vec<_>>().join(" ")
 }
 
-fn fits(accounts: &Accounts, account: &str, password: &str) -> bool {
+fn fits(accounts: &AccountStore, account: &str, password: &str) -> bool {
     accounts.credentials(&BareJid::parse(account).unwrap()).is_some_and(|credentials| credentials.verify_plain(password))
 }
 

@@ -2,7 +2,6 @@ use conclave_client::login;
 use conclave_streams::clients::terms;
 use conclave_streams::connection::silence::UNACKNOWLEDGED_MAX;
 use conclave_streams::connection::{self, Entrance, Terms};
-use conclave_streams::parking::Parking;
 use conclave_xmpp::FullJid;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,7 +12,7 @@ use super::*;
 use crate::run::Running;
 use crate::run::tests::settings;
 
-/// Nothing here takes longer, on a slow machine.
+/// No step of these tests takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(20);
 
 async fn talk(tcp: &mut TcpStream, say: &str, hear: &str) {
@@ -26,7 +25,7 @@ async fn talk(tcp: &mut TcpStream, say: &str, hear: &str) {
     }
 }
 
-/// A peer that stops acknowledging cannot be made without privileges, so the socket is asked for its bound.
+/// Simulating a peer that stops acknowledging needs privileges, so the test reads the socket's timeout option instead.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_is_gone_is_noticed() {
     let dir = tempfile::tempdir().unwrap();
@@ -39,7 +38,7 @@ async fn a_client_that_is_gone_is_noticed() {
     let same = accepted.try_clone().unwrap();
     let terms = Terms {
         blank_after: Duration::from_millis(50),
-        ..terms(&running.node, None, Entrance::StartTls, true, Parking::new(&running.node))
+        ..terms(&running.node, None, Entrance::StartTls, true, running.node.new_parking())
     };
     let served = tokio::spawn(connection::serve(TcpStream::from_std(accepted).unwrap(), peer, Arc::new(terms)));
 
@@ -48,7 +47,7 @@ async fn a_client_that_is_gone_is_noticed() {
     }
     #[cfg(target_os = "linux")]
     assert_eq!(SockRef::from(&same).tcp_user_timeout().unwrap(), Some(UNACKNOWLEDGED_MAX));
-    // The server sends blanks to a client that says nothing, again and again, so that there is something to acknowledge.
+    // The server sends whitespace keepalives to a silent client, so that TCP has data to acknowledge.
     talk(&mut client, "", "  ").await;
     talk(&mut client, "<iq type='get' id='p' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>", "id='p'").await;
     drop(client);
@@ -65,7 +64,7 @@ async fn a_login_does_not_outlast_its_account() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let (accepted, peer) = listener.accept().await.unwrap();
-    let terms = terms(&running.node, None, Entrance::StartTls, true, Parking::new(&running.node));
+    let terms = terms(&running.node, None, Entrance::StartTls, true, running.node.new_parking());
     tokio::spawn(connection::serve(accepted, peer, Arc::new(terms)));
 
     let steps = login::steps(&FullJid::parse("romeo@localhost/garden").unwrap(), "password");

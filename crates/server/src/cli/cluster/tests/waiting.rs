@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use NodeStands::{Down, Drained, Serving};
-use conclave_node::alarms::Alarm;
+use conclave_node::telemetry::alarms::Alarm;
 
 use super::*;
 use crate::run::Running;
@@ -13,16 +13,16 @@ use crate::run::Running;
 fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'static) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     let (drained, looks) = (AtomicBool::new(false), Mutex::new(0..));
-    scripted::serve(dir.path(), move |ask| {
+    scripted_node::serve(dir.path(), move |ask| {
         let answer = match ask {
-            Ask::ClusterStatus if drained.load(Ordering::Relaxed) => {
-                Answer::Cluster(script(true, looks.lock().unwrap().next().unwrap()))
+            AdminRequest::ClusterStatus if drained.load(Ordering::Relaxed) => {
+                AdminResponse::Cluster(script(true, looks.lock().unwrap().next().unwrap()))
             }
-            Ask::ClusterStatus => Answer::Cluster(script(false, 0)),
-            Ask::CanStop { node } => Answer::CanStop { reasons: script(true, 0).against_stopping(node) },
+            AdminRequest::ClusterStatus => AdminResponse::Cluster(script(false, 0)),
+            AdminRequest::CanStop { node } => AdminResponse::CanStop { reasons: script(true, 0).against_stopping(node) },
             _ => {
                 drained.store(true, Ordering::Relaxed);
-                Answer::Drains { waits: Vec::new(), is_done: true }
+                AdminResponse::Drains { waits: Vec::new(), is_done: true }
             }
         };
         Box::pin(async { answer })
@@ -109,7 +109,7 @@ fn alarms_keep_no_node_from_stopping() {
     let mut status = with(ClusterStatus::for_tests(&[Serving; 3]), alarmed);
     status.look_ahead(NOW, None);
     assert_eq!(status.reasons, ["nodes 1, 2, 3: no file descriptors are left"]);
-    assert_eq!((status.health, status.may_stop), (Health::Degraded, vec![1, 2, 3]));
+    assert_eq!((status.health, status.may_stop), (ClusterHealth::Degraded, vec![1, 2, 3]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

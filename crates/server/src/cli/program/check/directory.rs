@@ -5,9 +5,9 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use conclave_cluster::meta::ServiceSettings;
+use conclave_config::{Member, ServiceTerms, Settings};
 use conclave_node::membership::raft_dir;
-use conclave_node::settings::{Member, ServiceTerms, Settings};
-use conclave_node::{archives, space};
+use conclave_node::storage::{archives, space};
 use rustix::fs::{Access, access, statvfs};
 
 use super::Findings;
@@ -26,7 +26,7 @@ pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Memb
         findings.fail(TOPIC, why);
         return None;
     }
-    let member = settings.member().map_err(|cause| findings.fail(TOPIC, cause)).ok()?;
+    let member = conclave_node::membership::member(settings).map_err(|cause| findings.fail(TOPIC, cause)).ok()?;
     let dir = settings.dir.display();
     match (&member, &settings.entering) {
         (Some(Member { cluster, node, .. }), _) => match settings.cluster.as_ref().filter(|named| *named != cluster) {

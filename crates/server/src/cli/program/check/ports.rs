@@ -3,12 +3,12 @@
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
 
-use conclave_node::listening::listen;
+use conclave_config::{Member, Settings};
+use conclave_node::listeners::listen;
 use conclave_node::membership::ClusterError;
-use conclave_node::settings::{Member, Settings};
 
 use super::Findings;
-use super::running::RunningNode;
+use super::running_node::RunningNode;
 use crate::run::StartError;
 
 pub(super) fn check(

@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use conclave_cluster::meta::ServiceSettings;
+use conclave_config::Settings;
 use conclave_node::membership::raft_dir;
-use conclave_node::settings::Settings;
 
 use super::Findings;
-use crate::admin::client::Client;
-use crate::admin::{Answer, Ask};
+use crate::admin::client::AdminClient;
+use crate::admin::{AdminRequest, AdminResponse};
 
 pub(super) struct RunningNode {
     /// The service settings and `shards`. Empty if the node does not tell them, as while it waits for a majority.
@@ -22,7 +22,7 @@ pub(super) struct RunningNode {
 impl RunningNode {
     pub fn find(dir: &Path) -> Option<RunningNode> {
         let process = holder(&raft_dir(dir).join("lock"));
-        let mut client = Client::connect(dir).ok();
+        let mut client = AdminClient::connect(dir).ok();
         let cluster = client.as_mut().and_then(settings_of_the_cluster).unwrap_or_default();
         (process.is_some() || client.is_some()).then(|| RunningNode { cluster, ports: process.as_deref().and_then(ports_of) })
     }
@@ -33,10 +33,10 @@ impl RunningNode {
     }
 }
 
-fn settings_of_the_cluster(client: &mut Client) -> Option<ServiceSettings> {
-    let Answer::Settings { settings } = client.ask(&Ask::Settings).ok()? else { return None };
+fn settings_of_the_cluster(client: &mut AdminClient) -> Option<ServiceSettings> {
+    let AdminResponse::Settings { settings } = client.ask(&AdminRequest::Settings).ok()? else { return None };
     let mut settings: ServiceSettings = settings.into_iter().map(|line| (line.key, line.value)).collect();
-    if let Ok(Answer::Cluster(status)) = client.ask(&Ask::ClusterStatus) {
+    if let Ok(AdminResponse::Cluster(status)) = client.ask(&AdminRequest::ClusterStatus) {
         let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
         settings.extend((shards > 0).then(|| ("shards".to_owned(), shards.to_string())));
     }

@@ -1,0 +1,40 @@
+//! The administrative operations: for each its request, its handler and, in `calls`, its endpoint of the HTTP API.
+//!
+//! A request that derives `Args` is also the argument list of its command, so the comments of its fields are help texts.
+//! If it derives `JsonSchema`, the HTTP API validates it by that schema, and the comments appear in the OpenAPI document.
+//!
+//! Lists come in pages. `after` is the key of the last row of the previous page, or `None` for the first page. The admin socket
+//! calls it `behind`, and commands talk to nodes of other versions, so that name must stay.
+
+pub mod accounts;
+pub mod affiliations;
+pub mod cluster;
+pub mod messages;
+pub mod occupants;
+pub mod rooms;
+pub mod sessions;
+pub(super) mod settings;
+pub mod tokens;
+pub mod undrain;
+pub mod upkeep;
+
+use std::time::Duration;
+
+use conclave_xmpp::Timestamp;
+use tokio::time::timeout;
+
+use super::Refusal;
+
+/// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
+const ANSWER_MAX: Duration = Duration::from_secs(20);
+
+/// Awaits a cluster request. Its error, or a timeout, makes the operation unavailable.
+pub(super) async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, Refusal> {
+    let seconds = ANSWER_MAX.as_secs();
+    let late = |_| Err(format!("timed out after {seconds} s waiting for the cluster; the request may still take effect"));
+    timeout(ANSWER_MAX, request).await.unwrap_or_else(late).map_err(Refusal::unavailable)
+}
+
+fn unix_seconds(time: Timestamp) -> u64 {
+    time.0 / 1000
+}

@@ -1,0 +1,150 @@
+//! Operations on accounts.
+
+use clap::Args;
+use conclave_accounts::AccountRefusal;
+use conclave_cluster::delivery::request::Search;
+use conclave_cluster::meta::ApiRight;
+use conclave_node::Node;
+use conclave_node::membership::accounts::AccountError;
+use conclave_xmpp::BareJid;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::in_time;
+use crate::admin::paging::page;
+use crate::admin::rooms::{Rooms, UserRoomLine};
+use crate::admin::{AdminRequest, AdminResponse, LIST_MAX, Outcome, Reason, Refusal};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::reply::{AccountCreated, Checked};
+use crate::http::api::schema::{AccountName, After, Password};
+
+/// The request to add an account, to change its password, or to check it.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserPassword {
+    /// `romeo` or `romeo@example.org`.
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    /// In plain text. The node stores only the keys derived from it.
+    #[schemars(with = "Password")]
+    pub password: String,
+}
+
+impl UserPassword {
+    pub(crate) async fn add(self, node: &Node) -> Outcome {
+        Ok(done(&node.accounts.add(&self.name, &self.password).await?))
+    }
+
+    pub(crate) async fn set(self, node: &Node) -> Outcome {
+        Ok(done(&node.accounts.set_password(&self.name, &self.password).await?))
+    }
+
+    pub(crate) async fn check(self, node: &Node) -> Outcome {
+        Ok(AdminResponse::Checked { fits: node.accounts.check(&self.name, &self.password).await? })
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserDel {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+}
+
+impl UserDel {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        Ok(done(&node.accounts.delete(&self.name).await?))
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserList {
+    #[serde(rename = "behind")]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl UserList {
+    pub(crate) fn run(self, node: &Node) -> Outcome {
+        let after = self.after.map(|text| BareJid::from_stored(&text));
+        Ok(page_of(&node.accounts.after(after.as_ref(), LIST_MAX + 1)))
+    }
+}
+
+/// Lists the rooms that an account has joined or is affiliated with.
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserRooms {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    #[arg(skip)]
+    #[serde(rename = "behind")]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl UserRooms {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        let account = node.accounts.find(&self.name)?;
+        let found = in_time(node.search(Search::Of(account))).await?.into_iter();
+        let rows = found.map(|found| UserRoomLine { room: found.jid, affiliation: found.affiliation, nicks: found.nicks });
+        let (rooms, more) = page(rows, self.after.as_deref());
+        Ok(AdminResponse::RoomsOfUser { rooms, more })
+    }
+}
+
+/// Builds one page of accounts. The caller passes one extra account to signal that more follow.
+pub(crate) fn page_of(accounts: &[BareJid]) -> AdminResponse {
+    let more = accounts.len() > LIST_MAX;
+    AdminResponse::Accounts { accounts: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }
+}
+
+fn done(account: &BareJid) -> AdminResponse {
+    AdminResponse::Done { account: account.to_string() }
+}
+
+impl From<AccountError> for Refusal {
+    fn from(error: AccountError) -> Refusal {
+        let reason = match &error {
+            AccountError::Refused(AccountRefusal::Exists(_)) => Reason::Exists,
+            AccountError::Refused(AccountRefusal::Absent(_)) => Reason::Absent,
+            AccountError::Name(_) | AccountError::Password(_) => Reason::Invalid,
+            AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
+        };
+        Refusal { reason, text: error.to_string() }
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Get, "/accounts", ApiRight::Accounts, AdminRequest::UserList)
+            .named("list_accounts", "user list", "List accounts, sorted by JID")
+            .lists::<String>("accounts", json!("romeo@example.org"))
+            .fails(&[422]),
+        Call::new(Verb::Post, "/accounts", ApiRight::Accounts, AdminRequest::UserAdd)
+            .named("add_account", "user add", "Create an account")
+            .creates::<AccountCreated>(json!({"account": "romeo@example.org"})),
+        Call::new(Verb::Put, "/accounts/{account}/password", ApiRight::Accounts, AdminRequest::UserPasswd)
+            .named("set_password", "user passwd", "Change the password of an account; its sessions stay open")
+            .rename("name", "account"),
+        Call::new(Verb::Delete, "/accounts/{account}", ApiRight::Accounts, AdminRequest::UserDel)
+            .named("delete_account", "user del", "Delete an account and close its sessions")
+            .rename("name", "account"),
+        // An unknown account gets `fits: false`. Only a path with an empty name gets 404.
+        Call::new(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts, AdminRequest::UserCheck)
+            .named("check_password", "user check", "Check the password of an account")
+            .rename("name", "account")
+            .gives::<Checked>(json!({"fits": true})),
+        Call::new(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts, AdminRequest::UserRooms)
+            .named("list_rooms_of_account", "user rooms", "List the rooms that an account has joined or is affiliated with")
+            .rename("name", "account")
+            .lists::<UserRoomLine>(
+                "rooms",
+                json!({"room": "garden@conference.example.org", "affiliation": "owner", "nicks": ["Romeo"]}),
+            ),
+    ]
+}

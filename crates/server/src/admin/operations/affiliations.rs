@@ -1,0 +1,130 @@
+//! Operations on the affiliations and the moderation log of a room.
+
+use clap::Args;
+use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request::{Listed, ListedModeration, ServiceRequest};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::unix_seconds;
+use crate::admin::paging::page;
+use crate::admin::rooms::{AffiliationLine, ModerationLine, Rooms};
+use crate::admin::{AdminRequest, AdminResponse, Outcome};
+use crate::cli::args::within_a_year;
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{Address, Affiliation, After, ReasonText, RoomName, Seconds};
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomAffiliations {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    #[arg(skip)]
+    #[serde(rename = "behind")]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl RoomAffiliations {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations, Listed::read).await?;
+        let (affiliations, more) = page(listed.into_iter().map(affiliation), self.after.as_deref());
+        Ok(AdminResponse::Affiliations { affiliations, more })
+    }
+}
+
+fn affiliation(Listed { jid, affiliation, nick, reason, until, .. }: Listed) -> AffiliationLine {
+    AffiliationLine { jid, affiliation, nick, reason, until: until.map(unix_seconds) }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomAffiliate {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// romeo, romeo@example.org, or a whole domain
+    #[schemars(with = "Address", extend("example" = "juliet@example.org"))]
+    pub jid: String,
+    /// owner, admin, member, outcast (a ban), or none
+    #[schemars(with = "Affiliation", extend("example" = "member"))]
+    pub affiliation: String,
+    /// The reason shown to the user and the occupants
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<ReasonText>")]
+    pub reason: Option<String>,
+    /// Let a ban expire after this duration, such as 30m, 2h or 7d
+    #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
+    // Older nodes refuse a request that has this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Seconds>", description = "The number of seconds after which a ban expires")]
+    pub seconds: Option<u32>,
+}
+
+impl RoomAffiliate {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let RoomAffiliate { room, jid, affiliation, reason, seconds } = self;
+        let jid = rooms.domains().person(&jid)?;
+        rooms.change(&room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds }).await
+    }
+}
+
+/// Lists the role and affiliation changes in a room, oldest first.
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomModerations {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    #[arg(skip)]
+    #[serde(rename = "behind")]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl RoomModerations {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let listed = rooms.read(&self.room, ServiceRequest::ListModerations, ListedModeration::read).await?;
+        let (moderations, more) = page(listed.into_iter().map(moderation), self.after.as_deref());
+        Ok(AdminResponse::Moderations { moderations, more })
+    }
+}
+
+fn moderation(ListedModeration { id, time, by, given }: ListedModeration) -> ModerationLine {
+    let Listed { jid, nick, affiliation, role, reason, until } = given;
+    let affiliation = Some(affiliation).filter(|affiliation| !affiliation.is_empty());
+    ModerationLine { id, time: unix_seconds(time), by, jid, nick, role, affiliation, reason, until: until.map(unix_seconds) }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Get, "/rooms/{room}/affiliations", ApiRight::Rooms, AdminRequest::RoomAffiliations)
+            .named("list_affiliations", "room affiliations", "List the affiliations of a room, sorted by JID")
+            .lists::<AffiliationLine>(
+                "affiliations",
+                json!({"jid": "romeo@example.org", "affiliation": "owner", "nick": null, "reason": null, "until": null}),
+            ),
+        Call::new(Verb::Put, "/rooms/{room}/affiliations/{jid}", ApiRight::Rooms, AdminRequest::RoomAffiliate)
+            .named(
+                "set_affiliation",
+                "room affiliate",
+                "Set a user's affiliation with a room; `none` removes it, `outcast` is a ban",
+            )
+            .fails(&[404, 409, 422]),
+        Call::new(Verb::Get, "/rooms/{room}/moderations", ApiRight::Rooms, AdminRequest::RoomModerations)
+            .named(
+                "list_moderations",
+                "room audit",
+                "List the moderation log of a room: the last 200 role and affiliation changes, oldest first",
+            )
+            .lists::<ModerationLine>(
+                "moderations",
+                json!({
+                    "id": "000000000000002a", "time": 1793239200, "by": "romeo@example.org", "jid": "tybalt@example.org",
+                    "affiliation": "outcast", "reason": "brawling", "until": 1793246400,
+                }),
+            ),
+    ]
+}

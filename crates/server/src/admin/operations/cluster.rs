@@ -1,0 +1,67 @@
+//! Operations on the whole cluster.
+
+use clap::Args;
+use conclave_cluster::meta::ApiRight;
+use conclave_node::Node;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::in_time;
+use crate::admin::cluster::{ClusterStatus, Membership};
+use crate::admin::{AdminRequest, AdminResponse, Outcome};
+use crate::http::api::calls::{Call, Verb};
+
+/// Creates the token with which a new node joins.
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Invite {
+    /// The address at which other nodes will connect to the new one, such as 10.0.0.2:7400 or node2.example.org:7400
+    #[arg(value_name = "HOST:PORT")]
+    pub peer: String,
+}
+
+impl Invite {
+    pub(crate) async fn run(self, membership: &dyn Membership) -> Outcome {
+        Ok(AdminResponse::Invited { token: in_time(membership.invite(self.peer)).await? })
+    }
+}
+
+/// Resets the time of the shards that are ahead of the system clocks.
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RepairTime {
+    /// Instead, make all nodes believe their system clocks, after a jump or a long downtime. Check the clocks first: a
+    /// time that is ahead expires archives and bans
+    #[arg(long)]
+    pub accept_clocks: bool,
+}
+
+impl RepairTime {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        Ok(AdminResponse::Obeyed { text: in_time(node.probes.repair_time(&node.cluster, self.accept_clocks)).await? })
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NoFields {}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Get, "/cluster", ApiRight::Cluster, |NoFields {}| AdminRequest::ClusterStatus)
+            .named("show_cluster", "cluster status", "Show the status of the cluster, its nodes and its shards")
+            .gives::<ClusterStatus>(json!({
+                "cluster": "conclave-3f9a", "told_by": 1, "feature_level": 1, "health": "healthy",
+                "reasons": [], "warnings": [], "may_stop": [1],
+                "nodes": [{
+                    "node": 1, "stands": "serving", "version": "0.1.0", "feature_level": 3, "incarnation": 1,
+                    "peer": "10.0.0.1:7400",
+                }],
+                "groups": [{
+                    "shard": 0, "leader": 1, "preferred": 1, "voters": [1], "learners": [], "committed": 9, "applied": 9,
+                    "behind": [],
+                }],
+            }))
+            .fails(&[]),
+    ]
+}

@@ -1,0 +1,116 @@
+//! Operations on the occupants of a room.
+
+use clap::Args;
+use conclave_cluster::meta::ApiRight;
+use conclave_muc::service_request::{Listed, ServiceRequest};
+use conclave_xmpp::Jid;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::unix_seconds;
+use crate::admin::paging::page;
+use crate::admin::rooms::{OccupantLine, Rooms};
+use crate::admin::{AdminRequest, AdminResponse, Outcome};
+use crate::cli::args::within_a_year;
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomOccupants {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    #[arg(skip)]
+    #[serde(rename = "behind")]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl RoomOccupants {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let listed = rooms.read(&self.room, ServiceRequest::ListOccupants, Listed::read).await?;
+        let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
+            nick: nick.unwrap_or_default(),
+            jid: Jid::parse(&jid).map_or(jid, |jid| jid.to_bare().to_string()),
+            role: role.unwrap_or_default(),
+            affiliation,
+            until: until.map(unix_seconds),
+        };
+        let (occupants, more) = page(listed.into_iter().map(row), self.after.as_deref());
+        Ok(AdminResponse::Occupants { occupants, more })
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomRole {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// The nick of the occupant
+    #[schemars(with = "Nick")]
+    pub nick: String,
+    /// moderator, participant, visitor (who has no voice), or none (a kick)
+    #[schemars(with = "Role", description = "The new role")]
+    pub role: String,
+    /// The reason shown to all occupants
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<ReasonText>")]
+    pub reason: Option<String>,
+    /// Give a visitor voice again after this duration, such as 30m, 2h or 7d; rejoining does not restore it earlier
+    #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
+    #[schemars(with = "Option<Seconds>", extend("example" = 600))]
+    #[schemars(description = "The number of seconds after which a visitor regains voice")]
+    pub seconds: Option<u32>,
+}
+
+impl RoomRole {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let RoomRole { room, nick, role, reason, seconds } = self;
+        rooms.change(&room, ServiceRequest::GiveRole { nick, role, reason, seconds }).await
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomKick {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// The nick of the occupant
+    #[schemars(with = "Nick")]
+    pub nick: String,
+    /// The reason shown to all occupants
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<ReasonText>")]
+    pub reason: Option<String>,
+}
+
+impl RoomKick {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        rooms.change(&self.room, ServiceRequest::Kick { nick: self.nick, reason: self.reason }).await
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Get, "/rooms/{room}/occupants", ApiRight::Rooms, AdminRequest::RoomOccupants)
+            .named("list_occupants", "room occupants", "List the occupants of a room, sorted by nick")
+            .lists::<OccupantLine>(
+                "occupants",
+                json!({"nick": "Romeo", "jid": "romeo@example.org", "role": "moderator", "affiliation": "owner", "until": null}),
+            ),
+        Call::new(Verb::Put, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms, AdminRequest::RoomRole).named(
+            "set_role",
+            "room role",
+            "Set the role of an occupant; a `visitor` has no voice",
+        ),
+        Call::new(Verb::Delete, "/rooms/{room}/occupants/{nick}", ApiRight::Rooms, AdminRequest::RoomKick).named(
+            "kick_occupant",
+            "room kick",
+            "Kick an occupant, who can rejoin",
+        ),
+    ]
+}

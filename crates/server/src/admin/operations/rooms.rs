@@ -1,0 +1,197 @@
+//! Operations that list, create, configure and destroy rooms.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use conclave_cluster::delivery::request::Search;
+use conclave_cluster::meta::ApiRight;
+use conclave_muc::change::Destruction;
+use conclave_muc::service_request::{ServiceRequest, ShownOption};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{in_time, unix_seconds};
+use crate::admin::paging::page;
+use crate::admin::rooms::{IdleRoomLine, OptionLine, Rooms};
+use crate::admin::{AdminRequest, AdminResponse, Outcome, Refusal};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::reply::{Destroyed, ListedRoom, RoomCreated, RoomDetails};
+use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
+use crate::http::api::work::{ListRooms, Work};
+
+/// Fields of a room's configuration form (XEP-0045 §10.2) and their values, named as `muc#roomconfig_roomname` or `roomname`.
+pub type Options = BTreeMap<String, Vec<String>>;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RoomList {
+    #[serde(rename = "behind")]
+    pub after: Option<String>,
+}
+
+impl RoomList {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let (rooms, more) = page(in_time(rooms.list()).await?, self.after.as_deref());
+        Ok(AdminResponse::Rooms { rooms, more })
+    }
+}
+
+/// Lists the rooms that have no occupants and no recent activity.
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RoomIdle {
+    /// The number of days without activity
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=36_500))]
+    pub days: u32,
+    #[arg(skip)]
+    #[serde(rename = "behind")]
+    pub after: Option<String>,
+}
+
+impl RoomIdle {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        if self.days == 0 {
+            return Err(Refusal::invalid("the number of days must be at least 1"));
+        }
+        let found = in_time(rooms.search(Search::IdleFor(self.days))).await?.into_iter();
+        let rows = found.map(|found| IdleRoomLine { room: found.jid, used: unix_seconds(found.used.unwrap_or_default()) });
+        let (rooms, more) = page(rows, self.after.as_deref());
+        Ok(AdminResponse::IdleRooms { rooms, more })
+    }
+}
+
+/// The request to show a room and its home, or its options.
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomShow {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+}
+
+impl RoomShow {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let room = rooms.domains().room(&self.room)?;
+        Ok(AdminResponse::Room(in_time(rooms.show(room)).await?))
+    }
+
+    pub(crate) async fn options(self, rooms: &dyn Rooms) -> Outcome {
+        let options = rooms.read(&self.room, ServiceRequest::ReadOptions, ShownOption::read).await?;
+        let row = |ShownOption { name, label, values, choices }| OptionLine { name, label, values, choices };
+        Ok(AdminResponse::Options { options: options.into_iter().map(row).collect() })
+    }
+}
+
+/// Creates an unlocked room with its options and affiliations, atomically.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomCreate {
+    /// `garden`, or `garden@conference.example.org`
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// `romeo`, or a bare JID. Without an owner, only service admins can manage the room.
+    #[schemars(with = "Option<Address>", extend("example" = "romeo@example.org"))]
+    pub owner: Option<String>,
+    #[serde(default)]
+    #[schemars(with = "FormOptions")]
+    pub options: Options,
+    /// Affiliations by bare JID.
+    #[serde(default)]
+    #[schemars(with = "Affiliations")]
+    pub affiliations: BTreeMap<String, String>,
+}
+
+impl RoomCreate {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let domains = rooms.domains();
+        // The owner comes last, so no other affiliation in the request overrides it.
+        let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
+        let affiliations = all.map(|(jid, given)| Ok((domains.person(&jid)?, given))).collect::<Result<_, Refusal>>()?;
+        rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await
+    }
+}
+
+/// Changes some options of a room. The others keep their values.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomSet {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    #[schemars(with = "FormOptions")]
+    pub options: Options,
+}
+
+impl RoomSet {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        rooms.change(&self.room, ServiceRequest::Configure(self.options)).await
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoomDestroy {
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+    /// The reason shown to the occupants
+    #[arg(long, value_name = "TEXT")]
+    #[schemars(with = "Option<ReasonText>")]
+    pub reason: Option<String>,
+    /// The room that the occupants should join instead, on this or another service
+    #[arg(long, value_name = "ROOM")]
+    #[schemars(with = "Option<Address>", extend("example" = "meadow"))]
+    pub alternate: Option<String>,
+    /// The home destroys the room only if it has been idle for this number of days. `None`: unconditionally.
+    #[arg(skip)]
+    #[schemars(skip)]
+    pub idle_days: Option<u32>,
+}
+
+impl RoomDestroy {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+        let alternate = self.alternate.map(|alternate| rooms.domains().any_room(&alternate)).transpose()?;
+        let end = Destruction { alternate, reason: self.reason, ..Destruction::default() };
+        let (room, _) = rooms.send(&self.room, ServiceRequest::Destroy { end, idle_days: self.idle_days }).await?;
+        Ok(AdminResponse::RoomDestroyed { room: room.to_string() })
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    const ROOM: &str = "garden@conference.example.org";
+    vec![
+        Call::new(Verb::Get, "/rooms", ApiRight::Rooms, ListRooms::request)
+            .named("list_rooms", "room list", "List all rooms or only idle ones, sorted by JID")
+            .lists::<ListedRoom>("rooms", json!({"room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": []}))
+            .fails(&[422]),
+        Call::new(Verb::Post, "/rooms", ApiRight::Rooms, AdminRequest::RoomCreate)
+            .named(
+                "create_room",
+                "room create",
+                "Create a room with its options and affiliations atomically; users can join it immediately",
+            )
+            .rename("room", "name")
+            .creates::<RoomCreated>(json!({"room": ROOM})),
+        Call::new(Verb::Delete, "/rooms", ApiRight::Rooms, Work::DestroyIdle)
+            .named("destroy_idle_rooms", "room idle", "Destroy idle rooms")
+            .gives::<Destroyed>(json!({"destroyed": [ROOM], "next": null}))
+            .fails(&[422]),
+        Call::new(Verb::Get, "/rooms/{room}", ApiRight::Rooms, Work::ShowRoom)
+            .named("show_room", "room show", "Show a room, its options and its home")
+            .gives::<RoomDetails>(json!({
+                "room": ROOM, "occupants": 3, "detached": 0, "persistent": true, "traits": ["members-only"],
+                "shard": 3, "home": 1, "epoch": 7, "options": {"roomname": ["The garden"], "persistentroom": ["1"]},
+            })),
+        Call::new(Verb::Patch, "/rooms/{room}", ApiRight::Rooms, AdminRequest::RoomSet).named(
+            "set_room_options",
+            "room set",
+            "Change options of a room; other options keep their values",
+        ),
+        Call::new(Verb::Delete, "/rooms/{room}", ApiRight::Rooms, AdminRequest::RoomDestroy).named(
+            "destroy_room",
+            "room destroy",
+            "Permanently destroy a room and all its data; its occupants are notified",
+        ),
+    ]
+}

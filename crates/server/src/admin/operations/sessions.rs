@@ -1,0 +1,114 @@
+//! Operations on the client sessions of all nodes.
+
+use std::time::Duration;
+
+use clap::Args;
+use conclave_cluster::delivery::answer::BoundAt;
+use conclave_cluster::delivery::request::WhichSessions;
+use conclave_cluster::meta::ApiRight;
+use conclave_node::Node;
+use conclave_xmpp::{FullJid, Jid};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::in_time;
+use crate::admin::cluster::ranges;
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminRequest, AdminResponse, LIST_MAX, Outcome, Reason, Refusal};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::reply::SessionsEnded;
+use crate::http::api::schema::{Address, After};
+
+/// The timeout for closing sessions. A client that does not read keeps its stream open for a few seconds.
+const END_MAX: Duration = Duration::from_secs(10);
+
+/// The interval for polling whether they are closed.
+const LOOK_AGAIN: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct SessionLine {
+    /// Full JID.
+    pub jid: String,
+    /// The node that has its connection.
+    pub node: u32,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SessionList {
+    #[serde(rename = "behind")]
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl SessionList {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        let after = self.after.as_deref().map(FullJid::parse).transpose();
+        let after = after.map_err(|cause| Refusal::invalid(format!("invalid session JID: {cause}")))?;
+        // One extra session shows that more follow.
+        let sessions = in_time(bound(node, WhichSessions { of: None, after, max: LIST_MAX as u32 + 1 })).await?;
+        let more = sessions.len() > LIST_MAX;
+        let row = |bound: BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node };
+        Ok(AdminResponse::Sessions { sessions: sessions.into_iter().take(LIST_MAX).map(row).collect(), more })
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SessionEnd {
+    /// romeo@example.org/phone, or romeo@example.org for all sessions of the account
+    #[schemars(with = "Address", extend("example" = "romeo@example.org/phone"))]
+    pub jid: String,
+}
+
+impl SessionEnd {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        let jid = node.domains().sessions(&self.jid)?;
+        match in_time(end(node, jid.clone())).await? {
+            0 => Err(Refusal { reason: Reason::Absent, text: format!("{jid} is not online") }),
+            sessions => Ok(AdminResponse::SessionsEnded { sessions }),
+        }
+    }
+}
+
+async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String> {
+    node.hub.bound_sessions(&which).await.map_err(|shards| {
+        let shards = ranges(&shards);
+        format!("cannot list all sessions: the homes of shards {shards} are not responding or run an older version; retry")
+    })
+}
+
+/// Closes the sessions that exist now, and returns their number. Sessions opened meanwhile are not affected.
+async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
+    let which = || WhichSessions { of: Some(jid.clone()), after: None, max: u32::MAX };
+    let first = bound(node, which()).await?;
+    let until = Instant::now() + END_MAX;
+    let mut left = first.clone();
+    while !left.is_empty() {
+        if Instant::now() > until {
+            let nodes: Vec<String> = left.iter().map(|bound| format!("{} on node {}", bound.session.jid, bound.node)).collect();
+            return Err(format!("timed out waiting for these sessions to close: {}", nodes.join(", ")));
+        }
+        // The request can be lost with the connection to a node, so retry until the session is gone.
+        node.hub.end_sessions(left.into_iter().map(|bound| bound.session).collect()).await;
+        sleep(LOOK_AGAIN).await;
+        left = bound(node, which()).await?;
+        left.retain(|bound| first.iter().any(|first| first.session == bound.session));
+    }
+    Ok(first.len() as u64)
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    vec![
+        Call::new(Verb::Get, "/sessions", ApiRight::Accounts, AdminRequest::SessionList)
+            .named("list_sessions", "session list", "List the client sessions on all nodes, sorted by JID")
+            .lists::<SessionLine>("sessions", json!({"jid": "romeo@example.org/phone", "node": 2}))
+            .fails(&[422]),
+        Call::new(Verb::Delete, "/sessions/{session}", ApiRight::Accounts, AdminRequest::SessionEnd)
+            .named("end_sessions", "session end", "Close a session, or all sessions of an account")
+            .rename("jid", "session")
+            .gives::<SessionsEnded>(json!({"sessions": 1})),
+    ]
+}

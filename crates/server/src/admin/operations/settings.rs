@@ -1,0 +1,28 @@
+//! Operations on the cluster-wide settings.
+
+use conclave_cluster::meta::{MetaDone, MetaRequest};
+use conclave_config::{check_in_cluster, check_service_setting, service_keys};
+use conclave_node::Node;
+
+use super::in_time;
+use crate::admin::{AdminResponse, Outcome, Refusal, SettingLine};
+
+/// Lists the settings as last replicated to this node. Settings that this version does not know come last.
+pub(crate) fn list(node: &Node) -> AdminResponse {
+    let mut settings = node.cluster.meta().borrow().service().clone();
+    let known = service_keys().filter_map(|key| settings.remove_entry(key)).collect::<Vec<_>>();
+    AdminResponse::Settings {
+        settings: known.into_iter().chain(settings).map(|(key, value)| SettingLine { key, value }).collect(),
+    }
+}
+
+pub(crate) async fn set(key: String, value: &str, node: &Node) -> Outcome {
+    let meta = node.cluster.meta().borrow().clone();
+    let to = check_service_setting(&key, value).map_err(Refusal::invalid)?;
+    check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map_err(Refusal::invalid)?;
+    let request = MetaRequest::Set { key, value: to.clone() };
+    match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
+        MetaDone::Set(from) => Ok(AdminResponse::Set { from, to }),
+        _ => Err(Refusal::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
+    }
+}

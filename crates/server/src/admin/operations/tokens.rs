@@ -1,0 +1,79 @@
+//! Operations on the tokens of the HTTP API.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use clap::Args;
+use conclave_cluster::meta::{ApiToken, MetaRequest};
+use conclave_node::{Node, seed, ticks};
+use serde::{Deserialize, Serialize};
+use tracing::info;
+
+use super::{in_time, unix_seconds};
+use crate::admin::of_node::ask;
+use crate::admin::{AdminResponse, Outcome, Refusal};
+
+/// Every token begins with this, so that secret scanners recognise it.
+const PREFIX: &str = "conclave_";
+
+/// A token, without its secret.
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct TokenLine {
+    pub name: String,
+    /// Its permissions.
+    pub may: Vec<String>,
+    /// When it expires, in Unix seconds.
+    pub until: u64,
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TokenAdd {
+    /// A name for the program that will use it, such as billing
+    pub name: String,
+    /// Comma-separated permissions: rooms, messages, accounts, cluster
+    #[arg(long, value_name = "RIGHTS", required = true, value_delimiter = ',')]
+    pub may: Vec<String>,
+    /// The number of days until the token expires
+    #[arg(long, value_name = "DAYS", default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=3650))]
+    pub days: u32,
+}
+
+impl TokenAdd {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        let TokenAdd { name, may, days } = self;
+        let secret = format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(seed::fresh()));
+        let token =
+            ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(Refusal::invalid)?;
+        in_time(ask(node, MetaRequest::AddApiToken { name: name.clone(), token })).await?;
+        info!(token = name, may = may.join(","), days, "API token created");
+        Ok(AdminResponse::TokenMade { token: secret })
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TokenDel {
+    /// The name of the token
+    pub name: String,
+}
+
+impl TokenDel {
+    pub(crate) async fn run(self, node: &Node) -> Outcome {
+        in_time(ask(node, MetaRequest::DeleteApiToken { name: self.name.clone() })).await?;
+        info!(token = self.name, "API token deleted");
+        Ok(AdminResponse::TokenDeleted { name: self.name })
+    }
+}
+
+pub(crate) fn list(node: &Node) -> AdminResponse {
+    let row = |(name, token): (&String, &ApiToken)| {
+        let may = token.may.iter().map(|right| right.name().to_owned()).collect();
+        TokenLine { name: name.clone(), may, until: token.until }
+    };
+    AdminResponse::Tokens { tokens: node.cluster.meta().borrow().api_tokens().iter().map(row).collect() }
+}
+
+/// The current time, in Unix seconds.
+pub(crate) fn now() -> u64 {
+    unix_seconds(ticks::wall_clock())
+}

@@ -1,0 +1,90 @@
+//! Operations on one node: its status, its certificate and its log level.
+
+use std::time::Duration;
+
+use clap::Args;
+use conclave_config::Settings;
+use conclave_node::Node;
+use conclave_node::telemetry::logging;
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::info;
+
+use crate::admin::{AdminResponse, NodeStatus, Outcome, Refusal};
+use crate::cli::args::{log_directives, within_a_week};
+
+/// The timeout for reloading the certificate. A hung disk blocks the node's other work, too.
+const LOOK_MAX: Duration = Duration::from_secs(10);
+
+pub(crate) fn status(node: &Node) -> AdminResponse {
+    AdminResponse::Status(NodeStatus {
+        pid: std::process::id(),
+        domain: node.settings.domain.to_string(),
+        service_domain: node.settings.service_domain.to_string(),
+        addresses: node.addresses.clone(),
+    })
+}
+
+pub(crate) async fn reload(node: &Node) -> Outcome {
+    let Some(look_again) = &node.look_again else {
+        return Err(Refusal::unavailable("this node has no certificate; set `certificate` and `key`, then restart it"));
+    };
+    let (answer, outcome) = oneshot::channel();
+    let looked = async {
+        look_again.send(answer).await.ok()?;
+        outcome.await.ok()
+    };
+    match timeout(LOOK_MAX, looked).await {
+        Ok(Some(reloaded)) => reloaded.map(|text| AdminResponse::Obeyed { text }).map_err(Refusal::unavailable),
+        Ok(None) => Err(Refusal::unavailable("this node is starting or shutting down; retry")),
+        Err(_) => Err(Refusal::unavailable(format!("timed out after {} s reading the certificate files", LOOK_MAX.as_secs()))),
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+// clap would name an argument group after this struct, and the command has one of that name.
+#[group(skip)]
+pub struct Log {
+    /// off, error, warn, info, debug or trace, or a comma-separated list of levels by target, as in the setting `log`.
+    /// Libraries log at debug and trace only if they are named, as in debug,h2=debug
+    #[arg(value_name = "LEVEL", value_parser = log_directives)]
+    pub level: String,
+    /// Reset to the configured level after this duration, such as 90s, 10m or 2h
+    #[arg(long = "for", value_name = "TIME", value_parser = within_a_week)]
+    pub seconds: Option<u64>,
+}
+
+impl Log {
+    pub(crate) fn run(self, settings: &Settings, ended: &CancellationToken) -> Outcome {
+        let Log { level, seconds } = self;
+        let change = logging::change(&level).map_err(Refusal::invalid)?;
+        let usual = settings.log.clone();
+        let text = match seconds {
+            Some(seconds) => {
+                let (ended, settled) = (ended.clone(), usual.clone());
+                tokio::spawn(ended.run_until_cancelled_owned(async move {
+                    sleep(Duration::from_secs(seconds)).await;
+                    if logging::change_back(change, &settled) {
+                        info!(name: "log_changed", "log level reset to {settled}, as configured");
+                    }
+                }));
+                format!("log level set to {level}; it resets to {usual} in {}", words(seconds))
+            }
+            None => format!("log level set to {level}; it resets to {usual} at the next restart"),
+        };
+        info!(name: "log_changed", "{text}");
+        Ok(AdminResponse::Obeyed { text })
+    }
+}
+
+/// A duration in the largest unit that divides it.
+fn words(seconds: u64) -> String {
+    match seconds {
+        seconds if seconds % 3600 == 0 => format!("{} h", seconds / 3600),
+        seconds if seconds % 60 == 0 => format!("{} min", seconds / 60),
+        seconds => format!("{seconds} s"),
+    }
+}

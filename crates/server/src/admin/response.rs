@@ -1,0 +1,146 @@
+//! The responses of the admin socket.
+
+use conclave_config::Addresses;
+use serde::{Deserialize, Serialize};
+
+use super::cluster::{ClusterStatus, Upgraded};
+use super::events::NodeEvent;
+use super::operations::sessions::SessionLine;
+use super::operations::tokens::TokenLine;
+use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, UserRoomLine};
+use super::startup::Starting;
+
+/// A response of the node. `account` and `room` are bare JIDs. In a page, `more` is true if rows follow the last one.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[serde(tag = "answer", rename_all = "snake_case")]
+pub enum AdminResponse {
+    /// To `Status`.
+    Status(NodeStatus),
+    /// To `Status` and `ClusterStatus`, from a node that is not registered yet.
+    Starting(Starting),
+    /// The account was added, changed or deleted.
+    Done { account: String },
+    /// A page of at most `LIST_MAX` bare JIDs, sorted.
+    Accounts { accounts: Vec<String>, more: bool },
+    /// To `ClusterStatus`.
+    Cluster(ClusterStatus),
+    /// The token with which one new node can join.
+    Invited { token: String },
+    /// To `Drain` and `Remove`: meta has committed the decision, and the work has yet to be done.
+    Decided,
+    /// Why the node cannot be stopped; empty if it can.
+    CanStop { reasons: Vec<String> },
+    /// To `DrainWhenSafe`. `waits` says why the drain cannot begin yet. `is_done` is true when the node has no clients left.
+    Drains { waits: Vec<String>, is_done: bool },
+    /// The incarnation that ends with the node's restart. `None`: the node is not drained.
+    Undrains { ending: Option<u32> },
+    /// Sorted by time.
+    Events { events: Vec<NodeEvent> },
+    /// The bytes of the backup follow this line.
+    BackupFollows,
+    /// To `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
+    Obeyed { text: String },
+    /// To `Upgrade`.
+    Upgraded(Upgraded),
+    /// In the order in which they are printed.
+    Settings { settings: Vec<SettingLine> },
+    /// The old and the new value of a setting. The change is committed, and each node uses it as soon as it has applied it.
+    Set { from: String, to: String },
+    /// A page, sorted by address.
+    Rooms { rooms: Vec<RoomRow>, more: bool },
+    /// To `RoomShow`.
+    Room(RoomShown),
+    /// The destruction is committed.
+    RoomDestroyed { room: String },
+    /// In the order of the room's form.
+    Options { options: Vec<OptionLine> },
+    /// A page, sorted by JID.
+    Affiliations { affiliations: Vec<AffiliationLine>, more: bool },
+    /// A page, sorted by nick.
+    Occupants { occupants: Vec<OccupantLine>, more: bool },
+    /// A page, oldest first.
+    Moderations { moderations: Vec<ModerationLine>, more: bool },
+    /// A page, sorted by address.
+    IdleRooms { rooms: Vec<IdleRoomLine>, more: bool },
+    /// A page, sorted by address.
+    RoomsOfUser { rooms: Vec<UserRoomLine>, more: bool },
+    /// The change or the message is committed.
+    RoomChanged { room: String },
+    /// `fits` is true if the account exists and has this password.
+    Checked { fits: bool },
+    /// A page, sorted by JID.
+    Sessions { sessions: Vec<SessionLine>, more: bool },
+    /// The number of sessions that were closed.
+    SessionsEnded { sessions: u64 },
+    /// The secret of a new API token, which cannot be read again.
+    TokenMade { token: String },
+    /// All API tokens, sorted by name.
+    Tokens { tokens: Vec<TokenLine> },
+    /// To `TokenDel`.
+    TokenDeleted { name: String },
+    /// The request failed. `reason` is for programs, and `text` for people.
+    Refused { reason: Reason, text: String },
+}
+
+/// The result of a handler.
+pub type Outcome = Result<AdminResponse, Refusal>;
+
+/// The error of a handler. It is sent as `AdminResponse::Refused`.
+#[derive(Debug)]
+pub struct Refusal {
+    pub reason: Reason,
+    pub text: String,
+}
+
+impl Refusal {
+    pub fn invalid(text: impl Into<String>) -> Refusal {
+        Refusal { reason: Reason::Invalid, text: text.into() }
+    }
+
+    pub fn unavailable(text: impl Into<String>) -> Refusal {
+        Refusal { reason: Reason::Unavailable, text: text.into() }
+    }
+}
+
+impl From<Refusal> for AdminResponse {
+    fn from(Refusal { reason, text }: Refusal) -> AdminResponse {
+        AdminResponse::Refused { reason, text }
+    }
+}
+
+/// A cluster-wide setting.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct SettingLine {
+    /// As in a settings file.
+    pub key: String,
+    /// The items of a list are separated by spaces.
+    pub value: String,
+}
+
+/// A running node.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct NodeStatus {
+    pub pid: u32,
+    /// The domain of the accounts.
+    pub domain: String,
+    /// The domain of the rooms.
+    pub service_domain: String,
+    /// Where the node listens.
+    pub addresses: Addresses,
+}
+
+/// Why a request was not carried out.
+#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[serde(rename_all = "snake_case")]
+pub enum Reason {
+    /// This version cannot parse the request.
+    Malformed,
+    /// An argument, such as a name or a password, is not acceptable.
+    Invalid,
+    /// The account or the room exists already, or the change conflicts with the state of the room.
+    Exists,
+    /// There is no such account, room, occupant or session.
+    Absent,
+    /// The request cannot be carried out now, or not by this node.
+    Unavailable,
+}

@@ -1,0 +1,18 @@
+//! The command line: the arguments of each command, and what it prints.
+
+pub mod args;
+pub mod backup;
+pub mod cluster;
+pub(crate) mod complaint;
+pub mod disk;
+pub(crate) mod first_line;
+pub mod generate;
+pub mod health;
+pub(crate) mod listing;
+pub mod program;
+pub mod room;
+pub mod session;
+pub mod settings;
+pub(crate) mod terminal;
+pub mod token;
+pub mod user;

@@ -1,0 +1,240 @@
+//! `conclave cluster`: creates a cluster, adds and removes nodes, and shows its status.
+
+mod drain;
+mod events;
+mod figures;
+mod remove;
+mod roll;
+mod startup;
+mod table;
+#[cfg(test)]
+mod tests;
+mod wait;
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use conclave_node::membership;
+use conclave_node::storage::archives;
+
+use crate::admin::call::{AskError, connect, obey};
+use crate::admin::cluster::{ClusterHealth, Upgraded};
+use crate::admin::operations::cluster::{Invite, RepairTime};
+use crate::admin::operations::undrain::Undrain;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{first_line, listing, terminal};
+
+#[derive(Args, Debug)]
+pub struct ClusterArgs {
+    #[command(subcommand)]
+    pub command: ClusterCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum ClusterCommand {
+    /// Initialize the first node of a new cluster; run this before the node's first start
+    Init(ClusterInit),
+    /// Print a single-use token with which a new node can join
+    Invite(Invite),
+    /// Join the local node to a cluster; run this before the node's first start
+    Join(ClusterJoin),
+    /// Show the nodes and their versions, the feature level, the shard leaders and any problems. Exits with 1 if some rooms or
+    /// accounts are unavailable
+    Status(AsJson),
+    /// Move leadership and clients off a node before it is stopped, upgraded or removed
+    Drain(drain::ClusterDrain),
+    /// End a drain: the node restarts itself, and takes clients and leadership again
+    Undrain {
+        #[command(flatten)]
+        request: Undrain,
+        /// The timeout for the node to come back, in seconds
+        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+        timeout: u64,
+    },
+    /// Check whether a node can be stopped safely now. Exits with 0 if it can, otherwise with 1 and the reasons
+    CanStop {
+        /// The node number [default: the local node]
+        node: Option<u32>,
+    },
+    /// Wait until the cluster is healthy and the given node has caught up. Alarms do not count
+    Wait {
+        /// The node number
+        node: Option<u32>,
+        /// The timeout, in seconds
+        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+        timeout: u64,
+    },
+    /// Do a rolling restart or upgrade: drain each node in turn, run a command, and wait until the node is back
+    #[command(after_help = roll::HELP)]
+    Roll(roll::ClusterRoll),
+    /// Show recent cluster events, such as failovers and their causes
+    Events(AsJson),
+    /// Permanently remove a node; its number is never reused
+    Remove {
+        /// The node number
+        node: u32,
+        /// Wait until its replicas have moved to other nodes and the node can be deleted
+        #[arg(long)]
+        wait: bool,
+        /// The timeout for --wait, in seconds
+        #[arg(long, value_name = "SECONDS", default_value_t = 600, requires = "wait")]
+        timeout: u64,
+    },
+    /// Raise the feature level to the highest that all nodes support; run this after upgrading all of them. Nodes of older
+    /// versions can then no longer join or rejoin
+    Upgrade,
+    /// Take the time of the shards back to the present, after a wrong clock has put it ahead. Messages keep their dates
+    RepairTime(RepairTime),
+    /// Discard data that disk corruption has made unreadable; only for a stopped node that has always run alone. The damaged
+    /// files are kept
+    AcceptLoss {
+        /// Discard and delete only the unreadable messages in room archives. Works on any stopped node. Use it only if no other
+        /// node has these messages
+        #[arg(long)]
+        archives: bool,
+    },
+}
+
+#[derive(Args, Debug)]
+pub struct ClusterInit {
+    /// The number of shards; cannot be changed later [default: from the node's settings, else 16]
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    pub shards: Option<u16>,
+    /// The number of nodes that must join before rooms are served [default: from the node's settings, else 1]
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub initial_nodes: Option<u32>,
+    /// The address at which other nodes will connect to this one, such as 10.0.0.1:7400; not needed for a single node
+    #[arg(long, value_name = "HOST:PORT")]
+    pub peer: Option<String>,
+}
+
+#[derive(Args, Debug)]
+pub struct ClusterJoin {
+    /// The token that `cluster invite` printed
+    #[arg(required_unless_present = "token_file", conflicts_with = "token_file")]
+    pub token: Option<String>,
+    /// Read the token from the first line of this file (- for standard input); on the command line, other local users can see it
+    #[arg(long, value_name = "FILE")]
+    pub token_file: Option<PathBuf>,
+}
+
+pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), AskError> {
+    let node = &cluster.node;
+    match &cluster.command {
+        ClusterCommand::Init(init) => make(init, node, out),
+        ClusterCommand::Join(join) => enter(join, node, out),
+        ClusterCommand::Invite(request) => invite(request, node, out),
+        ClusterCommand::Status(form) => status(form, node, out),
+        ClusterCommand::Drain(drain) => drain::drain(drain, node, out),
+        ClusterCommand::Undrain { request, timeout } => drain::undrain(request, *timeout, node, out),
+        ClusterCommand::CanStop { node: number } => drain::can_stop(*number, node, out),
+        ClusterCommand::Wait { node: number, timeout } => wait::wait(*number, *timeout, node, out),
+        ClusterCommand::Roll(roll) => roll::roll(roll, node, out),
+        ClusterCommand::Events(form) => events::show(form, node, out),
+        ClusterCommand::Remove { node: number, wait, timeout } => remove::remove(*number, wait.then_some(*timeout), node, out),
+        ClusterCommand::Upgrade => upgrade(node, out),
+        ClusterCommand::RepairTime(request) => obey(node, &AdminRequest::RepairTime(request.clone()), out),
+        ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),
+    }
+}
+
+fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let dir = directory(node)?;
+    if let Some(peer) = init.peer.as_ref().filter(|peer| !membership::is_address(peer)) {
+        let text = format!("\"{peer}\" is not a valid peer address: expected HOST:PORT, such as \"10.0.0.1:7400\"");
+        return Err(AskError::Refused(text));
+    }
+    let made = membership::init(&dir, init.shards, init.initial_nodes, init.peer.clone());
+    made.map_err(|error| AskError::Refused(error.to_string()))?;
+    say(out, &format!("{} is the first node of a new cluster; start it with `conclave serve`", dir.display()))
+}
+
+fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let dir = directory(node)?;
+    let token = match (&join.token, &join.token_file) {
+        (Some(token), _) => token.clone(),
+        (None, Some(path)) => first_line::read(path)
+            .map_err(|cause| AskError::Refused(format!("cannot read the token from {}: {cause}", path.display())))?,
+        (None, None) => String::new(),
+    };
+    let token = membership::join(&dir, &token).map_err(|error| AskError::Refused(error.to_string()))?;
+    let (node, address) = (token.node(), token.address());
+    say(
+        out,
+        &format!(
+            "{} is node {node} now; start it with `conclave serve`. The other nodes will connect to it at {address}",
+            dir.display()
+        ),
+    )
+}
+
+/// The command that error messages about damaged files name.
+fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), AskError> {
+    let (dir, failed) = (directory(node)?, |error: &dyn std::fmt::Display| AskError::Refused(error.to_string()));
+    let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
+    let loss = loss.transpose().map_err(|error| failed(&error))?;
+    // While this is open, the node cannot start.
+    let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
+    let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
+    match loss {
+        Some(loss) if lost.is_empty() || !loss.lost.is_empty() => loss.to_string().lines().try_for_each(|line| say(out, line))?,
+        None if lost.is_empty() => say(out, "The archives are intact; nothing was discarded.")?,
+        _ => {}
+    }
+    lost.iter().try_for_each(|damage| say(out, &format!("Discarded from a room archive: {damage}")))
+}
+
+/// Prints nothing but the token, because the output is meant for a file or a pipe.
+fn invite(request: &Invite, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    match connect(node)?.obtain(&AdminRequest::Invite(request.clone()))? {
+        AdminResponse::Invited { token } => writeln!(out, "{token}").map_err(AskError::Output),
+        _ => Err(AskError::strange()),
+    }
+}
+
+fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let (text, failure) = match drain::status(node) {
+        Ok(status) => (
+            if form.json { listing::json(&status)? } else { table::of(&status) },
+            (status.health == ClusterHealth::Unavailable)
+                .then_some("some rooms or accounts are unavailable; see the status for the reasons"),
+        ),
+        Err(AskError::Starting(starting)) => (
+            if form.json { listing::json(&startup::object(&starting))? } else { startup::table(&starting) },
+            Some("this node does not serve yet; see the status for what it waits for"),
+        ),
+        Err(error) => return Err(error),
+    };
+    out.write_all(text.as_bytes()).map_err(AskError::Output)?;
+    failure.map_or(Ok(()), |why| Err(AskError::NotNow(why.to_owned())))
+}
+
+fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let said = match connect(node)?.obtain(&AdminRequest::Upgrade)? {
+        AdminResponse::Upgraded(Upgraded { from, to }) if from == to => {
+            format!("the feature level is already {to}, and no node supports a higher one")
+        }
+        AdminResponse::Upgraded(Upgraded { from, to }) => format!("the feature level is {to} now; it was {from}"),
+        _ => return Err(AskError::strange()),
+    };
+    writeln!(out, "{said}").map_err(AskError::Output)
+}
+
+fn decide(node: &WhichNode, ask: &AdminRequest, said: &str, out: &mut impl Write) -> Result<(), AskError> {
+    match connect(node)?.obtain(ask)? {
+        AdminResponse::Decided => writeln!(out, "{said}").map_err(AskError::Output),
+        _ => Err(AskError::strange()),
+    }
+}
+
+fn directory(node: &WhichNode) -> Result<PathBuf, AskError> {
+    node.directory().map_err(AskError::Settings)
+}
+
+fn say(out: &mut impl Write, text: &str) -> Result<(), AskError> {
+    out.write_all(terminal::line(text).as_bytes()).map_err(AskError::Output)
+}

@@ -1,0 +1,47 @@
+//! Fetches lists page by page, and formats them.
+
+use serde::Serialize;
+
+use crate::admin::AdminRequest;
+use crate::admin::call::{AskError, connect};
+use crate::admin::paging::Row;
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::complaint::complain;
+use crate::cli::terminal;
+
+/// Fetches all pages. `ask` gets the key of the last row so far.
+pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> AdminRequest) -> Result<Vec<T>, AskError> {
+    let mut client = connect(node)?;
+    let mut all: Vec<T> = Vec::new();
+    loop {
+        let after = all.last().map(|row| row.key().to_owned());
+        let (rows, more) = T::of(client.obtain(&ask(after))?).ok_or_else(AskError::strange)?;
+        let is_last = !more || rows.is_empty();
+        all.extend(rows);
+        if is_last {
+            return Ok(all);
+        }
+    }
+}
+
+/// Formats rows as JSON, or as one line each. For an empty list, `none` is printed to standard error, so that scripts get an
+/// empty output.
+pub(crate) fn print<T: Serialize>(
+    lines: &[T],
+    form: &AsJson,
+    none: &str,
+    for_people: impl Fn(&T) -> String,
+) -> Result<String, AskError> {
+    if form.json {
+        return json(&lines);
+    }
+    if lines.is_empty() {
+        complain(&none);
+    }
+    Ok(lines.iter().map(|line| terminal::line(&for_people(line))).collect())
+}
+
+/// Pretty-printed JSON that is safe to show on a terminal.
+pub(crate) fn json(value: &impl Serialize) -> Result<String, AskError> {
+    serde_json::to_string_pretty(value).map(|text| terminal::json(&text) + "\n").map_err(|cause| AskError::Output(cause.into()))
+}

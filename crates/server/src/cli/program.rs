@@ -1,0 +1,69 @@
+//! The program: parses the command line, runs the command, and exits with 0 or 1.
+//!
+//! It is part of the library, so that the tests of whole clusters can run the same program without building the binary of another
+//! package.
+
+mod check;
+
+use std::error::Error;
+use std::process::ExitCode;
+
+use clap::Parser;
+use conclave_config::Settings;
+use conclave_node::telemetry::logging;
+use tokio::runtime::Runtime;
+
+use crate::admin::AdminRequest;
+use crate::admin::call::obey;
+use crate::cli::args::{Arguments, Command, Serve};
+use crate::cli::complaint::complain;
+use crate::cli::{backup, cluster, disk, generate, health, room, session, settings, token, user};
+use crate::dev::{self, demo};
+use crate::run;
+
+pub fn main() -> ExitCode {
+    match run_command(Arguments::parse().command) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            complain(&error);
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run_command(command: Command) -> Result<(), Box<dyn Error>> {
+    let out = &mut std::io::stdout();
+    match command {
+        Command::Serve(serve) => serve_node(&serve)?,
+        Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
+        Command::Demo => Runtime::new()?.block_on(demo::run())?,
+        Command::Cluster(asked) => cluster::run(&asked, out)?,
+        Command::Settings(asked) => settings::run(&asked, out)?,
+        Command::Room(asked) => room::run(&asked, out)?,
+        Command::User(asked) => user::run(&asked, out)?,
+        Command::Session(asked) => session::run(&asked, out)?,
+        Command::Token(asked) => token::run(&asked, out)?,
+        Command::Backup(asked) => backup::run(&asked, out)?,
+        Command::Disk(asked) => disk::run(&asked, out)?,
+        Command::Reload { node } => obey(&node, &AdminRequest::Reload, out)?,
+        Command::Log { request, node } => obey(&node, &AdminRequest::Log(request), out)?,
+        Command::Health { node } => health::run(&node)?,
+        Command::Generate { dir } => generate::run(&dir)?,
+    }
+    Ok(())
+}
+
+fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
+    let settings = Settings::load(serve.config.as_deref(), std::env::vars_os(), &serve.settings)?;
+    if serve.check {
+        return check::run(&settings, &mut std::io::stdout());
+    }
+    logging::init(&settings.log, settings.log_format);
+    // Without `seeds`, nothing later keeps an empty directory from becoming a new cluster.
+    conclave_node::membership::member(&settings)?;
+    let runtime = Runtime::new()?;
+    let served = runtime.block_on(run::serve(settings, serve.end_with_stdin));
+    // Tasks that still run have had their time to end.
+    runtime.shutdown_background();
+    Ok(served?)
+}

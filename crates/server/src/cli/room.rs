@@ -1,0 +1,181 @@
+//! `conclave room`: lists, shows, creates, changes and destroys rooms.
+
+mod idle;
+mod lists;
+#[cfg(test)]
+mod tests;
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::{AskError, connect};
+use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
+use crate::admin::operations::messages::{RoomInvite, RoomSay};
+use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
+use crate::admin::operations::rooms::{Options, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
+use crate::admin::rooms::{RoomRow, RoomShown};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode, WithJson};
+use crate::cli::listing::json;
+use crate::cli::terminal;
+
+#[derive(Args, Debug)]
+pub struct RoomArgs {
+    #[command(subcommand)]
+    pub command: RoomCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+pub enum RoomCommand {
+    /// List all rooms
+    List(AsJson),
+    /// Show a room and its home node; the home is shown even if the room does not exist yet
+    Show(WithJson<RoomShow>),
+    /// Create a room with its options and affiliations atomically; users can join it immediately
+    Create {
+        /// garden or garden@conference.example.org
+        room: String,
+        /// Options as in `conclave room set`; omitted options follow the setting `room_defaults`, but the room is always persistent
+        #[arg(value_name = "OPTION=VALUE", value_parser = pair)]
+        options: Vec<(String, String)>,
+        /// The first owner; without one, only service admins can manage the room
+        #[arg(long, value_name = "JID")]
+        owner: Option<String>,
+        /// Set a user's affiliation; can be repeated
+        #[arg(long = "affiliate", value_name = "JID=AFFILIATION", value_parser = last_pair)]
+        affiliations: Vec<(String, String)>,
+    },
+    /// Change options of a room; with no options given, list all options and their values
+    #[command(after_help = SET_HELP)]
+    Set {
+        /// garden or garden@conference.example.org
+        room: String,
+        /// Such as roomname=Garden or membersonly=1
+        #[arg(value_name = "OPTION=VALUE", value_parser = pair)]
+        options: Vec<(String, String)>,
+        #[command(flatten)]
+        form: AsJson,
+    },
+    /// List the affiliations of a room
+    Affiliations(WithJson<RoomAffiliations>),
+    /// Set a user's affiliation with a room
+    Affiliate(RoomAffiliate),
+    /// List the occupants of a room
+    Occupants(WithJson<RoomOccupants>),
+    /// Set the role of an occupant
+    Role(RoomRole),
+    /// Show the moderation log of a room: its last 200 role and affiliation changes
+    Audit(WithJson<RoomModerations>),
+    /// Kick an occupant, who can rejoin
+    Kick(RoomKick),
+    /// Send a message from the room to all occupants
+    Say(RoomSay),
+    /// Invite a user who is online; in a members-only room the user becomes a member
+    Invite(RoomInvite),
+    /// List empty persistent rooms that have had no activity for a number of days
+    Idle {
+        #[command(flatten)]
+        request: RoomIdle,
+        /// Permanently destroy these rooms and all their data
+        #[arg(long)]
+        destroy: bool,
+        #[command(flatten)]
+        form: AsJson,
+    },
+    /// Permanently destroy a room and all its data; its occupants are notified
+    #[command(after_help = DESTROY_HELP)]
+    Destroy(RoomDestroy),
+}
+
+const DESTROY_HELP: &str = "A destroyed persistent room leaves a tombstone for 31 days: users who try to join get the reason \
+and the alternate room. During that time only service admins can recreate the room, with `conclave room create` or by \
+joining it.";
+
+const SET_HELP: &str = "Repeat an option to give it several values, and use OPTION= to clear it. Other options keep \
+their values.";
+
+fn pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or_else(|| "expected OPTION=VALUE, such as roomname=Garden".to_owned())?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+/// Splits at the last `=`, because a JID may contain one.
+fn last_pair(text: &str) -> Result<(String, String), String> {
+    let (jid, affiliation) = text.rsplit_once('=').ok_or_else(|| "expected JID=AFFILIATION, such as romeo=member".to_owned())?;
+    Ok((jid.to_owned(), affiliation.to_owned()))
+}
+
+pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), AskError> {
+    // Sends a request that changes a room. The output is the room's address, followed by `done`.
+    let change = |done: &str, request| match connect(node)?.obtain(&request)? {
+        AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
+            Ok(terminal::line(&format!("{room}{done}")))
+        }
+        _ => Err(AskError::strange()),
+    };
+    let text = match command.clone() {
+        RoomCommand::List(form) => lists::rooms(node, &form),
+        RoomCommand::Show(WithJson { request, form }) => show(request, node, &form),
+        RoomCommand::Create { room, options, owner, affiliations } => {
+            let create = RoomCreate { room, owner, options: grouped(options), affiliations: affiliations.into_iter().collect() };
+            change(" created", AdminRequest::RoomCreate(create))
+        }
+        RoomCommand::Set { room, options, form } if options.is_empty() => lists::options(RoomShow { room }, node, &form),
+        RoomCommand::Set { room, options, .. } => {
+            change(" changed", AdminRequest::RoomSet(RoomSet { room, options: grouped(options) }))
+        }
+        RoomCommand::Affiliations(WithJson { request, form }) => lists::affiliations(&request, node, &form),
+        RoomCommand::Affiliate(set) => {
+            change(&format!(": the affiliation of {} is {} now", set.jid, set.affiliation), AdminRequest::RoomAffiliate(set))
+        }
+        RoomCommand::Occupants(WithJson { request, form }) => lists::occupants(&request, node, &form),
+        RoomCommand::Role(set) => change(&format!(": the role of {} is {} now", set.nick, set.role), AdminRequest::RoomRole(set)),
+        RoomCommand::Audit(WithJson { request, form }) => lists::moderations(&request, node, &form),
+        RoomCommand::Kick(kick) => change(&format!(": {} was kicked", kick.nick), AdminRequest::RoomKick(kick)),
+        RoomCommand::Say(say) => change(": message sent", AdminRequest::RoomSay(say)),
+        RoomCommand::Invite(invite) => change(&format!(": {} is invited", invite.jid), AdminRequest::RoomInvite(invite)),
+        RoomCommand::Idle { request, destroy: false, form } => idle::list(request.days, node, &form),
+        RoomCommand::Idle { request, destroy: true, form } => idle::destroy(request.days, node, &form, out),
+        RoomCommand::Destroy(destroy) => change(" destroyed", AdminRequest::RoomDestroy(destroy)),
+    }?;
+    out.write_all(text.as_bytes()).map_err(AskError::Output)
+}
+
+/// An option that is given several times has several values.
+fn grouped(options: Vec<(String, String)>) -> Options {
+    let mut grouped = Options::new();
+    for (name, value) in options {
+        grouped.entry(name).or_default().push(value);
+    }
+    grouped
+}
+
+/// A missing room is an error, except with `--json`, whose output has a field for it.
+fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let asked = AdminRequest::RoomShow(request);
+    let AdminResponse::Room(shown) = connect(node)?.obtain(&asked)? else { return Err(AskError::strange()) };
+    if form.json {
+        return json(&shown);
+    }
+    let RoomShown { room, shard, home, epoch, exists, home_answered } = shown;
+    let room = terminal::escaped(&room);
+    let home = home.map_or_else(|| "none right now".to_owned(), |node| format!("node {node}"));
+    let epoch = epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
+    let home = format!("{home} (shard {shard}{epoch})");
+    match exists {
+        Some(line) => Ok(format!("{room}: {}\nhome: {home}\n", of_room(&line))),
+        None if home_answered => Err(AskError::Refused(format!("there is no room {room}; its home would be {home}"))),
+        None => Err(AskError::Refused(format!("cannot tell whether {room} exists: its home is not responding; home: {home}"))),
+    }
+}
+
+fn of_room(line: &RoomRow) -> String {
+    let plural = if line.occupants == 1 { "" } else { "s" };
+    let detached = if line.detached == 0 { String::new() } else { format!(", {} of them detached", line.detached) };
+    let kind = if line.persistent { "persistent" } else { "temporary" };
+    let traits: String = line.traits.iter().map(|word| format!(", {word}")).collect();
+    format!("{} occupant{plural}{detached}; {kind}{traits}", line.occupants)
+}

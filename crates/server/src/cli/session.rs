@@ -1,0 +1,45 @@
+//! `conclave session`: lists and closes client sessions.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::{AskError, connect};
+use crate::admin::operations::sessions::{SessionEnd, SessionLine, SessionList};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::listing;
+
+#[derive(Args, Debug)]
+pub struct SessionArgs {
+    #[command(subcommand)]
+    pub command: SessionCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum SessionCommand {
+    /// List the sessions on all nodes
+    List(AsJson),
+    /// Close a session; its client can log in again
+    End(SessionEnd),
+}
+
+pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), AskError> {
+    let text = match &asked.command {
+        SessionCommand::List(form) => {
+            let sessions: Vec<SessionLine> = listing::all(&asked.node, |after| AdminRequest::SessionList(SessionList { after }))?;
+            listing::print(&sessions, form, "there are no sessions", |line| format!("{} on node {}", line.jid, line.node))?
+        }
+        SessionCommand::End(request) => {
+            let ask = AdminRequest::SessionEnd(request.clone());
+            let AdminResponse::SessionsEnded { sessions } = connect(&asked.node)?.obtain(&ask)? else {
+                return Err(AskError::strange());
+            };
+            let plural = if sessions == 1 { "" } else { "s" };
+            format!("{sessions} session{plural} closed\n")
+        }
+    };
+    out.write_all(text.as_bytes()).map_err(AskError::Output)
+}

@@ -1,0 +1,59 @@
+//! `conclave settings`: lists and changes the cluster-wide settings.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::{AskError, connect};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{listing, terminal};
+
+#[derive(Args, Debug)]
+pub struct SettingsArgs {
+    #[command(subcommand)]
+    pub command: SettingsCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum SettingsCommand {
+    /// List the settings, as last replicated to this node
+    List(AsJson),
+    /// Change a setting on all nodes; the new value persists across restarts
+    Set {
+        /// The name of the setting
+        key: String,
+        /// The new value. Lists, such as `admins` and `room_defaults`, are separated by spaces; "" clears a list
+        #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
+        values: Vec<String>,
+    },
+}
+
+pub fn run(asked: &SettingsArgs, out: &mut impl Write) -> Result<(), AskError> {
+    let mut client = connect(&asked.node)?;
+    let text = match &asked.command {
+        SettingsCommand::List(form) => {
+            let AdminResponse::Settings { settings } = client.obtain(&AdminRequest::Settings)? else {
+                return Err(AskError::strange());
+            };
+            if form.json {
+                listing::json(&settings)?
+            } else {
+                let width = settings.iter().map(|line| line.key.len()).max().unwrap_or_default();
+                settings.iter().map(|line| terminal::line(format!("{:width$}  {}", line.key, line.value).trim_end())).collect()
+            }
+        }
+        SettingsCommand::Set { key, values } => {
+            let ask = AdminRequest::Set { key: key.clone(), value: values.join(" ") };
+            let AdminResponse::Set { from, to } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+            if from == to {
+                format!("`{key}` is {to:?}, as before\n")
+            } else {
+                format!("`{key}` is {to:?} now; it was {from:?}\n")
+            }
+        }
+    };
+    out.write_all(text.as_bytes()).map_err(AskError::Output)
+}

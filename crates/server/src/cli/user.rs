@@ -1,0 +1,150 @@
+//! `conclave user`: the accounts of a running node.
+
+#[cfg(test)]
+mod tests;
+
+use std::env::{self, VarError};
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::{AskError, connect};
+use crate::admin::client::AdminClient;
+use crate::admin::operations::accounts::{UserDel, UserList, UserPassword, UserRooms};
+use crate::admin::rooms::UserRoomLine;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{WhichNode, WithJson};
+use crate::cli::terminal::escaped;
+use crate::cli::{first_line, listing};
+
+const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
+
+#[derive(Args, Debug)]
+pub struct User {
+    #[command(subcommand)]
+    pub command: UserCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum UserCommand {
+    /// Create an account
+    Add(WithPassword),
+    /// Change the password of an account
+    Passwd(WithPassword),
+    /// Delete an account and close its sessions
+    Del(UserDel),
+    /// List all accounts, one per line
+    List,
+    /// Check the password of an account. Exits with 0 if it matches, otherwise with 1
+    Check(WithPassword),
+    /// List the rooms that an account has joined or is affiliated with
+    Rooms(WithJson<UserRooms>),
+}
+
+#[derive(Args, Debug)]
+pub struct WithPassword {
+    /// romeo or romeo@example.org
+    pub name: String,
+    /// Read the password from the first line of this file (- for standard input)
+    #[arg(long, value_name = "FILE")]
+    pub password_file: Option<PathBuf>,
+}
+
+pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), AskError> {
+    // Read the settings file only once.
+    let node = &WhichNode { dir: Some(node.directory().map_err(AskError::Settings)?), config: None };
+    // Connect before asking for a password, so that the command fails at once if no node runs. Connect again after that, because
+    // typing may take longer than the node waits.
+    drop(connect(node)?);
+    let text = match command {
+        UserCommand::Add(account) => change(&AdminRequest::UserAdd(account.read(Typed::Twice)?), "added", node)?,
+        UserCommand::Passwd(account) => {
+            change(&AdminRequest::UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?
+        }
+        UserCommand::Del(request) => change(&AdminRequest::UserDel(request.clone()), "deleted", node)?,
+        UserCommand::List => return list(&mut connect(node)?, out),
+        UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
+        UserCommand::Rooms(asked) => rooms(asked, node)?,
+    };
+    out.write_all(text.as_bytes()).map_err(AskError::Output)
+}
+
+fn change(request: &AdminRequest, done: &str, node: &WhichNode) -> Result<String, AskError> {
+    let AdminResponse::Done { account } = connect(node)?.obtain(request)? else { return Err(AskError::strange()) };
+    Ok(format!("{} {done}\n", escaped(&account)))
+}
+
+/// A wrong password is an error, so that scripts can use the exit status.
+fn check(request: UserPassword, node: &WhichNode) -> Result<String, AskError> {
+    let name = escaped(&request.name);
+    match connect(node)?.obtain(&AdminRequest::UserCheck(request))? {
+        AdminResponse::Checked { fits: true } => Ok(format!("the password of {name} is correct\n")),
+        AdminResponse::Checked { fits: false } => {
+            Err(AskError::Refused(format!("wrong password, or there is no account {name}")))
+        }
+        _ => Err(AskError::strange()),
+    }
+}
+
+/// `garden@conference.example.org: owner, joined as Romeo`
+fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> Result<String, AskError> {
+    let rooms: Vec<UserRoomLine> = listing::all(node, |after| AdminRequest::UserRooms(UserRooms { after, ..request.clone() }))?;
+    listing::print(&rooms, form, "this account is in no room and has no affiliations", |line| {
+        let there = if line.nicks.is_empty() { String::new() } else { format!(", joined as {}", line.nicks.join(" and ")) };
+        format!("{}: {}{there}", line.room, line.affiliation)
+    })
+}
+
+/// Prints each page as soon as it arrives.
+fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), AskError> {
+    let mut after = None;
+    loop {
+        let page = client.obtain(&AdminRequest::UserList(UserList { after }))?;
+        let AdminResponse::Accounts { accounts, more } = page else { return Err(AskError::strange()) };
+        accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(AskError::Output)?;
+        if !more {
+            return Ok(());
+        }
+        after = accounts.last().cloned();
+    }
+}
+
+/// How often a password is typed. A new one is typed twice, because it is not echoed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Typed {
+    Once,
+    Twice,
+}
+
+impl WithPassword {
+    fn read(&self, typed: Typed) -> Result<UserPassword, AskError> {
+        Ok(UserPassword { name: self.name.clone(), password: self.password(typed).map_err(AskError::Refused)? })
+    }
+
+    /// Reads the password from the file, from the environment, or from the terminal.
+    fn password(&self, typed: Typed) -> Result<String, String> {
+        if let Some(path) = &self.password_file {
+            return first_line::read(path).map_err(|cause| format!("cannot read the password from {}: {cause}", path.display()));
+        }
+        match env::var(PASSWORD_VARIABLE) {
+            Ok(password) => return Ok(password),
+            Err(VarError::NotUnicode(_)) => return Err(format!("{PASSWORD_VARIABLE} is not UTF-8; set it in a UTF-8 locale")),
+            Err(VarError::NotPresent) => {}
+        }
+        let no_terminal = |cause| {
+            format!(
+                "cannot prompt for the password without a terminal ({cause}); use --password-file FILE (- for standard input) \
+                 or set {PASSWORD_VARIABLE}"
+            )
+        };
+        let ask = |prompt| rpassword::prompt_password(prompt).map_err(no_terminal);
+        let password = ask("Password: ")?;
+        if typed == Typed::Twice && ask("Repeat the password: ")? != password {
+            return Err("the passwords do not match; nothing was changed".to_owned());
+        }
+        Ok(password)
+    }
+}

@@ -1,0 +1,181 @@
+//! The description of an endpoint. Routing, request validation and the OpenAPI document are derived from it.
+//!
+//! Each endpoint is listed beside its operation, in `admin/operations`.
+
+use std::sync::LazyLock;
+
+use conclave_cluster::meta::ApiRight;
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::reply::Cursor;
+use super::schema::{Field, fields_of, schema_of};
+use super::validate::Arguments;
+use super::work::Work;
+use crate::admin::operations::{accounts, affiliations, cluster, messages, occupants, rooms, sessions};
+
+/// The maximum page size, equal to that of the admin socket.
+const LIMIT_MAX: usize = crate::admin::LIST_MAX;
+
+/// The default page size.
+const LIMIT_DEFAULT: usize = 100;
+
+/// An endpoint.
+pub struct Call {
+    /// The OpenAPI operation id.
+    pub id: &'static str,
+    pub verb: Verb,
+    /// Below `/v1`. Names in braces are parameters.
+    pub path: &'static str,
+    pub summary: &'static str,
+    /// The command that does the same, without `conclave`.
+    pub command: &'static str,
+    pub right: ApiRight,
+    fields: Vec<Field>,
+    pub gives: Gives,
+    /// The error statuses of this call, besides those that all calls of its form have.
+    pub fails: &'static [u16],
+    work: Box<dyn Fn(Value) -> serde_json::Result<Work> + Send + Sync>,
+}
+
+/// The part of a request that has a field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    Path,
+    Query,
+    Body,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Verb {
+    Get,
+    Post,
+    Put,
+    Patch,
+    Delete,
+}
+
+/// The response on success.
+pub enum Gives {
+    /// 204.
+    Nothing,
+    /// 200, and an object.
+    Object { schema: Value, example: Value },
+    /// 201, the path of the new resource, and an object.
+    Made { schema: Value, example: Value },
+}
+
+/// All endpoints. Their order is that of the methods in an `Allow` header.
+pub fn all() -> impl Iterator<Item = &'static Call> {
+    static ALL: LazyLock<Vec<Call>> = LazyLock::new(|| {
+        let lists = [
+            rooms::calls,
+            affiliations::calls,
+            occupants::calls,
+            messages::calls,
+            accounts::calls,
+            sessions::calls,
+            cluster::calls,
+        ];
+        lists.into_iter().flat_map(|calls| calls()).collect()
+    });
+    ALL.iter()
+}
+
+/// The API shortens pages itself, so no struct has this field.
+fn limit_field() -> Field {
+    let description = format!("The maximum number of items in the page; default {LIMIT_DEFAULT}");
+    let schema = json!({"type": "integer", "minimum": 1, "maximum": LIMIT_MAX, "description": description});
+    Field { name: "limit".to_owned(), key: String::new(), schema, is_required: false, is_logged: true, example: None }
+}
+
+/// The page size that the client asked for, or the default.
+pub fn limit(arguments: &Arguments) -> usize {
+    arguments.get("limit").and_then(Value::as_u64).and_then(|limit| limit.try_into().ok()).unwrap_or(LIMIT_DEFAULT)
+}
+
+impl Verb {
+    pub fn name(self) -> &'static str {
+        match self {
+            Verb::Get => "GET",
+            Verb::Post => "POST",
+            Verb::Put => "PUT",
+            Verb::Patch => "PATCH",
+            Verb::Delete => "DELETE",
+        }
+    }
+}
+
+impl Call {
+    /// An endpoint that takes the fields of `T`, and responds with 204, 404 or 422. The methods below change that.
+    pub fn new<T, W>(verb: Verb, path: &'static str, right: ApiRight, work: fn(T) -> W) -> Call
+    where
+        T: JsonSchema + DeserializeOwned + 'static,
+        W: Into<Work> + 'static,
+    {
+        let mut fields = fields_of::<T>();
+        if let Some(after) = fields.iter().position(|field| field.name == "after") {
+            fields.insert(after + 1, limit_field());
+        }
+        let work = Box::new(move |fields| Ok(work(serde_json::from_value(fields)?).into()));
+        Call { verb, path, right, work, fields, gives: Gives::Nothing, fails: &[404, 422], id: "", command: "", summary: "" }
+    }
+
+    pub fn named(self, id: &'static str, command: &'static str, summary: &'static str) -> Call {
+        Call { id, command, summary, ..self }
+    }
+
+    /// The HTTP API says `name` for the field that the admin socket calls `key`.
+    pub fn rename(mut self, key: &str, name: &str) -> Call {
+        for field in self.fields.iter_mut().filter(|field| field.key == key) {
+            field.name = name.to_owned();
+        }
+        self
+    }
+
+    pub fn gives<T: JsonSchema>(self, example: Value) -> Call {
+        Call { gives: Gives::Object { schema: schema_of::<T>(), example }, ..self }
+    }
+
+    pub fn creates<T: JsonSchema>(self, example: Value) -> Call {
+        Call { gives: Gives::Made { schema: schema_of::<T>(), example }, fails: &[409, 422], ..self }
+    }
+
+    /// Responds with a page: rows of `T` in the field `name`, and the cursor. `example` is one row.
+    pub fn lists<T: JsonSchema>(self, name: &str, example: Value) -> Call {
+        let mut rows = schema_of::<Vec<T>>();
+        rows["description"] = format!("One page of {name}").into();
+        let mut schema = schema_of::<Cursor>();
+        schema["properties"][name] = rows;
+        schema["required"] = json!([name]);
+        Call { gives: Gives::Object { schema, example: json!({name: [example], "next": null}) }, ..self }
+    }
+
+    pub fn fails(self, fails: &'static [u16]) -> Call {
+        Call { fails, ..self }
+    }
+
+    /// A field is in the path if the path names it. The others are in the query of GET and DELETE, and otherwise in the body.
+    pub fn fields(&self, place: Place) -> impl Iterator<Item = &Field> {
+        let others = if matches!(self.verb, Verb::Get | Verb::Delete) { Place::Query } else { Place::Body };
+        let is_in_path = |field: &Field| self.path.split(['{', '}']).skip(1).step_by(2).any(|name| name == field.name);
+        self.fields.iter().filter(move |field| place == if is_in_path(field) { Place::Path } else { others })
+    }
+
+    pub fn has_body(&self) -> bool {
+        self.fields(Place::Body).next().is_some()
+    }
+
+    /// Deserializes the request. An error is a bug: a schema accepts a value that its struct does not.
+    pub fn work(&self, arguments: &Arguments) -> serde_json::Result<Work> {
+        let fields = self.fields.iter().filter(|field| field.name != "limit");
+        (self.work)(fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone()))).collect())
+    }
+
+    /// The arguments that may be logged, as in `room="garden"`.
+    pub fn loggable(&self, arguments: &Arguments) -> String {
+        let logged = self.fields.iter().filter(|field| field.is_logged);
+        logged.filter_map(|field| Some(format!("{}={}", field.name, arguments.get(&field.name)?))).collect::<Vec<_>>().join(" ")
+    }
+}

@@ -1,0 +1,172 @@
+//! The JSON Schemas of requests and responses, derived from their structs.
+//!
+//! A field names one of the types below in `#[schemars(with = "…")]` if the API accepts less than its Rust type does. A field's
+//! doc comment replaces the description of that type.
+
+use std::borrow::Cow;
+
+use conclave_muc::service_request::{REASON, SAY_ID};
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde_json::{Value, json};
+
+/// The maximum length of a JID, in characters. RFC 7622 allows longer ones, but they do not occur in practice.
+const JID_CHARS_MAX: usize = 1_023;
+
+/// The maximum length of a message. It is more than people read, and fits the size limit of a request.
+const BODY_CHARS_MAX: usize = 20_000;
+
+/// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
+const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$";
+
+/// Marks a string that may be logged. The OpenAPI document does not show this keyword.
+const LOGGED: &str = "x-logged";
+
+/// Defines types that exist only for their schema: a base, and further keywords.
+macro_rules! schemas {
+    ($($(#[$doc:meta])* $name:ident = $base:expr, $keywords:tt;)*) => {$(
+        $(#[$doc])*
+        pub enum $name {}
+
+        impl JsonSchema for $name {
+            fn schema_name() -> Cow<'static, str> {
+                stringify!($name).into()
+            }
+
+            fn json_schema(_: &mut SchemaGenerator) -> Schema {
+                let mut schema: Schema = $base;
+                schema.ensure_object().append(json_schema!($keywords).ensure_object());
+                schema
+            }
+        }
+    )*};
+}
+
+schemas! {
+    /// An address, or a part of one.
+    Address = address(), {};
+    RoomName = address(), {"example": "garden"};
+    AccountName = address(), {"example": "romeo"};
+    Nick = address(), {"example": "Romeo"};
+    After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};
+    Password = text(JID_CHARS_MAX), {"format": "password", "example": "correct horse battery"};
+    ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
+    MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
+    MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};
+    /// Up to a year.
+    Seconds = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 366 * 86_400};
+    IdleDays = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 36_500};
+    Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};
+    Health = one_of(&["healthy", "degraded", "unavailable"]), {};
+    Affiliation = affiliation(), {};
+    Affiliations = map_of(affiliation()), {"example": {"juliet@example.org": "member"}};
+    FormOptions = map_of(option_value()), {
+        "description": "Fields of the room configuration form (XEP-0045 §10.2), with or without the prefix `muc#roomconfig_`",
+        "example": {"roomname": "The garden", "persistentroom": true, "maxusers": 50},
+    };
+}
+
+fn text(max: usize) -> Schema {
+    json_schema!({"type": "string", "minLength": 1, "maxLength": max, "pattern": PATTERN})
+}
+
+fn address() -> Schema {
+    let mut schema = text(JID_CHARS_MAX);
+    schema.insert(LOGGED.to_owned(), true.into());
+    schema
+}
+
+fn one_of(words: &[&str]) -> Schema {
+    json_schema!({"type": "string", "enum": words})
+}
+
+fn affiliation() -> Schema {
+    one_of(&["owner", "admin", "member", "outcast", "none"])
+}
+
+fn map_of(value: Schema) -> Schema {
+    json_schema!({"type": "object", "propertyNames": text(JID_CHARS_MAX), "additionalProperties": value})
+}
+
+fn option_value() -> Schema {
+    let text = json!({"type": "string", "pattern": PATTERN});
+    json_schema!({"anyOf": [{"type": "boolean"}, {"type": "number"}, text, {"type": "array", "items": text}]})
+}
+
+/// A field of a request.
+pub struct Field {
+    /// Its name in the HTTP API.
+    pub name: String,
+    /// Its name in the request of the admin socket.
+    pub key: String,
+    pub schema: Value,
+    pub is_required: bool,
+    /// True for addresses, nicks, choices and numbers. Passwords, messages and reasons must not be logged.
+    pub is_logged: bool,
+    pub example: Option<Value>,
+}
+
+/// The fields of a request, in the order of its struct. Errors and parameters are listed in that order.
+pub fn fields_of<T: JsonSchema>() -> Vec<Field> {
+    let object = schema_of::<T>();
+    let field = |(key, schema): (&String, &Value)| {
+        let mut schema = schema.clone();
+        let (example, logged) = (remove(&mut schema, "example"), remove(&mut schema, LOGGED));
+        let is_logged = logged.is_some() || schema.get("enum").is_some() || type_of(&schema) == "integer";
+        let name = if key == "behind" { "after" } else { key }.to_owned();
+        Field { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
+    };
+    let mut fields: Vec<Field> = object["properties"].as_object().into_iter().flatten().map(field).collect();
+    // `properties` is sorted by name. But for serializing, `required` lists in order all fields that serde never skips.
+    let written = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>().to_value();
+    fields.sort_by_key(|field| position(&written, &field.key).unwrap_or(usize::MAX));
+    fields
+}
+
+/// The schema of a type, without references.
+pub fn schema_of<T: JsonSchema>() -> Value {
+    let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
+    let mut schema = settings.into_generator().subschema_for::<T>().to_value();
+    remove(&mut schema, "description");
+    adapt(&mut schema);
+    schema
+}
+
+/// Adapts a derived schema to the API: an optional field may be null, and an integer field has a maximum instead of a format.
+fn adapt(schema: &mut Value) {
+    if let Some(items) = schema.get_mut("items") {
+        remove(items, "format");
+        remove(items, "description");
+        adapt(items);
+    }
+    let required = schema["required"].as_array().cloned().unwrap_or_default();
+    let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };
+    for (name, field) in properties {
+        remove(field, "default");
+        if !required.contains(&json!(name)) {
+            field["type"] = json!([type_of(field), "null"]);
+        }
+        if type_of(field) == "integer" {
+            let max = if remove(field, "format") == Some(json!("uint32")) { u32::MAX.into() } else { u64::MAX };
+            field["maximum"] = field["maximum"].as_u64().unwrap_or(max).into();
+        }
+        if let Some(Value::String(description)) = field.get_mut("description") {
+            *description = description.replace('\n', " ");
+        }
+        adapt(field);
+    }
+}
+
+/// The type of a schema other than null.
+pub fn type_of(schema: &Value) -> &str {
+    schema["type"].as_str().or(schema["type"][0].as_str()).unwrap_or_default()
+}
+
+pub fn remove(schema: &mut Value, keyword: &str) -> Option<Value> {
+    schema.as_object_mut()?.remove(keyword)
+}
+
+/// The position of a field among the required ones. `None`: it is optional.
+fn position(object: &Value, key: &str) -> Option<usize> {
+    object["required"].as_array()?.iter().position(|name| name == key)
+}

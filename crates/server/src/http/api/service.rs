@@ -1,0 +1,100 @@
+//! Handles one request: authentication, validation, execution.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::response::Response;
+use conclave_node::Node;
+use conclave_streams::slots::ConnectionSlot;
+use hyper::StatusCode;
+use hyper::header::EXPECT;
+use hyper::http::request::Parts;
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+use tracing::{debug, error, info};
+
+use super::calls::{Call, Verb, limit};
+use super::problem::Problem;
+use super::reply::Reply;
+use super::validate::{self, Arguments};
+use super::work::Work;
+use super::{bearer, body, percent, work};
+use crate::admin::AdminRequest;
+use crate::admin::operations::tokens::now;
+
+/// The delay before a request without a valid token is rejected. The connection keeps its slot meanwhile, even if the client
+/// disconnects, which limits the rate of guessing tokens.
+const REFUSAL_PAUSE: Duration = Duration::from_millis(250);
+
+/// The maximum number of calls in progress; further ones wait. Some calls take milliseconds of CPU time.
+pub const WORK_MAX: usize = 16;
+
+/// The state that all connections share.
+pub struct Api {
+    pub node: Arc<Node>,
+    pub work: Arc<Semaphore>,
+}
+
+/// Serves a request that the router has matched with `call`. `slot` is that of its connection.
+pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ConnectionSlot>, request: Request) -> Response {
+    let (head, mut body) = request.into_parts();
+    let reply = match handle(call, &head, &mut body, &api).await {
+        Ok(reply) => reply,
+        Err(problem) => {
+            if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&problem.status) {
+                debug!("{} {} refused: {}", head.method, head.uri.path(), problem.detail);
+                let pause = tokio::spawn(async move {
+                    sleep(REFUSAL_PAUSE).await;
+                    drop(slot);
+                });
+                let _ = pause.await;
+            }
+            problem.into()
+        }
+    };
+    respond(Request::from_parts(head, body), reply).await
+}
+
+/// Discards the unread rest of the request's body, and then responds.
+pub async fn respond(request: Request, reply: Reply) -> Response {
+    let (head, mut body) = request.into_parts();
+    // A client that sent `Expect` has not sent its body, and one that timed out gets no more time.
+    if !head.headers.contains_key(EXPECT) && reply.status != StatusCode::REQUEST_TIMEOUT {
+        body::pass_over(&mut body).await;
+    }
+    reply.response()
+}
+
+async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -> Result<Reply, Problem> {
+    let in_path = percent::path(call.path, head.uri.path())?;
+    let token = bearer::check(&head.headers, call.right, &api.node.cluster.meta().borrow(), now())?;
+    let in_body = if call.has_body() { Some(body::read(&head.headers, body).await?) } else { None };
+    let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
+    let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
+    let node = api.node.clone();
+    let done = tokio::spawn(async move {
+        let done = carry_out(call, &arguments, &token, &node).await;
+        drop(permit);
+        done
+    });
+    done.await.unwrap_or_else(|_| Err(Problem::strange()))
+}
+
+async fn carry_out(call: &'static Call, arguments: &Arguments, token: &str, node: &Node) -> Result<Reply, Problem> {
+    let work = call.work(arguments).map_err(|cause| {
+        error!("the fields of the HTTP API call {} do not match its request ({:?} error)", call.id, cause.classify());
+        Problem::strange()
+    })?;
+    let is_change = call.verb != Verb::Get && !matches!(work, Work::Ask(AdminRequest::UserCheck(_)));
+    let done = work::carry_out(work, &call.gives, limit(arguments), token, node).await;
+    if is_change {
+        let status = match &done {
+            Ok(reply) => reply.status,
+            Err(problem) => problem.status,
+        };
+        info!(token, call = call.id, status = status.as_u16(), "HTTP API: {}", call.loggable(arguments));
+    }
+    done
+}

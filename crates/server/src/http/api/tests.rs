@@ -1,0 +1,106 @@
+use std::collections::BTreeSet;
+
+use expect_test::expect_file;
+use serde_json::{Value, json};
+
+use super::calls::{Call, Gives, Place, all};
+use super::openapi;
+use super::schema::{Field, type_of};
+use super::validate::{Arguments, arguments, check};
+use super::work::Work;
+use crate::admin::AdminRequest;
+
+/// The arguments of a call. Fields without an example get a value too, so that each is tried against the call's request.
+fn example(call: &'static Call) -> Arguments {
+    let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let value = |field: &Field| field.example.clone().or(field.schema.get("minimum").cloned()).unwrap_or(json!("x"));
+    let path = call.fields(Place::Path).map(|field| (field.name.as_str(), text(value(field)))).collect();
+    let query = call.fields(Place::Query).map(|field| (field.name.clone(), text(value(field)))).collect();
+    let body = call.has_body().then(|| call.fields(Place::Body).map(|field| (&field.name, value(field))).collect());
+    arguments(call, path, query, body).unwrap_or_else(|problem| panic!("{}: {problem:?}", call.id))
+}
+
+/// Whether a response conforms to its schema.
+fn conforms(schema: &Value, value: &Value) -> bool {
+    match (type_of(schema), value) {
+        (_, Value::Null) => schema["type"][1] == "null",
+        ("array", Value::Array(items)) => items.iter().all(|item| conforms(&schema["items"], item)),
+        ("object", Value::Object(fields)) => {
+            let mut required = schema["required"].as_array().into_iter().flatten();
+            let of = |name: &str| schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]);
+            required.all(|name| fields.contains_key(name.as_str().unwrap()))
+                && fields.iter().all(|(name, value)| conforms(of(name), value))
+        }
+        ("boolean", _) => value.is_boolean(),
+        (kind, _) => ["string", "integer"].contains(&kind) && check(schema, value).is_ok(),
+    }
+}
+
+/// `UPDATE_EXPECT=1` writes the file.
+#[test]
+fn the_description_in_the_repository_is_that_of_the_table() {
+    let document = serde_json::to_string_pretty(&openapi::document()).unwrap() + "\n";
+    expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/openapi.json")].assert_eq(&document);
+}
+
+#[test]
+fn calls_have_examples_that_they_take_and_names_of_their_own() {
+    let mut ids = BTreeSet::new();
+    for call in all() {
+        assert!(ids.insert(call.id), "{} is there twice", call.id);
+        assert_eq!(
+            call.fields(Place::Path).count(),
+            call.path.matches('{').count(),
+            "{}: a parameter is not explained",
+            call.path
+        );
+        let names: Vec<&str> = [Place::Path, Place::Query, Place::Body]
+            .into_iter()
+            .flat_map(|place| call.fields(place))
+            .map(|field| &*field.name)
+            .collect();
+        assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len(), "{}: {names:?}", call.id);
+        assert!(!call.summary.is_empty() && !call.command.is_empty(), "{} is not named", call.path);
+        call.work(&example(call)).unwrap_or_else(|cause| panic!("{}: {cause}", call.id));
+        if let Gives::Object { schema, example } | Gives::Made { schema, example } = &call.gives {
+            assert!(conforms(schema, example), "{}", call.id);
+        }
+    }
+    assert_eq!(ids.len(), 23);
+}
+
+#[test]
+fn what_is_told_to_the_log_has_no_secret() {
+    let add = all().find(|call| call.id == "add_account").unwrap();
+    assert_eq!(add.loggable(&example(add)), r#"name="romeo""#);
+    let affiliate = all().find(|call| call.id == "set_affiliation").unwrap();
+    assert_eq!(
+        affiliate.loggable(&example(affiliate)),
+        r#"room="garden" jid="juliet@example.org" affiliation="member" seconds=1"#
+    );
+}
+
+#[test]
+fn every_wrong_field_is_named_with_its_place() {
+    let create = all().find(|call| call.id == "create_room").unwrap();
+    let body = json!({"owner": 7, "options": {"a/b": null}, "affiliations": {"a@b": "king"}, "colour": "red"});
+    let problem = arguments(create, Vec::new(), vec![("x".to_owned(), String::new())], Some(body)).err().unwrap();
+    let said = "x is an unknown parameter; this request takes no query parameters; #/name is missing; #/owner must be a \
+        string; #/options/a~1b must be a boolean, a number, a string or an array of strings; #/affiliations/a@b must be \
+        one of owner, admin, member, outcast, none; #/colour is an unknown field; valid fields are name, owner, options, \
+        affiliations";
+    assert_eq!(problem.detail, said);
+}
+
+#[test]
+fn options_are_texts_for_the_form() {
+    let set = all().find(|call| call.id == "set_room_options").unwrap();
+    let options = json!({"a": true, "b": false, "c": 50, "d": "x", "e": ["x", "y"], "f": []});
+    let body = Some(json!({"options": options}));
+    let given = arguments(set, vec![("room", "garden".to_owned())], Vec::new(), body).unwrap_or_else(|_| panic!());
+    let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
+    let expected = [("a", &["1"][..]), ("b", &["0"]), ("c", &["50"]), ("d", &["x"]), ("e", &["x", "y"]), ("f", &[])];
+    let expected = expected.map(|(name, values)| (name.to_owned(), texts(values)));
+    let Ok(Work::Ask(AdminRequest::RoomSet(request))) = set.work(&given) else { panic!() };
+    assert_eq!(request.options, expected.into());
+}

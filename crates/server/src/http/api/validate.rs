@@ -1,0 +1,144 @@
+//! Validates the arguments of a call against the schemas of its fields. serde would stop at the first error; the API lists all.
+//!
+//! Each error message is phrased to follow the name of the field.
+
+use serde_json::{Map, Value};
+
+use super::calls::{Call, Place};
+use super::percent::Texts;
+use super::problem::{Problem, Wrong};
+use super::schema::type_of;
+
+/// The maximum number of errors about the body in one response.
+const WRONG_MAX: usize = 10;
+
+/// The valid arguments of a call, by their names in the HTTP API. A null counts as absent.
+pub type Arguments = Map<String, Value>;
+
+pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: Option<Value>) -> Result<Arguments, Problem> {
+    let (mut values, mut wrong) = (Map::new(), Vec::new());
+    let path = path.into_iter().map(|(name, text)| (Place::Path, name.to_owned(), text));
+    for (place, name, text) in path.chain(query.into_iter().map(|(name, text)| (Place::Query, name, text))) {
+        let value = match call.fields(place).find(|field| field.name == name) {
+            Some(_) if values.contains_key(&name) => Err("is given more than once".to_owned()),
+            Some(field) if type_of(&field.schema) == "integer" => check(&field.schema, &text.parse::<u64>().ok().into()),
+            Some(field) => check(&field.schema, &text.into()),
+            None => Err(match names(call, place).as_str() {
+                "" => "is an unknown parameter; this request takes no query parameters".to_owned(),
+                names => format!("is an unknown parameter; valid parameters are {names}"),
+            }),
+        };
+        match value {
+            Ok(value) => drop(values.insert(name, value)),
+            Err(detail) => wrong.push(Wrong::parameter(&name, &detail)),
+        }
+    }
+    let missing = call.fields(Place::Query).filter(|field| field.is_required && !values.contains_key(&field.name));
+    wrong.extend(missing.map(|field| Wrong::parameter(&field.name, "is missing")));
+    if let Some(body) = body {
+        wrong.extend(check_body(call, &body, &mut values).into_iter().take(WRONG_MAX));
+    }
+    if wrong.is_empty() { Ok(values) } else { Err(Problem::of_fields(wrong)) }
+}
+
+/// Adds the valid fields to `values`, and returns the errors.
+fn check_body(call: &Call, body: &Value, values: &mut Arguments) -> Vec<Wrong> {
+    let Value::Object(body) = body else { return vec![Wrong::body("", "must be a JSON object, as in {\"name\": …}")] };
+    let mut wrong = Vec::new();
+    for field in call.fields(Place::Body) {
+        let (at, schema) = (format!("/{}", field.name), &field.schema);
+        let mut valid = |at: &str, checked: Result<Value, String>| checked.map_err(|why| wrong.push(Wrong::body(at, &why))).ok();
+        let value = match body.get(&field.name) {
+            None | Some(Value::Null) if !field.is_required => None,
+            None => valid(&at, Err("is missing".to_owned())),
+            Some(Value::Object(entries)) if type_of(schema) == "object" => {
+                let entry = |(name, value): (&String, &Value)| {
+                    let checked = check_text(&schema["propertyNames"], name).and(check(&schema["additionalProperties"], value));
+                    Some((name.clone(), valid(&format!("{at}/{}", escaped(name)), checked)?))
+                };
+                Some(entries.iter().filter_map(entry).collect())
+            }
+            Some(value) => valid(&at, check(schema, value)),
+        };
+        values.extend(value.map(|value| (field.name.clone(), value)));
+    }
+    let unknown = body.keys().filter(|name| call.fields(Place::Body).all(|field| field.name != **name));
+    let detail = format!("is an unknown field; valid fields are {}", names(call, Place::Body));
+    wrong.extend(unknown.take(WRONG_MAX).map(|name| Wrong::body(&format!("/{}", escaped(name)), &detail)));
+    wrong
+}
+
+/// Validates a value that is not an object. Returns it in the form that the admin socket takes.
+pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
+    match (type_of(schema), value) {
+        ("string", Value::String(text)) => check_text(schema, text).map(|()| value.clone()),
+        ("string", _) => Err("must be a string".to_owned()),
+        ("integer", Value::String(_)) => Err("must be a number".to_owned()),
+        ("integer", _) => {
+            let (min, max) = (schema["minimum"].as_u64().unwrap_or(0), schema["maximum"].as_u64().unwrap_or(u64::MAX));
+            let number = whole(value).filter(|number| (min..=max).contains(number));
+            number.map(Value::from).ok_or_else(|| format!("must be an integer from {min} to {max}"))
+        }
+        ("object", _) => Err("must be a JSON object".to_owned()),
+        // Only the value of a room's option has no single type.
+        _ => form_values(value),
+    }
+}
+
+/// Converts the value of a room's option to an array of strings (XEP-0004 §3.2).
+fn form_values(value: &Value) -> Result<Value, String> {
+    let text = |value: &Value| match value {
+        Value::String(text) => check_characters(text).map(|()| value.clone()),
+        _ => Err("must contain only strings".to_owned()),
+    };
+    match value {
+        Value::Bool(is_set) => Ok(vec![if *is_set { "1" } else { "0" }].into()),
+        Value::Number(number) => Ok(vec![number.to_string()].into()),
+        Value::String(_) => Ok(vec![text(value)?].into()),
+        Value::Array(values) => values.iter().map(text).collect(),
+        _ => Err("must be a boolean, a number, a string or an array of strings".to_owned()),
+    }
+}
+
+fn check_text(schema: &Value, text: &str) -> Result<(), String> {
+    if let Some(words) = schema["enum"].as_array().filter(|words| words.iter().all(|word| word != text)) {
+        return Err(format!("must be one of {}", words.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", ")));
+    }
+    if text.is_empty() && schema["minLength"] == 1 {
+        return Err("is empty".to_owned());
+    }
+    match schema["maxLength"].as_u64() {
+        Some(max) if text.chars().count() as u64 > max => Err(format!("is longer than {max} characters")),
+        _ => check_characters(text),
+    }
+}
+
+/// Checks the `pattern` that all strings of a request have.
+fn check_characters(text: &str) -> Result<(), String> {
+    let is_foreign = |c: &char| matches!(c, '\0'..='\x08' | '\x0b' | '\x0c' | '\x0e'..='\x1f' | '\u{fffe}' | '\u{ffff}');
+    match text.chars().find(is_foreign) {
+        Some(c) => Err(format!("contains the character U+{:04X}, which XMPP does not allow", u32::from(c))),
+        None => Ok(()),
+    }
+}
+
+fn names(call: &Call, place: Place) -> String {
+    call.fields(place).map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")
+}
+
+/// A name as a part of a JSON pointer (RFC 6901 §3).
+fn escaped(name: &str) -> String {
+    name.replace('~', "~0").replace('/', "~1")
+}
+
+/// An integer. JSON Schema counts 2.0 as one, too.
+fn whole(value: &Value) -> Option<u64> {
+    value.as_u64().or_else(|| value.as_f64()?.to_string().parse().ok())
+}
+
+#[test]
+fn whole_numbers_may_have_a_point() {
+    let read = |text: &str| whole(&serde_json::from_str(text).unwrap());
+    assert_eq!(["2", "2.0", "6e2"].map(read), [Some(2), Some(2), Some(600)]);
+    assert_eq!(["2.5", "-1.0", "1e300", "true"].map(read), [None; 4]);
+}

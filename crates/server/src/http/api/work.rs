@@ -1,0 +1,105 @@
+//! Executes a call. It continues if the client disconnects, because a change must not be left half done.
+
+use conclave_node::Node;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::json;
+use tracing::info;
+
+use super::calls::Gives;
+use super::problem::Problem;
+use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
+use super::schema::{After, IdleDays, ReasonText};
+use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
+use crate::admin::{AdminRequest, AdminResponse, Reason, Refusal};
+
+/// What the node has to do for a call.
+pub enum Work {
+    /// Run one request.
+    Ask(AdminRequest),
+    /// Show a room together with its options.
+    ShowRoom(RoomShow),
+    DestroyIdle(DestroyIdle),
+}
+
+impl From<AdminRequest> for Work {
+    fn from(request: AdminRequest) -> Work {
+        Work::Ask(request)
+    }
+}
+
+/// Lists all rooms or the idle ones. The admin socket has a request for each.
+#[derive(Deserialize, JsonSchema)]
+pub struct ListRooms {
+    #[schemars(with = "Option<After>")]
+    after: Option<String>,
+    /// Return only empty rooms that have had no activity for this number of days
+    #[schemars(with = "Option<IdleDays>")]
+    idle_days: Option<u32>,
+}
+
+impl ListRooms {
+    pub fn request(self) -> AdminRequest {
+        match self.idle_days {
+            Some(days) => AdminRequest::RoomIdle(RoomIdle { days, after: self.after }),
+            None => AdminRequest::RoomList(RoomList { after: self.after }),
+        }
+    }
+}
+
+/// Destroys one page of idle rooms.
+#[derive(Deserialize, JsonSchema)]
+pub struct DestroyIdle {
+    /// Destroy empty rooms that have had no activity for this number of days
+    #[schemars(with = "IdleDays", extend("example" = 365))]
+    idle_days: u32,
+    #[schemars(with = "Option<After>")]
+    after: Option<String>,
+    #[schemars(with = "Option<ReasonText>")]
+    reason: Option<String>,
+}
+
+/// Executes `work`. `limit` is the page size, and `token` is the name of the caller's token.
+pub async fn carry_out(work: Work, gives: &Gives, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
+    match work {
+        Work::Ask(request) => reply(request.run(node).await?, gives, limit),
+        Work::ShowRoom(request) => show_room(request, node).await,
+        Work::DestroyIdle(request) => destroy_idle(request, limit, token, node).await,
+    }
+}
+
+async fn show_room(request: RoomShow, node: &Node) -> Result<Reply, Problem> {
+    let AdminResponse::Room(shown) = request.clone().run(node).await? else { return Err(Problem::strange()) };
+    if shown.exists.is_none() {
+        return room(shown, Vec::new());
+    }
+    let AdminResponse::Options { options } = request.options(node).await? else { return Err(Problem::strange()) };
+    room(shown, options)
+}
+
+/// The home checks again that each room is idle, because a user may have joined since it was listed.
+async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
+    let DestroyIdle { idle_days: days, after, reason } = request;
+    let idle = RoomIdle { days, after }.run(node).await?;
+    let AdminResponse::IdleRooms { mut rooms, more } = idle else { return Err(Problem::strange()) };
+    let mut next = shorten(&mut rooms, more, limit);
+    let mut destroyed = Vec::new();
+    for row in rooms {
+        let destroy = RoomDestroy { room: row.room.clone(), reason: reason.clone(), alternate: None, idle_days: Some(days) };
+        match destroy.run(node).await {
+            Ok(_) => {
+                info!(token, room = row.room, "HTTP API: idle room destroyed");
+                destroyed.push(row.room);
+            }
+            // The room was used or destroyed meanwhile.
+            Err(Refusal { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. }) => {}
+            Err(refusal) if destroyed.is_empty() => return Err(refusal.into()),
+            // The client continues after the last destroyed room.
+            Err(_) => {
+                next = destroyed.last().cloned();
+                break;
+            }
+        }
+    }
+    Ok(Reply::json(json!(Destroyed { destroyed, cursor: Cursor { next } })))
+}

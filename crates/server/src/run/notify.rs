@@ -1,0 +1,46 @@
+//! Reports the state of the node to the service manager (sd_notify of systemd). Without a manager this does nothing.
+
+use std::time::Duration;
+
+use sd_notify::NotifyState;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tracing::warn;
+
+use crate::run::health::StartStage;
+
+/// After this long, a listening node reports READY even if it does not serve yet. A node that waits for its peers must not block
+/// the script that is about to start them. A single node serves sooner, so the script's next command can use it.
+const READY_AFTER: Duration = Duration::from_secs(3);
+
+/// Notifies the service manager that the node has started, and what it waits for if it does not serve yet.
+pub async fn follow(mut stage: watch::Receiver<StartStage>) {
+    if stage.wait_for(|stage| *stage != StartStage::Opens).await.is_err() {
+        return;
+    }
+    let mut waits = match timeout(READY_AFTER, stage.wait_for(|stage| *stage == StartStage::Serves)).await {
+        Ok(Ok(_)) => false,
+        // The start has failed.
+        Ok(Err(_)) => return,
+        Err(_) => true,
+    };
+    tell(&[NotifyState::Ready]);
+    while waits {
+        let now = stage.borrow_and_update().clone();
+        match &now {
+            StartStage::Waits(why) => tell(&[NotifyState::Status(&format!("waits {why}"))]),
+            StartStage::Opens | StartStage::Serves => tell(&[NotifyState::Status("serves")]),
+        }
+        waits = now != StartStage::Serves && stage.changed().await.is_ok();
+    }
+}
+
+pub fn stopping() {
+    tell(&[NotifyState::Stopping]);
+}
+
+fn tell(state: &[NotifyState<'_>]) {
+    if let Err(cause) = sd_notify::notify(state) {
+        warn!("cannot notify the service manager: {cause}; check NOTIFY_SOCKET");
+    }
+}
