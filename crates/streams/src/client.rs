@@ -2,19 +2,18 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-/// The other end of a connection.
 #[derive(Clone, Copy, Debug)]
-pub enum Client {
-    /// The socket or a PROXY header names the client.
+pub enum RemoteEnd {
+    /// The client's own address, from the socket or from a PROXY header.
     At(SocketAddr),
-    /// Only the proxy is known. All its clients share its address, so no limit per address applies.
+    /// The address of a proxy that hides the client. All its clients share this address, so no limit per address applies.
     Behind(SocketAddr),
 }
 
-impl Client {
+impl RemoteEnd {
     /// The client's own address, unless a proxy hides it.
     pub(crate) fn address(self) -> Option<IpAddr> {
-        matches!(self, Client::At(_)).then(|| self.peer())
+        matches!(self, RemoteEnd::At(_)).then(|| self.peer())
     }
 
     /// The address of the client or of its proxy.
@@ -23,13 +22,13 @@ impl Client {
     }
 
     pub(crate) fn socket(self) -> SocketAddr {
-        let (Client::At(socket) | Client::Behind(socket)) = self;
+        let (RemoteEnd::At(socket) | RemoteEnd::Behind(socket)) = self;
         socket
     }
 }
 
-impl From<SocketAddr> for Client {
-    fn from(socket: SocketAddr) -> Client {
-        Client::At(socket)
+impl From<SocketAddr> for RemoteEnd {
+    fn from(socket: SocketAddr) -> RemoteEnd {
+        RemoteEnd::At(socket)
     }
 }

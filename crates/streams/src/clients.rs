@@ -1,16 +1,18 @@
-//! The way in for clients, by the settings of the node.
+//! Starts the listeners for clients, as the node's settings say.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_node::listening::descriptors;
-use conclave_node::metrics::Metrics;
+use conclave_config::{Limits, PlainWithoutTls};
+use conclave_node::listeners::descriptors;
 use conclave_node::node::Node;
-use conclave_node::session::handle::End;
-use conclave_node::session::table::SessionTable;
-use conclave_node::settings::{Limits, PlainWithoutTls};
+use conclave_node::sessions::pace::Pace;
+use conclave_node::sessions::resumption::parking::Parking;
+use conclave_node::sessions::session::handle::EndCause;
+use conclave_node::sessions::session::table::SessionTable;
+use conclave_node::telemetry::metrics::Metrics;
 use conclave_xmpp::backlog::Amount;
-use conclave_xmpp::parser::{Limits as ParserLimits, NAMESPACES_MAX};
+use conclave_xmpp::parser::{NAMESPACES_MAX, ParserLimits};
 use conclave_xmpp::stream::{StreamSettings, TlsPolicy};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -19,16 +21,13 @@ use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
 use crate::connection::{Entrance, Terms};
 use crate::listener;
 use crate::logins::Logins;
-use crate::pace::Pace;
-use crate::parking::Parking;
-use crate::places::Places;
+use crate::slots::ConnectionSlots;
 use crate::tls::Tls;
 use crate::turned_away::Farewells;
 
-/// Depth of elements before the login: SASL and binding need three.
+/// The maximum nesting depth of XML elements before the login. SASL and binding need three levels.
 const DEPTH_BEFORE_LOGIN: usize = 8;
 
-/// An empty table of sessions with the limits of the settings.
 pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> SessionTable {
     let outbound = Amount { bytes: limits.outbound_queue_bytes_max, stanzas: limits.outbound_queue_stanzas_max };
     SessionTable::new(outbound, node, metrics)
@@ -40,13 +39,13 @@ pub async fn end_deleted(node: Arc<Node>) {
     loop {
         let sessions = &node.sessions;
         for account in sessions.accounts() {
-            // A node that was stalled learns of a deletion together with the next account of that name. The sessions come first here,
-            // so that none of them is newer than the account.
+            // Generations are compared, because a stalled node may learn at once that an account was deleted and created again.
+            // The sessions are read before the account, so that a session of a newer account is never ended.
             let (handles, generation) = (sessions.of(&account), node.accounts.get(&account).map(|account| account.generation));
             handles
                 .iter()
                 .filter(|handle| Some(handle.generation) != generation)
-                .for_each(|handle| handle.end(End::AccountDeleted));
+                .for_each(|handle| handle.end(EndCause::AccountDeleted));
         }
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },
@@ -55,14 +54,14 @@ pub async fn end_deleted(node: Arc<Node>) {
     }
 }
 
-/// Lets clients in until the node's `shutdown`.
+/// Starts accepting clients on `listeners`, until the node's `shutdown` is cancelled.
 pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: impl Iterator<Item = (TcpListener, Entrance)>) {
     let Limits { connections_max, connections_per_address_max, .. } = node.settings.limits;
-    let places = Places::for_clients(connections_max, connections_per_address_max);
+    let places = ConnectionSlots::for_clients(connections_max, connections_per_address_max);
     descriptors::reserve_for(node.hub.shards().len());
     let logins = logins(node);
-    let parking = Parking::new(node);
-    tokio::spawn(parking.clone().inherit(node.hub.peers.keeper.bequests()));
+    let parking = node.new_parking();
+    tokio::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {
         node.metrics.register_certificate(move || tls.borrow().end());
@@ -74,8 +73,8 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     }
 }
 
-/// The terms of one listener's connections. A listener on loopback has clients of this machine only, unless a balancer passes on
-/// those of others.
+/// Builds the settings for one listener's connections. A `loopback` listener may allow logins without TLS, because its clients
+/// are local. That does not hold if load balancers are configured, since they forward remote clients.
 pub fn terms(
     node: &Arc<Node>,
     tls: Option<&watch::Receiver<Tls>>,

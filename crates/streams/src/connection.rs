@@ -1,13 +1,14 @@
-//! One client's connection. It feeds the stream machine with bytes, carries out the machine's actions, and writes the stanzas that others send to the session.
+//! One client's connection. It feeds bytes to the stream machine, executes the machine's actions, and writes the stanzas that
+//! others send to the session.
 
+mod backpressure;
 mod binding;
-mod ending;
+mod close;
 pub(crate) mod handshake;
-mod holding;
 mod login;
-mod managing;
 mod refusals;
 pub mod silence;
+mod stream_management;
 mod terms;
 mod transfer;
 
@@ -19,9 +20,10 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use conclave_node::metrics::{SessionEnd, TurnedAway};
-use conclave_node::session::OpenSession;
-use conclave_node::session::tally::Tally;
+use conclave_node::sessions::pace::Meter;
+use conclave_node::sessions::session::OpenSession;
+use conclave_node::sessions::session::ack_counter::AckCounter;
+use conclave_node::telemetry::metrics::{SessionEnd, TurnedAway};
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use conclave_xmpp::web_socket::{self, Framing};
@@ -32,25 +34,22 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::debug;
 
-use crate::client::Client;
+use crate::client::RemoteEnd;
 use crate::io::Io;
-use crate::pace::Meter;
 use crate::router;
 use handshake::accept_tls;
-use managing::Managed;
-pub(crate) use refusals::why_ended;
 use refusals::{ping_unanswered, resumed_elsewhere, session_ended, stranger_ended};
 use silence::{Measure, Silence};
+use stream_management::Managed;
 use transfer::{read, write_outgoing};
 
 pub use terms::{Entrance, LookUp, Terms};
 
-/// How long a client may take to accept an answer of the stream itself.
+/// Timeout for writing the stream machine's own output, such as stream features and SASL replies.
 const WRITE_MAX: Duration = Duration::from_secs(10);
 
-/// Serves a connection to its end.
-pub async fn serve(tcp: TcpStream, client: impl Into<Client>, terms: Arc<Terms>) {
-    let client: Client = client.into();
+pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, terms: Arc<Terms>) {
+    let client: RemoteEnd = client.into();
     let peer = client.socket();
     match served(tcp, client, terms).await {
         Ok(()) => debug!(%peer, "closed"),
@@ -58,13 +57,13 @@ pub async fn serve(tcp: TcpStream, client: impl Into<Client>, terms: Arc<Terms>)
     }
 }
 
-async fn served(tcp: TcpStream, client: Client, terms: Arc<Terms>) -> io::Result<()> {
+async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Result<()> {
     let deadline = Instant::now() + terms.unauthenticated_max;
-    // The connection writes all stanzas that are ready at once, so a delay by the system would gain nothing.
+    // The connection batches its writes itself, so Nagle's algorithm would gain nothing.
     tcp.set_nodelay(true)?;
     silence::bound_it(&tcp)?;
     let mut early = Vec::new();
-    // In a box, so that the task of each connection does not grow by it.
+    // Boxed, so that the future of each connection stays small.
     let (io, stream) = Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await?;
     let (actions, silence, meter) = (early.into(), Silence::since(Instant::now()), Meter::new(terms.pace));
     let farewell = SessionEnd::Error;
@@ -93,48 +92,45 @@ async fn served(tcp: TcpStream, client: Client, terms: Arc<Terms>) -> io::Result
 
 struct Connection {
     io: Io,
-    client: Client,
+    client: RemoteEnd,
     stream: Stream,
     terms: Arc<Terms>,
-    /// The account that has logged in.
     account: Option<BareJid>,
-    /// The generation of the account whose password the client has shown.
+    /// The generation of the account that the client has logged in to.
     generation: u64,
     session: Option<OpenSession>,
-    /// Only with stream management.
+    /// `None` until the client enables stream management or resumes a session.
     managed: Option<Box<Managed>>,
-    /// How fast the client sends stanzas.
     meter: Meter,
     /// Actions of the stream machine that are still to be carried out.
     actions: VecDeque<Action>,
-    /// When the server ends the stream of a client that is not bound yet.
+    /// The login deadline. The server ends the stream if the client has not bound a resource by then.
     deadline: Instant,
     silence: Silence,
-    /// How the session ends, unless the server or the node wants it.
+    /// The metric label for the session's end, unless the server ends it or the node stops.
     farewell: SessionEnd,
 }
 
-/// Why the connection is no longer served in this form.
+/// Why `Connection::run` has returned.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Done {
     Closed,
-    /// All answers are written, and TLS comes next.
+    /// STARTTLS is negotiated and all output is written, so the TLS handshake comes next.
     StartTls,
 }
 
 /// Why the remaining actions of the stream machine are not carried out.
 enum Stop {
     Done(Done),
-    /// The server ends the stream.
     End(StreamError),
 }
 
-/// The event that woke the connection.
 enum Woken {
     Read(usize),
-    /// Actions may be ready without a read: they had to wait, or frames came with the request for the upgrade.
+    /// Actions may be ready without a new read: they were held back earlier, or WebSocket frames arrived with the upgrade
+    /// request.
     Ready,
-    /// The client has acknowledged nothing for as long as a query waits for that.
+    /// A held archive query has timed out waiting for the client's acknowledgement.
     Unacknowledged,
     Silence(Measure),
     Outgoing,
@@ -157,12 +153,14 @@ impl Connection {
                 Woken::Unacknowledged => self.managed.iter_mut().for_each(|managed| managed.ahead.lose_patience()),
                 Woken::Silence(Measure::GiveUp) => {
                     self.farewell = SessionEnd::Lost;
-                    // A client that reads a closing tag does not resume.
+                    // A parked session's connection is dropped without a stream error, because a client that reads a closing tag
+                    // does not resume.
                     return if self.park() { Ok(Done::Closed) } else { self.end(ping_unanswered()).await };
                 }
                 Woken::Claimed => {
                     self.park();
-                    // The clients of a node that stops are to resume, and one that reads a closing tag does not.
+                    // A stopping node just drops the connection. Its clients should resume elsewhere, and would not after a
+                    // closing tag.
                     return if self.terms.shutdown.is_cancelled() {
                         Ok(Done::Closed)
                     } else {
@@ -190,7 +188,8 @@ impl Connection {
                         self.terms.hub.metrics.turned_away.count(TurnedAway::TooSlow);
                     }
                     if self.terms.shutdown.is_cancelled() {
-                        // The client does read, and the answers to its last requests may just have come.
+                        // The node is stopping, but the client still reads. It gets the answers to its last requests before the
+                        // stream error.
                         self.write_what_waits().await?;
                     }
                     return self.end(error).await;
@@ -199,16 +198,17 @@ impl Connection {
             match self.carry_out().await? {
                 ControlFlow::Break(Stop::Done(done)) => return Ok(done),
                 ControlFlow::Break(Stop::End(error)) => return self.end(error).await,
-                // The server did not read while it waited for homes, so the silence begins only now.
+                // Restarts the silence timer only now, because the server did not read from the client while it waited for homes.
                 ControlFlow::Continue(()) => self.silence = Silence::since(Instant::now()),
             }
         }
     }
 
-    /// Waits for the next event. A client that sends too fast is not read until its pace allows it.
+    /// Waits for the next event. The connection does not read from a client that is over its rate limit.
     async fn woken(&mut self) -> io::Result<Woken> {
         let is_held = !self.actions.is_empty();
-        // This comes first, so that no pause ends unnoticed between the two.
+        // Read before `self.is_held()`. Otherwise a pause could end between the two calls, and no timer would wake the held
+        // stanza.
         let paced_until = self.paced_until();
         if is_held && !self.is_held() {
             return Ok(Woken::Ready);
@@ -255,7 +255,7 @@ impl Connection {
             if let Some(pause) = pause {
                 sleep_until(pause).await;
             }
-            // A client is silent only if the server reads, and finds no byte.
+            // The read has priority, so that a client counts as silent only if no byte is waiting.
             tokio::select! {
                 biased;
                 read = read(&mut self.io, &mut self.stream, &mut self.actions) => read.map(Woken::Read),
@@ -266,7 +266,7 @@ impl Connection {
         let woken = tokio::select! {
             error = ended => Woken::End(error),
             is_ready = outgoing => if is_ready { Woken::Outgoing } else { Woken::Claimed },
-            woken = managing::woken(self.managed.as_deref_mut()) => woken,
+            woken = stream_management::woken(self.managed.as_deref_mut()) => woken,
             woken = read, if reads => woken?,
             () = freed => Woken::Ready,
         };
@@ -300,7 +300,7 @@ impl Connection {
                 Action::Refused(reply) => {
                     if let Some((session, managed)) =
                         self.session.as_ref().filter(|session| session.is_heard()).zip(self.managed.as_ref())
-                        && let Some(_unhandled) = managed.tally.begin(None)
+                        && let Some(_unhandled) = managed.acks.begin(None)
                     {
                         session.requests.reply(reply);
                     }
@@ -331,22 +331,24 @@ impl Connection {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Routes a stanza, which may have to wait for the answers to earlier ones. Meanwhile the connection writes what others send, and the session may end.
+    /// Routes a stanza, which may have to wait for the answers to earlier ones. Meanwhile the connection keeps writing the
+    /// session's queue. Returns the stream error to send if the session ends meanwhile.
     async fn route(&mut self, stanza: Stanza) -> io::Result<Option<StreamError>> {
-        // The client of an ended session, or of a node that stops, has no say any more.
+        // The stanzas of an ended session, or at a stopping node, are ignored.
         let Some(session) = self.session.as_mut().filter(|session| session.is_heard()) else { return Ok(None) };
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
-        let (asks_for_page, rooms_max) = (holding::asks_for_page(&stanza), self.terms.rooms_max);
-        // The room for a page is reserved until its query is handled, so a query is counted in any case.
-        let tally = self.managed.as_ref().map(|managed| managed.tally.clone());
-        let tally = tally.or_else(|| asks_for_page.then(Arc::<Tally>::default));
+        let (asks_for_page, rooms_max) = (backpressure::asks_for_page(&stanza), self.terms.rooms_max);
+        // An archive query reserves queue space until it counts as handled. So it needs an ack counter even without stream
+        // management.
+        let acks = self.managed.as_ref().map(|managed| managed.acks.clone());
+        let acks = acks.or_else(|| asks_for_page.then(Arc::<AckCounter>::default));
         let unhandled = OnceLock::new();
         let mut routed = pin!(async {
-            if let Some(tally) = tally {
-                tally.has_room().await;
-                let Some(begun) = tally.begin(Some(&stanza)) else { return };
+            if let Some(acks) = acks {
+                acks.has_room().await;
+                let Some(begun) = acks.begin(Some(&stanza)) else { return };
                 if asks_for_page {
                     begun.reserve_page(&handle);
                 }
@@ -368,7 +370,8 @@ impl Connection {
                     };
                     match written {
                         Ok(None) => {}
-                        // The stanza is counted, so a client that resumes does not send it again.
+                        // The write has failed, but routing must finish: the stanza is already counted, so a resuming client will
+                        // not resend it.
                         Err(error) if unhandled.get().is_some() => return routed.map(|()| Err(error)).await,
                         ended => break ended,
                     }
@@ -381,7 +384,8 @@ impl Connection {
         ended
     }
 
-    /// Answers a question of the stream machine. The actions that follow from the answer come before those that followed the question.
+    /// Gives the stream machine a result that it waits for. The resulting actions are queued ahead of those that are already
+    /// waiting.
     fn answer(&mut self, answer: impl FnOnce(&mut Stream, &mut Vec<Action>)) {
         let mut out = Vec::new();
         answer(&mut self.stream, &mut out);
@@ -398,7 +402,8 @@ impl Connection {
         }
     }
 
-    /// Sends a blank, which the client's system has to acknowledge. If the socket takes nothing, other bytes are on their way already.
+    /// Sends a keepalive that the client's TCP must acknowledge: a space, or a ping frame over WebSocket. The space is skipped if
+    /// the socket is full, because other bytes are then in flight.
     fn write_blank(&mut self) -> io::Result<()> {
         self.silence.blank = Some(Instant::now());
         if let (Framing::Web, Some(session)) = (self.stream.framing(), &mut self.session) {
@@ -420,10 +425,10 @@ impl Connection {
         timeout(WRITE_MAX, written).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
     }
 
-    /// The same stream, over TLS.
+    /// Performs the TLS handshake after STARTTLS, and returns the connection with the encrypted socket.
     async fn start_tls(self) -> io::Result<Connection> {
         let (Io::Plain(tcp), Some(tls)) = (self.io, &self.terms.tls) else {
-            // The stream machine offers TLS only if there is a certificate, and once.
+            // Unreachable: the stream machine offers STARTTLS only once, and only if there is a certificate.
             return Err(io::ErrorKind::Unsupported.into());
         };
         let acceptor = tls.borrow().starttls.clone();

@@ -5,34 +5,38 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_node::metrics::TurnedAway;
+use conclave_node::telemetry::metrics::TurnedAway;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use tracing::{debug, warn};
 
-use crate::client::Client;
+use crate::client::RemoteEnd;
 use crate::connection::{self, Entrance, Terms};
-use crate::places::{OfAll, Place, Places};
 use crate::proxy_protocol;
+use crate::slots::{ConnectionSlot, ConnectionSlots, OfAll};
 use crate::turned_away::Farewells;
 
-/// The pause after an accept that failed because the system lacks something, such as open files. Trying again at once would only
-/// fail again.
+/// The pause after `accept` has failed for lack of a resource, such as file descriptors. An immediate retry would fail again.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Timeout for a load balancer's PROXY header. It is sent at once, but packets may be lost.
 const HEADER_MAX: Duration = Duration::from_secs(5);
 
-/// What all connections of a listener need.
 struct Door {
     terms: Arc<Terms>,
-    places: Places,
+    places: ConnectionSlots,
     farewells: Farewells,
 }
 
 /// Accepts connections until the node stops. `connections` tracks them, so that the node can wait for their last writes.
-pub async fn accept(listener: TcpListener, terms: Arc<Terms>, places: Places, farewells: Farewells, connections: TaskTracker) {
+pub async fn accept(
+    listener: TcpListener,
+    terms: Arc<Terms>,
+    places: ConnectionSlots,
+    farewells: Farewells,
+    connections: TaskTracker,
+) {
     let door = Arc::new(Door { terms, places, farewells });
     loop {
         let accepted = tokio::select! {
@@ -49,7 +53,6 @@ pub async fn accept(listener: TcpListener, terms: Arc<Terms>, places: Places, fa
     }
 }
 
-/// Serves a connection if there is a place for it.
 fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door>, connections: &TaskTracker) {
     let is_balancer = door.terms.balancers.iter().any(|network| network.contains(peer.ip()));
     let of_all = match door.places.take() {
@@ -62,25 +65,26 @@ fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door>, connections: &TaskT
         return;
     }
     let is_proxy = matches!(&door.terms.entrance, Entrance::Web(web) if web.is_behind_proxy);
-    let client = if is_proxy { Client::Behind(peer) } else { Client::At(peer) };
+    let client = if is_proxy { RemoteEnd::Behind(peer) } else { RemoteEnd::At(peer) };
     match door.places.take_for(of_all, client.address()) {
         Ok(place) => drop(connections.spawn(serve(tcp, client, door.terms.clone(), place))),
         Err(why) => door.turn_away(tcp, client, why),
     }
 }
 
-async fn serve(tcp: TcpStream, client: Client, terms: Arc<Terms>, place: Place) {
+async fn serve(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>, place: ConnectionSlot) {
     connection::serve(tcp, client, terms).await;
     drop(place);
 }
 
 impl Door {
-    /// The load balancer's own address is not counted, because all clients behind it share it.
+    /// Reads the PROXY header, and serves the client that it names. The limit per address does not apply to the load balancer's
+    /// own address, because all its clients share that.
     async fn admit_from_balancer(&self, mut tcp: TcpStream, balancer: SocketAddr, of_all: OfAll) {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
         let Some(header) = self.terms.shutdown.run_until_cancelled(header).await else { return };
         let client = match header.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-            Ok(client) => client.map_or(Client::Behind(balancer), Client::At),
+            Ok(client) => client.map_or(RemoteEnd::Behind(balancer), RemoteEnd::At),
             // Health checks of load balancers open a connection and close it again.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return debug!(%balancer, "closed"),
             Err(error) => return self.farewells.without_header(balancer, &error),
@@ -91,14 +95,14 @@ impl Door {
         }
     }
 
-    fn turn_away(&self, tcp: TcpStream, client: Client, why: TurnedAway) {
+    fn turn_away(&self, tcp: TcpStream, client: RemoteEnd, why: TurnedAway) {
         let max = if why == TurnedAway::AddressMax { self.places.per_address_max } else { self.places.max };
         self.farewells.without_place(tcp, client.peer(), (why, max), &self.terms);
     }
 }
 
 async fn pause_if_exhausted(error: &io::Error) {
-    // If only one connection failed, the next one need not wait.
+    // These two errors concern only one connection, so the next `accept` needs no pause.
     if !matches!(error.kind(), io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset) {
         tokio::time::sleep(ACCEPT_PAUSE).await;
     }

@@ -1,27 +1,28 @@
-//! Login attempts of all listeners: the brake on guessing, the counter, and the log lines that fail2ban reads.
+//! Login attempts of all listeners: the delay against password guessing, the metric, and the log lines that fail2ban reads.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use conclave_node::accounts::ACCOUNT_BYTES_MAX;
-use conclave_node::logging::Seldom;
-use conclave_node::metrics::Metrics;
-use conclave_xmpp::sasl::{Attempt, Brake, Buckets, Source};
+use conclave_node::locks::Locked;
+use conclave_node::membership::accounts::ACCOUNT_BYTES_MAX;
+use conclave_node::telemetry::logging::Seldom;
+use conclave_node::telemetry::metrics::Metrics;
+use conclave_xmpp::sasl::{Attempt, Brake, Buckets, LoginSource};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use crate::client::Client;
+use crate::client::RemoteEnd;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Lines a minute about one address. That is more than a jail needs, and few enough that one guesser does not hide the others.
+/// The most log lines a minute about failed logins from one address. That is more than a fail2ban jail needs, and few enough that
+/// one password guesser does not crowd out the others.
 const LINES_PER_ADDRESS_MAX: u32 = 30;
 
-/// Lines a minute about all addresses, so that a botnet does not fill the disk.
+/// The most log lines a minute about failed logins in total, so that a botnet cannot fill the disk.
 const LINES_MAX: u32 = 1200;
 
-/// The login attempts at one node.
 pub struct Logins {
     metrics: Arc<Metrics>,
     began: Instant,
@@ -32,21 +33,20 @@ pub struct Logins {
 }
 
 impl Logins {
-    /// No login has failed yet.
     pub fn new(failures_per_minute: u32, metrics: Arc<Metrics>) -> Logins {
         let brake = Mutex::new(Brake::new(failures_per_minute));
         let (delayed, not_logged) = (Seldom::default(), Seldom::default());
         Logins { metrics, began: Instant::now(), brake, lines: Mutex::default(), delayed, not_logged }
     }
 
-    /// Waits as long as the brake demands. Returns whether the client may learn the result of its attempt.
-    pub(crate) async fn admit(&self, client: Client, attempt: &Attempt) -> bool {
-        let source = client.address().map(Source::of);
-        let at_once = held(&self.brake).admit(source, attempt, self.began.elapsed());
+    /// Waits for the login delay. Returns whether the client may learn the result of its attempt.
+    pub(crate) async fn admit(&self, client: RemoteEnd, attempt: &Attempt) -> bool {
+        let source = client.address().map(LoginSource::of);
+        let at_once = self.brake.locked().admit(source, attempt, self.began.elapsed());
         if let Err(delay) = at_once {
             self.delayed.note((client.peer(), account(attempt).to_owned()), log_delayed);
             sleep(delay).await;
-            if !held(&self.brake).admit_delayed(source, attempt, self.began.elapsed()) {
+            if !self.brake.locked().admit_delayed(source, attempt, self.began.elapsed()) {
                 return false;
             }
         }
@@ -56,22 +56,21 @@ impl Logins {
         true
     }
 
-    /// The filter in `deploy/fail2ban` depends on this line. The address comes before the text that the client chose. It is no
-    /// warning, because the log suppresses repeated warnings.
-    fn note_failure(&self, client: Client, account: &str) {
+    /// Counts and logs a failed login. The filter in `deploy/fail2ban` depends on the format of the line. The address precedes
+    /// the account name, which the client controls. The level is `info`, because the log suppresses repeated warnings.
+    fn note_failure(&self, client: RemoteEnd, account: &str) {
         self.metrics.login_failures.inc();
-        if !held(&self.lines).take(Source::of(client.peer()), self.began.elapsed()) {
+        if !self.lines.locked().take(LoginSource::of(client.peer()), self.began.elapsed()) {
             return self.not_logged.note((), log_not_logged);
         }
         match client.address() {
             Some(address) => info!(name: "login_failed", %address, account, "login failed"),
-            // A ban of the proxy would lock out all its clients.
+            // The field is `proxy`, not `address`, so that fail2ban does not ban the proxy and lock out all its clients.
             None => info!(name: "login_failed", proxy = %client.peer(), account, "login failed"),
         }
     }
 }
 
-/// The recent lines about failures.
 #[derive(Default)]
 struct Lines {
     by_source: Buckets,
@@ -79,8 +78,8 @@ struct Lines {
 }
 
 impl Lines {
-    /// Whether one more may be written.
-    fn take(&mut self, source: Source, now: Duration) -> bool {
+    /// Returns whether one more log line about `source` is within the rate limits, and counts it if so.
+    fn take(&mut self, source: LoginSource, now: Duration) -> bool {
         let (of_source, of_all) = (MINUTE / LINES_PER_ADDRESS_MAX, MINUTE / LINES_MAX);
         let has_room = self.by_source.level(source, now) + of_source <= MINUTE && self.all.level((), now) + of_all <= MINUTE;
         if has_room {
@@ -91,13 +90,10 @@ impl Lines {
     }
 }
 
-/// The account for the log; empty if no account can have the name. A JID has no blanks, quotes or control characters.
+/// The account name for the log; empty if it is invalid or too long. It is safe to log, because a bare JID has no spaces, quotes
+/// or control characters.
 fn account(attempt: &Attempt) -> &str {
     attempt.account.as_ref().map(|account| account.as_str()).filter(|text| text.len() <= ACCOUNT_BYTES_MAX).unwrap_or_default()
-}
-
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn log_delayed((address, account): &(IpAddr, String), number: u64) {
@@ -121,7 +117,7 @@ mod tests {
     #[test]
     fn the_lines_are_bounded_and_one_address_does_not_use_them_up() {
         let mut lines = Lines::default();
-        let mut written = |host: u8, now| (0..100).filter(|_| lines.take(Source::of([192, 0, 2, host].into()), now)).count();
+        let mut written = |host: u8, now| (0..100).filter(|_| lines.take(LoginSource::of([192, 0, 2, host].into()), now)).count();
         assert_eq!([1, 2].map(|host| written(host, Duration::ZERO)), [30, 30]);
         assert_eq!((3..=255).map(|host| written(host, Duration::ZERO)).sum::<usize>(), 1200 - 60);
         assert_eq!(written(255, MINUTE), 30);

@@ -6,67 +6,79 @@ mod flaws;
 mod lifetime;
 mod pem_files;
 mod renewal;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::SystemTime;
-use std::{fmt, io};
 
-use conclave_node::settings::{CertificateFiles, EncodingError};
+use conclave_config::{CertificateFiles, EncodingError};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::{self, InconsistentKeys, ServerConfig};
 
-use pem_files::Contents;
+use pem_files::PemContents;
 
 pub use acceptor::Acceptor;
 pub use flaws::Flaws;
 pub use renewal::Renewal;
 
-/// The protocol that a client names when it begins with TLS (XEP-0368 §3).
+/// The ALPN protocol name for direct TLS (XEP-0368 §3).
 pub const ALPN: &[u8] = b"xmpp-client";
 
-/// The two ways into TLS, with one certificate.
+/// The two acceptors, which share one certificate.
 #[derive(Clone)]
 pub struct Tls {
-    /// For a stream that begins in the clear and asks for TLS (RFC 6120 §5).
+    /// For STARTTLS (RFC 6120 §5).
     pub starttls: Acceptor,
-    /// For a connection that begins with TLS (XEP-0368). If a client names protocols, it has to name XMPP.
+    /// For direct TLS (XEP-0368). If a client offers ALPN protocols, XMPP must be among them.
     pub direct: Acceptor,
     leaf: CertificateDer<'static>,
 }
 
 /// Why the certificate or its key cannot be used. Each error names the file.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file cannot be read.
+    #[error("{0} cannot be read: {1}")]
     Unreadable(PathBuf, io::Error),
-    /// A file is a text that cannot be decoded.
+    #[error("{0} {1}")]
     Encoding(PathBuf, EncodingError),
-    /// A file is no PEM file.
+    #[error("{0} is not a PEM file: {flaw}", flaw = pem_flaw(.1))]
     NotPem(PathBuf, pem::Error),
-    /// The file of the certificate has no certificate.
+    #[error("{0} holds no certificate; expected -----BEGIN CERTIFICATE-----")]
     NoCertificate(PathBuf),
-    /// The file of the key has no private key.
+    #[error("{0} holds no private key; expected -----BEGIN PRIVATE KEY-----")]
     NoKey(PathBuf),
-    /// The key can be read only with a password.
+    #[error("the private key in {0} is encrypted, which is not supported; decrypt it with: openssl pkey -in {0} -out NEW-FILE")]
     EncryptedKey(PathBuf),
-    /// rustls cannot use the key.
+    #[error("the private key in {0} cannot be used: {1}")]
     UnusableKey(PathBuf, rustls::Error),
-    /// rustls cannot use the certificate.
+    #[error("the certificate in {0} cannot be used: {1}")]
     UnusableCertificate(PathBuf, rustls::Error),
-    /// The key belongs to another certificate.
+    #[error("the private key in {} does not match the certificate in {}", .0.key.display(), .0.certificate.display())]
     KeyOfAnother(CertificateFiles),
-    /// The key belongs to a certificate of the chain that is not the first. This is its position, from 1.
+    /// The number is the certificate's position in the chain, counted from 1.
+    #[error(
+        "the chain in {0} is in the wrong order: the private key belongs to certificate {1}; put that one first, and each \
+         issuer after the certificate that it signed"
+    )]
     ChainOrder(PathBuf, usize),
 }
 
+fn pem_flaw(cause: &pem::Error) -> String {
+    match cause {
+        // The library's own message is not used, because it quotes the line, which may contain a whole private key.
+        pem::Error::IllegalSectionStart { .. } => "a BEGIN line must end with five dashes and a line break".to_owned(),
+        pem::Error::MissingSectionEnd { .. } => "an END line is missing; check whether the file is truncated".to_owned(),
+        cause => cause.to_string(),
+    }
+}
+
 impl Tls {
-    /// Reads both files.
     pub fn load(files: &CertificateFiles) -> Result<Tls, TlsError> {
-        Tls::of(&Contents::read(files)?, files)
+        Tls::of(&PemContents::read(files)?, files)
     }
 
-    fn of(contents: &Contents, files: &CertificateFiles) -> Result<Tls, TlsError> {
+    fn of(contents: &PemContents, files: &CertificateFiles) -> Result<Tls, TlsError> {
         let chain = contents.chain(&files.certificate)?;
         let key = contents.private_key(&files.key)?;
         let Some(leaf) = chain.first().cloned() else {
@@ -88,7 +100,7 @@ impl Tls {
         lifetime::is_for(&self.leaf, domain)
     }
 
-    /// The last moment at which the certificate holds, if that can be told.
+    /// When the certificate expires; `None` if that cannot be read.
     pub fn end(&self) -> Option<SystemTime> {
         lifetime::end_of(&self.leaf)
     }
@@ -112,50 +124,6 @@ fn config(
             cause => TlsError::UnusableCertificate(files.certificate.clone(), cause),
         })
 }
-
-impl fmt::Display for TlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TlsError::Unreadable(path, cause) => write!(f, "{} cannot be read: {cause}", path.display()),
-            TlsError::Encoding(path, cause) => write!(f, "{} {cause}", path.display()),
-            // The library's text quotes the line, which may hold a whole key.
-            TlsError::NotPem(path, pem::Error::IllegalSectionStart { .. }) => {
-                write!(f, "{} is not a PEM file: a BEGIN line must end with five dashes and a line break", path.display())
-            }
-            TlsError::NotPem(path, pem::Error::MissingSectionEnd { .. }) => {
-                write!(f, "{} is not a PEM file: an END line is missing; check whether the file is truncated", path.display())
-            }
-            TlsError::NotPem(path, cause) => write!(f, "{} is not a PEM file: {cause}", path.display()),
-            TlsError::NoCertificate(path) => {
-                write!(f, "{} holds no certificate; expected -----BEGIN CERTIFICATE-----", path.display())
-            }
-            TlsError::NoKey(path) => {
-                write!(f, "{} holds no private key; expected -----BEGIN PRIVATE KEY-----", path.display())
-            }
-            TlsError::EncryptedKey(path) => write!(
-                f,
-                "the private key in {0} is encrypted, which is not supported; decrypt it with: openssl pkey -in {0} -out \
-                 NEW-FILE",
-                path.display()
-            ),
-            TlsError::UnusableKey(path, cause) => write!(f, "the private key in {} cannot be used: {cause}", path.display()),
-            TlsError::UnusableCertificate(path, cause) => {
-                write!(f, "the certificate in {} cannot be used: {cause}", path.display())
-            }
-            TlsError::ChainOrder(path, position) => write!(
-                f,
-                "the chain in {} is in the wrong order: the private key belongs to certificate {position}; put that one first, \
-                 and each issuer after the certificate that it signed",
-                path.display()
-            ),
-            TlsError::KeyOfAnother(CertificateFiles { certificate, key }) => {
-                write!(f, "the private key in {} does not match the certificate in {}", key.display(), certificate.display())
-            }
-        }
-    }
-}
-
-impl std::error::Error for TlsError {}
 
 #[cfg(test)]
 mod tests;

@@ -1,14 +1,14 @@
-//! Connections that are not served: they are counted, the log tells of them once a minute, and some clients are told why.
+//! Rejected connections: they are counted, logged once a minute, and some clients are told why.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_node::alarms::{Alarm, Alarms};
-use conclave_node::listening::descriptors::{self, Descriptor, Purpose};
-use conclave_node::logging::Seldom;
-use conclave_node::metrics::{Metrics, TurnedAway};
+use conclave_node::listeners::descriptors::{self, Descriptor, Purpose};
+use conclave_node::telemetry::alarms::{Alarm, Alarms};
+use conclave_node::telemetry::logging::Seldom;
+use conclave_node::telemetry::metrics::{Metrics, TurnedAway};
 use conclave_xmpp::stream::Action;
 use conclave_xmpp::stream_error::{StreamCondition, StreamError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
@@ -19,45 +19,45 @@ use tracing::warn;
 
 use crate::connection::{Terms, handshake};
 
-/// How many clients are told at one time why they are not served. The connections of the others are closed without a word, because
-/// a flood must not cost much.
+/// How many rejected clients may be sent the reason concurrently. Further connections are closed silently, so that a flood is
+/// cheap.
 const TOLD_AT_ONCE_MAX: usize = 64;
 
-/// How long such a client has for direct TLS, or for the upgrade to WebSocket.
+/// Timeout for a rejected client's direct TLS handshake or WebSocket upgrade.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
 
-/// How long a client has to take the reason.
+/// Timeout for sending the stream error to a rejected client.
 const FAREWELL_MAX: Duration = Duration::from_millis(500);
 
-/// Bytes that the server reads of such a client, at most. It has sent its header by now; closing before that is read would reset the
-/// connection, and the client could lose the reason.
+/// The most bytes that the server reads and discards from a rejected client. Closing with its stream header unread would reset
+/// the connection, and the client could lose the stream error.
 const UNDER_WAY_MAX: u64 = 16 * 1024;
 
-/// How often the node looks whether the alarm `open_files` can be cleared.
+/// How often the node checks whether it can clear the alarm `open_files`.
 const ALARM_CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Speaks for all listeners. Cheap to clone.
+/// Rejects connections for all listeners. Cheap to clone.
 #[derive(Clone)]
 pub struct Farewells(Arc<Inner>);
 
 struct Inner {
     metrics: Arc<Metrics>,
     told: Arc<Semaphore>,
-    // One of each kind, so that a flood of one does not hide the others.
+    // Each cause has its own rate-limited log line, so that a flood of one does not hide the others.
     full: Seldom<(IpAddr, usize)>,
     address_full: Seldom<(IpAddr, usize)>,
     no_header: Seldom<(IpAddr, String)>,
 }
 
 impl Farewells {
-    /// No connection has been rejected yet.
     pub fn new(metrics: Arc<Metrics>) -> Farewells {
         let told = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
         let (full, address_full, no_header) = (Seldom::default(), Seldom::default(), Seldom::default());
         Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header }))
     }
 
-    /// There are `max` connections already, of all clients or of this address, or no descriptor is left.
+    /// Rejects a connection for which no slot is free. `why` names the exhausted limit: all connections, those of this address,
+    /// or file descriptors. `max` is the connection limit for the log.
     pub(crate) fn without_place(&self, tcp: TcpStream, client: IpAddr, (why, max): (TurnedAway, usize), terms: &Arc<Terms>) {
         self.0.metrics.turned_away.count(why);
         let full =
@@ -86,7 +86,7 @@ impl Farewells {
         });
     }
 
-    /// A load balancer's connection does not start with a PROXY header.
+    /// Counts and logs a load balancer's connection that does not start with a valid PROXY header.
     pub(crate) fn without_header(&self, balancer: SocketAddr, error: &io::Error) {
         self.0.metrics.turned_away.count(TurnedAway::ProxyProtocol);
         self.0.no_header.note((balancer.ip().to_canonical(), error.to_string()), log_no_header);
@@ -111,7 +111,7 @@ async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<(
     timeout(FAREWELL_MAX, told).await?
 }
 
-/// The alarm lasts until a tenth of the clients' descriptors is free, so that it does not flap with each connection.
+/// Raises the alarm `open_files`. It lasts until a tenth of the clients' descriptors is free, so that it does not flap.
 fn raise_open_files(alarms: &Alarms) {
     if alarms.is_raised(Alarm::OpenFiles) {
         return;

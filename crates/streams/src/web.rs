@@ -1,28 +1,28 @@
-//! The one HTTP request of a connection at `websocket`: the upgrade (RFC 6455 §4.2), or the question where that is (XEP-0156).
+//! Answers the one HTTP request of a connection to the `websocket` listener: the upgrade (RFC 6455 §4.2), or the discovery of the
+//! WebSocket URL (XEP-0156).
 //!
-//! No request has a body or a successor, so hyper's parser is enough.
+//! The request has no body, and no second request follows, so a header parser is enough.
 
-use conclave_node::settings::WebSocket;
+use conclave_config::WebSocket;
 use conclave_xmpp::web_socket;
 use httparse::{EMPTY_HEADER, Request, Status};
 
 const PATH: &str = "/xmpp-websocket";
 const RELATION: &str = "urn:xmpp:alt-connections:websocket";
 
-/// The maximum size of a request. Browsers send the cookies of the whole domain along.
+/// The maximum size of a request. It is generous, because browsers send the cookies of the whole domain.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// Fields of a request, at most. Each proxy adds some.
+/// The maximum number of header fields in a request. Each proxy adds some.
 const FIELDS_MAX: usize = 100;
 
-/// The answer to a request.
 pub struct Response {
     pub text: String,
-    /// After an upgrade, the length of the request: frames follow it. Otherwise the connection ends.
+    /// After an upgrade, the offset in the received bytes at which WebSocket frames begin. `None`: close after the response.
     pub frames_at: Option<usize>,
 }
 
-/// `None` if the request is not complete yet.
+/// The response to the HTTP request in `bytes`; `None` if the request is not complete yet.
 pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Response> {
     let mut fields = [EMPTY_HEADER; FIELDS_MAX];
     let mut request = Request::new(&mut fields);
@@ -51,7 +51,7 @@ pub fn respond(bytes: &[u8], settings: &WebSocket, is_secure: bool) -> Option<Re
     })
 }
 
-/// The items of all fields of this name.
+/// The comma-separated values of all header fields with this name.
 fn values<'a>(request: &'a Request, name: &'a str) -> impl Iterator<Item = &'a str> {
     let fields = request.headers.iter().filter(move |field| field.name.eq_ignore_ascii_case(name));
     fields.flat_map(|field| str::from_utf8(field.value).unwrap_or_default().split(',')).map(str::trim)
@@ -87,7 +87,7 @@ fn url_at_host(request: &Request, is_secure: bool) -> Option<String> {
     Some(format!("{}://{host}{PATH}", if is_secure { "wss" } else { "ws" }))
 }
 
-/// Pages of any site may read it (XEP-0156 §3).
+/// The discovery document. CORS lets pages of any origin read it (XEP-0156 §3).
 fn host_meta(url: &str, is_json: bool) -> Response {
     let (kind, body) = if is_json {
         ("application/json", format!(r#"{{"links":[{{"rel":"{RELATION}","href":"{url}"}}]}}"#))
@@ -98,7 +98,7 @@ fn host_meta(url: &str, is_json: bool) -> Response {
     last("200 OK", "Access-Control-Allow-Origin: *\r\n", kind, &body)
 }
 
-/// `fields` are whole lines.
+/// A plain-text error response. `fields` has extra header lines, each ending in CRLF.
 pub fn refusal(status: &str, fields: &str, text: &str) -> Response {
     last(status, fields, "text/plain; charset=utf-8", text)
 }

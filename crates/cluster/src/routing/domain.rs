@@ -4,7 +4,7 @@ use conclave_xmpp::{BareJid, Condition, Contacts, Element, Encoded, Iq, IqKind, 
 
 /// The answer to a stanza that is addressed to the server itself. The server answers IQ requests. A message gets an error, and
 /// presence gets no answer.
-pub fn answer(stanza: &Stanza, service_domain: &BareJid, contacts: &Contacts, now: Timestamp) -> Option<Encoded> {
+pub(super) fn answer(stanza: &Stanza, service_domain: &BareJid, contacts: &Contacts, now: Timestamp) -> Option<Encoded> {
     let Stanza::Iq(iq) = stanza else {
         return match stanza {
             Stanza::Message(_) => stanza.error_reply(&StanzaError::new(Condition::ServiceUnavailable)),

@@ -1,8 +1,8 @@
 //! A client that has logged in binds a resource.
 
-use conclave_node::session::binding::end_earlier;
-use conclave_node::session::handle::{End, SessionHandle};
-use conclave_node::session::{NotBound, OpenSession};
+use conclave_node::sessions::session::binding::end_earlier;
+use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
+use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_xmpp::{BareJid, FullJid};
 use tracing::debug;
 
@@ -15,13 +15,13 @@ impl Connection {
         let Terms { hub, parking, shutdown, .. } = &*self.terms;
 
         if let Some(installation) = self.stream.installation() {
-            // First, so that the earlier sessions leave room for this one.
+            // This precedes the bind, so that the earlier sessions no longer count against the account's session limit.
             end_earlier(hub, (&account, self.generation), &installation, resource, shutdown).await;
         }
         let mut bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
 
         if let Err(NotBound::TooMany) = bound {
-            // Broken connections must not keep an account out.
+            // Ends the oldest parked session and retries, so that broken connections cannot lock an account out.
             let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();
             if let Some(parked) = parking.take_oldest(&sessions).await {
                 parked.end().give_way().await;
@@ -40,7 +40,8 @@ impl Connection {
         self.answer(|stream, out| stream.bound(result, out));
     }
 
-    /// Whether the account that has logged in, or that of a session, was deleted. Another account may have the name by now.
+    /// Whether the account of this login, or the account of `session`, has been deleted. A new account may have the same name by
+    /// now, so generations are compared.
     pub(super) fn is_deleted(&self, account: &BareJid, session: &SessionHandle) -> bool {
         (self.terms.look_up)(account).is_none_or(|now| now.generation != self.generation || now.generation != session.generation)
     }
@@ -49,8 +50,8 @@ impl Connection {
         let jid = session.handle().session.jid.clone();
         debug!(session = %jid, "bound");
         if self.is_deleted(account, session.handle()) {
-            // The account was deleted after the client had logged in, and before the sessions of the account were ended.
-            session.handle().end(End::AccountDeleted);
+            // The account was deleted after the login, and `end_deleted` may have run before this session existed.
+            session.handle().end(EndCause::AccountDeleted);
         }
         self.session = Some(session);
         jid

@@ -1,25 +1,25 @@
-//! The end of a connection: what the client still gets, and what its session leaves behind.
+//! Closes a connection: writes the last bytes to the client, and ends or parks its session.
 
 use std::io;
 use std::time::Duration;
 
-use conclave_node::metrics::SessionEnd;
-use conclave_node::session::OpenSession;
-use conclave_node::session::handle::End;
+use conclave_node::sessions::session::OpenSession;
+use conclave_node::sessions::session::handle::EndCause;
+use conclave_node::telemetry::metrics::SessionEnd;
 use conclave_xmpp::stream_error::StreamError;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 
-use super::refusals::why_ended;
 use super::{Connection, Done};
 
-/// How long a client may take to accept the last bytes, and again for the closing of TLS and of the connection.
+/// Timeout for a client to accept the last bytes. The same timeout then applies to closing TLS and TCP.
 pub(super) const FAREWELL_MAX: Duration = Duration::from_millis(500);
 
-/// Bytes that the server reads before it closes, at most: those that a client may have under way. The connection of a client that sends more may be reset.
+/// The most bytes that the server reads and discards while it closes a connection. That covers what a client may have in flight.
+/// If a client sends more, its connection may be reset.
 const UNDER_WAY_MAX: u64 = 256 * 1024;
 
-/// How long a client that reads too slowly has to take the rest of a stanza, so that it also gets the reason for the end.
+/// How long a slow reader gets to receive the rest of a stanza, so that the stream error can follow.
 pub(super) const SLOW_FAREWELL_MAX: Duration = Duration::from_secs(5);
 
 impl Connection {
@@ -29,30 +29,33 @@ impl Connection {
             self.park();
         }
         self.managed = None;
-        // Dropping it ends the session; see `Drop` of `OpenSession`.
+        // Dropping the session ends it; see `Drop` of `OpenSession`.
         if let Some(session) = self.session.take() {
             let farewell = if served.is_err() { SessionEnd::Lost } else { self.farewell };
             let is_stopping = self.terms.shutdown.is_cancelled();
-            self.terms.hub.metrics.sessions_ended.count(why_ended(session.handle(), is_stopping).unwrap_or(farewell));
+            let otherwise = if is_stopping { SessionEnd::Stopped } else { farewell };
+            self.terms.hub.metrics.sessions_ended.count(session.handle().end_label().unwrap_or(otherwise));
         }
         if let Ok(Done::Closed) = served {
-            // Nobody waits for a client that does not answer.
+            // The server does not wait long for an unresponsive client.
             let _ = timeout(FAREWELL_MAX, self.close()).await;
         }
         served
     }
 
-    /// Closes our side, and waits until the client has closed its own. Reads the bytes that the client had under way: closing without reading them resets the
-    /// connection, and the client could lose our last bytes.
+    /// Closes our side, and waits until the client has closed its own. Reads the client's bytes in flight, because closing with
+    /// unread bytes resets the connection, and the client could lose our last bytes.
     async fn close(&mut self) -> io::Result<()> {
         self.io.shutdown().await?;
-        // A node that stops reads only the bytes that are here. The others have to know soon that it has ended, because its clients come back through them.
+        // A stopping node does not wait, and reads only the bytes that have arrived. It must exit soon, so that the other nodes
+        // know it has stopped when its clients reconnect through them.
         let patience = if self.terms.shutdown.is_cancelled() { Duration::ZERO } else { FAREWELL_MAX };
         let (mut under_way, mut nowhere) = ((&mut self.io).take(UNDER_WAY_MAX), sink());
         timeout(patience, copy(&mut under_way, &mut nowhere)).await.map_or(Ok(()), |taken| taken.map(drop))
     }
 
-    /// The client has closed its stream. Its leaves are committed, and the presences that follow from them are written, before we close ours.
+    /// Call when the client has closed its stream. Leaves the session's rooms and writes the resulting presences, before the
+    /// server closes its own stream.
     pub(super) async fn leave(&mut self) -> io::Result<()> {
         if let Some(session) = &mut self.session {
             session.requests.end_in_rooms(true).await;
@@ -62,14 +65,15 @@ impl Connection {
         self.write_what_waits().await
     }
 
-    /// Ends the stream from our side. The session's leaves are committed first, unless the node stops: then its seats are kept for the grace.
+    /// Ends the stream with `error`. The session first leaves its rooms, unless it has moved or the node is stopping. A stopping
+    /// node's seats are kept for the grace period.
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
         self.actions.clear();
-        let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(End::Moved));
+        let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(EndCause::Moved));
         match (has_moved, self.session.as_ref().is_some_and(OpenSession::is_stopped), &mut self.session) {
-            // A client that reads a closing tag does not resume.
+            // The session has migrated. No closing tag is sent, because a client that reads one does not resume.
             (true, true, _) => return Ok(Done::Closed),
-            // The node that has the session now says how many of its stanzas are handled.
+            // No final acknowledgement is sent, because the session's new node reports the count of handled stanzas.
             (true, false, _) => self.managed = None,
             (false, false, Some(session)) => session.requests.end_in_rooms(false).await,
             (false, ..) => {}
@@ -81,7 +85,8 @@ impl Connection {
         said.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?.map(|_| Done::Closed)
     }
 
-    /// Writes the stanzas that are ready. If the session is to end, stops after the first batch that the client does not take at once.
+    /// Writes the stanzas that are ready. If the session has ended, it stops after the first batch that cannot be written at
+    /// once.
     pub(super) async fn write_what_waits(&mut self) -> io::Result<()> {
         while self.session.as_ref().is_some_and(|session| session.outflow.is_ready(session.handle().outbound())) {
             if self.write_outgoing().await?.is_some() {

@@ -2,9 +2,9 @@
 
 use std::io;
 
-use conclave_node::metrics::TurnedAway;
+use conclave_config::WebSocket;
 use conclave_node::seed;
-use conclave_node::settings::WebSocket;
+use conclave_node::telemetry::metrics::TurnedAway;
 use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::stream::{Action, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,10 +16,10 @@ use crate::io::Io;
 use crate::tls::Acceptor;
 use crate::web;
 
-/// The first byte of a handshake of TLS. No request of HTTP begins with it.
+/// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
 
-/// Does all that comes before the stream. `out` gets the actions for bytes that came too early.
+/// Does everything that precedes the XML stream. `out` gets the actions for stream bytes that arrived with the handshake.
 pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<(Io, Stream)> {
     let (io, binding) = match (&terms.entrance, &terms.tls) {
         (Entrance::Web(web), _) => {
@@ -54,7 +54,8 @@ async fn upgrade(
         Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
         None => (Io::Plain(tcp), None),
     };
-    // Browsers cannot bind a login, but other clients can. Behind a proxy they have another TLS connection than this one.
+    // Browsers cannot use channel binding, but other clients can. Behind a proxy the binding is empty, because the client's TLS
+    // ends at the proxy.
     let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
     let is_secure = binding.is_some();
     let mut request = Vec::with_capacity(1024);
@@ -84,7 +85,7 @@ async fn upgrade(
     Ok((io, stream))
 }
 
-/// Returns the connection with its channel binding.
+/// Performs the TLS handshake, and returns the encrypted socket with its channel binding.
 pub(super) async fn accept_tls(
     tcp: TcpStream,
     acceptor: &Acceptor,
@@ -101,7 +102,8 @@ pub(super) async fn accept_tls(
         () = terms.shutdown.cancelled() => return Err(io::ErrorKind::ConnectionAborted.into()),
     };
     let tls = accepted.inspect_err(|error| {
-        // Health checks of load balancers open a connection and close it again. That is another kind of error.
+        // Counts only TLS protocol errors. A load balancer's health check, which connects and closes, causes another kind of
+        // error.
         if error.kind() == io::ErrorKind::InvalidData {
             turned_away.count(TurnedAway::Tls);
         }

@@ -4,64 +4,65 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_node::outbound::Outflow;
-use conclave_node::session::OpenSession;
-use conclave_node::session::handle::End;
-use conclave_node::session::tally::Tally;
+use conclave_node::sessions::outbound::Outflow;
+use conclave_node::sessions::resumption::parking::{Parked, Ticket, Unclaimed};
+use conclave_node::sessions::session::OpenSession;
+use conclave_node::sessions::session::ack_counter::AckCounter;
+use conclave_node::sessions::session::handle::EndCause;
 use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::holding::Ahead;
+use super::backpressure::Ahead;
 use super::refusals::session_ended;
 use super::transfer::read;
 use super::{Connection, Woken};
-use crate::parking::{Parked, Ticket, Unclaimed};
 
-/// How long an acknowledgement waits for stanzas that are on their way to disk. §4 allows to delay it, not to withhold it.
+/// How long the answer to `<r/>` waits for stanzas that are still being committed. XEP-0198 §4 allows a delay, but requires an
+/// answer.
 const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
 
-/// How long a resuming client waits for the answers to its earlier stanzas. Edges give up sooner, so after this time no keeper
-/// hears this node.
+/// How long a resumption waits until the client's earlier stanzas can be acknowledged. Edges time out sooner, so reaching this
+/// timeout means that no standby is reachable.
 const CONFIRMING_MAX: Duration = Duration::from_secs(6);
 
-/// Another node that has got the parcel of a session has this time to move it, before a client resumes it here.
+/// After another node has fetched the session snapshot, a resumption on this node waits this long, so that the other node can
+/// finish moving the session.
 const MOVING_MAX: Duration = Duration::from_secs(1);
 
-/// The stream management of a session.
 pub(super) struct Managed {
-    pub tally: Arc<Tally>,
-    /// Only if the session can be resumed.
+    pub acks: Arc<AckCounter>,
+    /// `None` if the session cannot be resumed.
     pub ticket: Option<Ticket>,
     pub ahead: Ahead,
-    /// The number of stanzas before the client's last request, until it is told that they are handled.
+    /// How many stanzas the client had sent before its last `<r/>`; `None` once all of them are acknowledged.
     owed: Option<u64>,
-    /// How many requests have no answer yet, and until when they may wait.
+    /// How many `<r/>` requests are unanswered, and the deadline for answering them.
     requests: Option<(usize, Instant)>,
-    /// Whether the session has come from another node, and its client has said nothing since.
+    /// Whether the session has moved here from another node, and its client has sent nothing since.
     is_unproven: bool,
 }
 
 impl Managed {
-    fn new(tally: Arc<Tally>, ticket: Option<Ticket>) -> Box<Managed> {
-        Box::new(Managed { tally, ticket, ahead: Ahead::default(), owed: None, requests: None, is_unproven: false })
+    fn new(acks: Arc<AckCounter>, ticket: Option<Ticket>) -> Box<Managed> {
+        Box::new(Managed { acks, ticket, ahead: Ahead::default(), owed: None, requests: None, is_unproven: false })
     }
 
-    /// The client asks how many of its stanzas are handled. So many of them are `held`, and have not begun.
+    /// Records an `<r/>` from the client. `held` is the number of earlier stanzas that are held back, and so not counted yet.
     pub fn request(&mut self, held: u64) {
-        self.owed = Some(self.tally.begun() + held);
+        self.owed = Some(self.acks.begun() + held);
         self.requests.get_or_insert_with(|| (0, Instant::now() + ACKNOWLEDGING_MAX)).0 += 1;
     }
 }
 
 /// Waits until an acknowledgement is due, or another connection wants the session. Cancel-safe.
 pub(super) async fn woken(managed: Option<&mut Managed>) -> Woken {
-    let Some(Managed { tally, ticket, owed, requests, .. }) = managed else { return pending().await };
+    let Some(Managed { acks, ticket, owed, requests, .. }) = managed else { return pending().await };
     let is_due = async {
         match (*owed, *requests) {
-            (Some(owed), Some((_, until))) => drop(timeout_at(until, tally.reaches(owed)).await),
-            (Some(owed), None) => tally.reaches(owed).await,
+            (Some(owed), Some((_, until))) => drop(timeout_at(until, acks.reaches(owed)).await),
+            (Some(owed), None) => acks.reaches(owed).await,
             (None, _) => pending().await,
         }
     };
@@ -82,17 +83,18 @@ impl Connection {
     pub(super) async fn manage(&mut self, step: Managing) -> Result<(), StreamError> {
         match (step, &mut self.session, &mut self.managed) {
             (Managing::Enable { seconds }, Some(session), _) => {
-                // The client does not count its earlier stanzas, so it would not send them again at another node.
+                // Stanzas from before `<enable/>` must be answered first. They are not counted, so a resuming client would not
+                // resend them.
                 session.requests.all_answered().await;
-                let tally = Arc::<Tally>::default();
+                let acks = Arc::<AckCounter>::default();
                 session.outflow.begin_counting(session.requests.handle().outbound());
-                let (token, ticket) = Box::pin(self.terms.parking.issue(session, seconds, tally.clone())).await.unzip();
+                let (token, ticket) = Box::pin(self.terms.parking.issue(session, seconds, acks.clone())).await.unzip();
                 let enabled = management::enabled(token.as_deref().zip(ticket.as_ref().map(|ticket| ticket.seconds)));
-                self.managed = Some(Managed::new(tally, ticket));
+                self.managed = Some(Managed::new(acks, ticket));
                 self.answer(|stream, out| stream.enabled(enabled, out));
             }
             (Managing::Request, _, Some(managed)) => managed.request(0),
-            // A count that goes back does no harm, and xmpp.js sends such counts.
+            // Only a count that is too high is an error. A decreasing count does no harm, and xmpp.js sends such counts.
             (Managing::Acknowledged(has), Some(session), Some(managed)) => {
                 if let Err(Miscount::High(sent)) = session.handle().outbound().with(|backlog| backlog.acknowledge(has)) {
                     return Err(count_too_high(has, sent));
@@ -102,33 +104,34 @@ impl Connection {
                 session.handle().touch_lightly();
             }
             (Managing::Resume { token, has }, ..) => return Box::pin(self.resume(&token, has)).await,
-            // The stream machine takes the other steps only on a bound and managed stream.
+            // Unreachable: the stream machine emits these steps only after binding, and acknowledgements only after `<enable/>`.
             _ => {}
         }
         Ok(())
     }
 
-    /// The acknowledgement goes through the queue. So a client that has it also has the answers to all stanzas that it covers.
+    /// Queues an `<a/>` after the waiting stanzas. So a client that receives it already has the answers to all stanzas that it
+    /// covers.
     pub(super) fn acknowledge(&mut self) {
         let (Some(session), Some(managed)) = (&mut self.session, &mut self.managed) else { return };
-        let handled = managed.tally.acknowledged();
+        let handled = managed.acks.acknowledged();
         managed.owed.take_if(|owed| *owed <= handled);
         let answer = self.stream.framing().element(management::acknowledgement(handled).to_string().into_bytes());
         let requests = managed.requests.take().map_or(1, |(requests, _)| requests);
         session.outflow.push(session.requests.handle().outbound(), answer.repeat(requests).into());
     }
 
-    /// Ends the counting. By the last acknowledgement, the client repeats nothing in its next session.
+    /// Ends stream management with a final `<a/>`, so that the client does not resend handled stanzas in its next session.
     pub(super) fn acknowledge_last(&mut self) {
-        let last = self.managed.take().map(|managed| management::acknowledgement(managed.tally.handled()));
+        let last = self.managed.take().map(|managed| management::acknowledgement(managed.acks.handled()));
         if let Some(last) = last {
             self.actions.push_front(Action::Send(last.to_string().into_bytes()));
         }
     }
 
-    /// Lets go of the session, if its client can resume it. Says whether it has.
+    /// Parks the session if its client can resume it. Returns whether it did.
     pub(super) fn park(&mut self) -> bool {
-        // A node that stops leaves its parked sessions to an heir.
+        // A stopping node still parks a session that is in its journal, because it migrates that session to a target node.
         let can_wait =
             |session: &mut OpenSession| session.is_heard() || (session.handle().is_kept() && !session.handle().is_ended());
         if !self.actions.contains(&Action::Closing)
@@ -145,7 +148,7 @@ impl Connection {
     async fn resume(&mut self, token: &str, has: u32) -> Result<(), StreamError> {
         let Some(account) = &self.account else { return Ok(()) };
         let (io, stream, actions) = (&mut self.io, &mut self.stream, &mut self.actions);
-        // The stream machine keeps what the client sends meanwhile.
+        // Keeps reading, to notice a disconnect. The stream machine buffers whatever the client sends meanwhile.
         let is_gone = async { while read(io, stream, actions).await.is_ok_and(|read| read > 0) && actions.is_empty() {} };
         let claimed = tokio::select! {
             biased;
@@ -161,17 +164,18 @@ impl Connection {
             Err(Unclaimed::NotNow) => return self.cut(),
             Err(Unclaimed::TooHigh(sent)) => return Err(count_too_high(has, sent)),
         };
-        // The client sends again all that the count does not cover, so it has to cover all that was begun.
-        let (tally, handle) = (parked.ticket.tally.clone(), parked.session.handle().clone());
+        // The client resends every stanza beyond the count in `<resumed/>`. So the resumption waits below until all stanzas that
+        // were already begun can be acknowledged.
+        let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
         if self.is_deleted(account, &handle) {
             // The account was deleted while no node had the session.
-            handle.end(End::AccountDeleted);
+            handle.end(EndCause::AccountDeleted);
             drop(parked.end());
             return Err(session_ended(handle).await);
         }
-        let begun = tally.begun();
+        let begun = acks.begun();
         let settled = async {
-            tally.reaches(begun).await;
+            acks.reaches(begun).await;
             while let Some(until) = handle.outbound().given().map(|at| at + MOVING_MAX).filter(|until| *until > Instant::now()) {
                 sleep_until(until).await;
             }
@@ -184,12 +188,13 @@ impl Connection {
             parked.park();
             return self.cut();
         }
-        // The former node of such a session may have written more.
+        // Whether the session has just moved here. Its former node may have written more stanzas than this one knows of, so a
+        // count that is too high is not the client's fault.
         let has_come = !handle.outbound().with(|backlog| backlog.is_proven());
         let result = match handle.outbound().resume(has, account.domain()) {
             Ok(()) => {
                 let Parked { ticket, mut session, meter } = *parked;
-                let mut managed = Managed::new(tally, Some(ticket));
+                let mut managed = Managed::new(acks, Some(ticket));
                 managed.is_unproven = has_come;
                 if has_come {
                     session.outflow.push(handle.outbound(), self.stream.framing().element(management::REQUEST.to_vec()).into());
@@ -199,7 +204,8 @@ impl Connection {
                 Ok((handle.session.jid.clone(), begun))
             }
             Err(miscount) => {
-                // The client of a newer connection may resume it.
+                // If more than `has` is already acknowledged, this attempt is stale. The session stays parked for the client's
+                // newer connection.
                 match handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has)) {
                     true => parked.park(),
                     false => drop(parked.end()),
@@ -215,7 +221,7 @@ impl Connection {
         Ok(())
     }
 
-    /// The client has said something.
+    /// Call when bytes arrive from the client. After a move, they prove that the client has resumed on this node.
     pub(super) fn note_life(&mut self) {
         if let (Some(session), Some(managed)) = (&self.session, self.managed.as_mut().filter(|managed| managed.is_unproven)) {
             managed.is_unproven = false;
@@ -223,7 +229,7 @@ impl Connection {
         }
     }
 
-    /// Ends the connection without a word, so that the client tries again.
+    /// Drops the connection without a stream error, so that the client retries.
     fn cut(&mut self) -> Result<(), StreamError> {
         self.actions = [Action::Close].into();
         Ok(())

@@ -1,11 +1,13 @@
-//! What is the same for all connections of a listener.
+//! The settings and services that all connections of one listener share.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::Account;
-use conclave_node::hub::Hub;
-use conclave_node::settings::{Network, WebSocket};
+use conclave_config::{Network, WebSocket};
+use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::pace::Pace;
+use conclave_node::sessions::resumption::parking::Parking;
 use conclave_xmpp::BareJid;
 
 use conclave_xmpp::stream::StreamSettings;
@@ -14,52 +16,42 @@ use tokio_util::sync::CancellationToken;
 
 use super::silence::Pings;
 use crate::logins::Logins;
-use crate::pace::Pace;
-use crate::parking::Parking;
 use crate::tls::Tls;
 
-/// Finds an account.
 pub type LookUp = Arc<dyn Fn(&BareJid) -> Option<Account> + Send + Sync>;
 
-/// How the connections of a listener begin.
 #[derive(Clone, Debug)]
 pub enum Entrance {
-    /// With a stream in the clear (RFC 6120 §5).
+    /// The connection begins as a plaintext stream, which STARTTLS may upgrade (RFC 6120 §5).
     StartTls,
-    /// With TLS (XEP-0368).
+    /// The connection begins with a TLS handshake (XEP-0368).
     DirectTls,
-    /// With a request of HTTP (RFC 7395).
+    /// The connection begins with an HTTP upgrade to WebSocket (RFC 7395).
     Web(WebSocket),
 }
 
-/// The terms of all connections of a listener.
 pub struct Terms {
-    /// For the stream machines.
     pub stream: Arc<StreamSettings>,
-    /// The certificate, if there is one; a new connection takes the newest.
+    /// `None` if the node has no certificate. Each new connection uses the newest one.
     pub tls: Option<watch::Receiver<Tls>>,
-    /// How connections begin.
     pub entrance: Entrance,
-    /// Connections from here begin with the PROXY protocol, which names the client.
+    /// The networks of the load balancers. Their connections begin with a PROXY header, which names the client.
     pub balancers: Vec<Network>,
-    /// How long a client may take until it is bound. No stanza extends it.
+    /// How long a client may take to log in and bind a resource. Sending data does not extend the time.
     pub unauthenticated_max: Duration,
-    /// How long a session may be silent until the server sends it a blank.
+    /// How long a session may be silent until the server sends it a whitespace keepalive.
     pub blank_after: Duration,
-    /// When a silent session gets a ping; `None`: never.
+    /// The timeouts for pinging a silent client; `None` if pings are disabled.
     pub pings: Option<Pings>,
-    /// Rooms in which a session may sit; 0 for any number.
+    /// The most rooms that a session may join; 0 means no limit.
     pub rooms_max: usize,
-    /// How fast a session may send.
     pub pace: Pace,
-    /// The accounts that may log in.
     pub look_up: LookUp,
-    /// The login attempts, of all listeners.
+    /// The login attempts, shared by all listeners.
     pub logins: Arc<Logins>,
-    /// The sessions that can be resumed, of all listeners.
+    /// The resumable sessions, shared by all listeners.
     pub parking: Arc<Parking>,
-    /// The way to the homes.
     pub hub: Arc<Hub>,
-    /// Cancelled when the node ends.
+    /// Cancelled when the node is drained or stops.
     pub shutdown: CancellationToken,
 }

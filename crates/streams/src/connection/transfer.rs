@@ -1,4 +1,4 @@
-//! Bytes between the socket of a client and the machine and the queue of its session.
+//! Moves bytes from a client's socket to the stream machine, and from the session's queue to the socket.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
-use conclave_node::outbound::Outflow;
-use conclave_node::session::handle::SessionHandle;
+use conclave_node::sessions::outbound::Outflow;
+use conclave_node::sessions::session::handle::SessionHandle;
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::StreamError;
 use conclave_xmpp::web_socket::Framing;
@@ -18,19 +18,20 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::ending::{FAREWELL_MAX, SLOW_FAREWELL_MAX};
-use super::managing::{Managed, is_claimed};
+use super::close::{FAREWELL_MAX, SLOW_FAREWELL_MAX};
 use super::refusals::session_ended;
+use super::stream_management::{Managed, is_claimed};
 use crate::io::Io;
 
-/// Bytes that one read takes, at most. On the stack, so that an idle connection holds none.
+/// The most bytes in one read. The buffer is on the stack, so that an idle connection holds none.
 const READ_BYTES_MAX: usize = 16 * 1024;
 
-/// How long a write may make no progress. On slow networks it makes some, with clients that never read it does not. Soon afterwards the system would end the
-/// connection without a word; see [`UNACKNOWLEDGED_MAX`](super::silence::UNACKNOWLEDGED_MAX).
+/// Timeout for writing one batch. A client on a slow network finishes in time; one that never reads does not. Soon afterwards the
+/// kernel would drop the connection silently; see [`UNACKNOWLEDGED_MAX`](super::silence::UNACKNOWLEDGED_MAX).
 const WRITE_STALL_MAX: Duration = Duration::from_secs(50);
 
-/// Writes one batch of stanzas. If the session is to end meanwhile, gives the client a moment to take the rest of the batch, and says why.
+/// Writes one batch of stanzas. If the session ends meanwhile, the client gets a short time to receive the rest of the batch, and
+/// the function returns the stream error to send.
 pub(super) async fn write_outgoing(
     io: &mut Io,
     framing: Framing,
@@ -47,7 +48,7 @@ pub(super) async fn write_outgoing(
             written.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
             return Ok(None);
         }
-        // The client has given up this connection, and waits at another one.
+        // The client has abandoned this connection, and is resuming the session on another one.
         () = is_claimed(managed.and_then(|managed| managed.ticket.as_mut())) => {
             handle.outbound().written();
             return Err(io::ErrorKind::ConnectionAborted.into());
@@ -60,7 +61,8 @@ pub(super) async fn write_outgoing(
     Ok(Some(error))
 }
 
-/// Feeds the stream machine with the bytes that are ready. Cancel-safe: it takes no bytes unless it returns.
+/// Reads the available bytes into the stream machine, and returns their number. Cancel-safe: it consumes no bytes unless it
+/// returns.
 pub(super) async fn read(io: &mut Io, stream: &mut Stream, actions: &mut VecDeque<Action>) -> io::Result<usize> {
     poll_fn(|cx| {
         let mut space = [MaybeUninit::uninit(); READ_BYTES_MAX];

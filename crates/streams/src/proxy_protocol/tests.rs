@@ -25,8 +25,8 @@ fn read(bytes: &[u8]) -> Result<(Option<SocketAddr>, usize), String> {
     let mut taken = 0;
     loop {
         match progress(&bytes[..taken]).map_err(|cause| cause.to_string())? {
-            Progress::Client(client) => return Ok((client, taken)),
-            Progress::Lacks(number) => {
+            HeaderProgress::Client(client) => return Ok((client, taken)),
+            HeaderProgress::Lacks(number) => {
                 assert!(number > 0 && taken + number <= HEAD_BYTES + REST_BYTES_MAX);
                 taken += number;
             }

@@ -1,42 +1,40 @@
-//! A running node takes a renewed certificate. New connections get it, and no client is disconnected.
+//! Reloads a renewed certificate while the node runs. New connections get it, and no client is disconnected.
 
 use std::time::{Duration, SystemTime};
 
+use conclave_config::CertificateFiles;
 use conclave_node::node::LookAgain;
-use conclave_node::settings::CertificateFiles;
 use tokio::signal::unix::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{info, warn};
 
 use super::lifetime::{Warnings, time_of};
-use super::pem_files::Contents;
+use super::pem_files::PemContents;
 use super::{Tls, TlsError};
 
-/// How often the files are read. A person who renews a certificate and tries it at once waits no longer than this.
+/// How often the files are reread, and so the longest that an operator waits for a renewed certificate to take effect.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// Administrators that may wait for a look at one time. A look takes milliseconds.
+/// How many reload requests of administrators may wait. A reload takes milliseconds.
 const ASKED_MAX: usize = 8;
 
-/// The certificate of a node, and the files that it comes from.
 pub struct Renewal {
     files: CertificateFiles,
     domain: String,
     /// The contents of the files that `current` was made from.
-    taken: Contents,
+    taken: PemContents,
     current: watch::Sender<Tls>,
     warnings: Warnings,
-    /// Why the node does not take what is in the files now. The same cause is logged only once.
+    /// Why the node refused the files at the last reload, if it did. It is stored so that the same cause is logged only once.
     refused: Option<String>,
     look_again: LookAgain,
     asked: mpsc::Receiver<oneshot::Sender<Result<String, String>>>,
 }
 
 impl Renewal {
-    /// Reads the files for the first time.
     pub fn begin(files: &CertificateFiles, domain: &str) -> Result<Renewal, TlsError> {
-        let contents = Contents::read(files)?;
+        let contents = PemContents::read(files)?;
         let tls = Tls::of(&contents, files)?;
         let warnings = Warnings::of(tls.end());
         let current = watch::Sender::new(tls);
@@ -48,17 +46,16 @@ impl Renewal {
         Ok(renewal)
     }
 
-    /// The certificate for new connections.
     pub fn current(&self) -> watch::Receiver<Tls> {
         self.current.subscribe()
     }
 
-    /// Has the files looked at, and says what came of it.
+    /// The channel by which administrators request a reload.
     pub fn look_again(&self) -> LookAgain {
         self.look_again.clone()
     }
 
-    /// Looks at the files regularly, and at once after a SIGHUP or when an administrator asks.
+    /// Rereads the files regularly, and at once after a SIGHUP or when an administrator asks.
     pub async fn follow(mut self, mut hangups: Signal) {
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -70,14 +67,15 @@ impl Renewal {
             };
             let outcome = self.look(asked, SystemTime::now());
             if let Some(answer) = answer {
-                // The administrator may have gone.
+                // The administrator may have stopped waiting.
                 let _ = answer.send(outcome);
             }
             self.warn_of_the_end(SystemTime::now());
         }
     }
 
-    /// Loads a new certificate, if there is one. After an explicit reload, the log also says when nothing has changed.
+    /// Loads a new certificate, if there is one, and returns the outcome as text. `asked` is true for an explicit reload, which
+    /// logs the outcome even if nothing has changed.
     fn look(&mut self, asked: bool, now: SystemTime) -> Result<String, String> {
         let renewed = self.renewed(now);
         let refused_before = std::mem::replace(&mut self.refused, renewed.as_ref().err().cloned());
@@ -112,9 +110,10 @@ impl Renewal {
         }
     }
 
-    /// The certificate in the files, unless it is the current one. A refused one is judged at each look, because its time may come.
-    fn renewed(&self, now: SystemTime) -> Result<Option<(Contents, Tls)>, String> {
-        let contents = Contents::read(&self.files).map_err(|cause| cause.to_string())?;
+    /// Loads the certificate in the files; `None` if they are unchanged. A refused certificate is checked again each time,
+    /// because it may have become valid.
+    fn renewed(&self, now: SystemTime) -> Result<Option<(PemContents, Tls)>, String> {
+        let contents = PemContents::read(&self.files).map_err(|cause| cause.to_string())?;
         if contents == self.taken {
             return Ok(None);
         }

@@ -5,7 +5,7 @@ use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, Server
 
 use super::*;
 
-/// A directory with a certificate for "localhost" that is its own authority.
+/// A directory with a self-signed certificate for "localhost".
 fn directory() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let key = KeyPair::generate().unwrap();
@@ -100,7 +100,7 @@ fn a_chain_keeps_all_its_certificates_however_they_were_joined() {
     let one = std::fs::read_to_string(&files.certificate).unwrap();
     for joint in ["", " ", "\u{feff}", "\r\n\u{feff}", "\n  "] {
         std::fs::write(&files.certificate, [one.trim_end(); 3].join(joint)).unwrap();
-        assert_eq!(Contents::read(&files).unwrap().chain(&files.certificate).unwrap().len(), 3, "{joint:?}");
+        assert_eq!(PemContents::read(&files).unwrap().chain(&files.certificate).unwrap().len(), 3, "{joint:?}");
     }
 }
 

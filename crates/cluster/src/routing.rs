@@ -1,0 +1,135 @@
+//! Decides which room, account or service gets a stanza (RFC 6120 §10). The caller carries the decision out.
+
+mod domain;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use conclave_accounts::{own, vcard};
+use conclave_muc::Service;
+use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
+use conclave_muc::discovery::{self, ServiceReply};
+use conclave_muc::listing::RoomQuery;
+use conclave_xmpp::{
+    BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
+};
+
+/// The authenticated sender of a stanza.
+#[derive(Clone, Copy, Debug)]
+pub enum StanzaOrigin<'a> {
+    /// A client of a local account, with its bound JID.
+    Client(&'a FullJid),
+}
+
+/// What routing needs to know about the server. The last three are functions, because a stanza to a room needs none of them, and
+/// must not pay for a lock or a system call.
+pub struct RoutingContext<'a> {
+    /// The domain of the accounts.
+    pub domain: &'a BareJid,
+    /// The domain of the rooms.
+    pub service_domain: &'a BareJid,
+    /// Returns the current settings of the service.
+    pub service: &'a dyn Fn() -> Arc<Service>,
+    /// Returns the wall-clock time.
+    pub now: fn() -> Timestamp,
+    /// Returns unpredictable bytes.
+    pub random: fn() -> [u8; 32],
+}
+
+/// What the caller does with a stanza.
+#[derive(Debug)]
+pub enum Destination {
+    /// Send this answer to the origin. `None`: drop the stanza.
+    Reply(Option<Encoded>),
+    /// Send the stanza to the home of this room.
+    Room(BareJid, Stanza),
+    /// Send the stanza to the home of the account that this address belongs to.
+    User(Jid, Stanza),
+    /// Get or set the vCard of this account.
+    VCard(BareJid, Iq),
+    /// Broadcast the origin's presence to the sessions of its account.
+    Broadcast {
+        /// A presence without `to`.
+        presence: Presence,
+        /// The origin's new priority. `None`: it becomes unavailable.
+        priority: Option<i8>,
+        /// If set, the origin then leaves all its rooms, with these payloads in its unavailable presence.
+        leave_rooms: Option<Vec<Element>>,
+    },
+    /// Send the plan's requests to the rooms in the name of this account, and then answer the stanza.
+    Command(BareJid, CommandPlan, Stanza),
+    /// Query the public rooms of all shards, and answer the stanza with the page.
+    RoomList(Box<RoomQuery>, Stanza),
+}
+
+/// Routes one stanza.
+pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> Destination {
+    let StanzaOrigin::Client(sender) = origin;
+    if let Some(iq) = vcard::request(&stanza)
+        && (context.service)().feature_level >= vcard::SINCE_LEVEL
+        && let Some(account) = account_at(iq.head.to.as_ref(), sender, context)
+    {
+        return Destination::VCard(account, iq.clone());
+    }
+    let Some(to) = &stanza.head().to else { return to_own_account(sender, stanza) };
+    if to.domain() == context.service_domain.domain() {
+        return if to.local().is_some() { Destination::Room(to.to_bare(), stanza) } else { to_service(sender, stanza, context) };
+    }
+    if to.domain() != context.domain.domain() {
+        let text = format!("\"{}\" is not served here, and federation is not supported", to.domain());
+        return Destination::Reply(stanza.error_reply(&StanzaError::new(Condition::RemoteServerNotFound).text(text)));
+    }
+    if to.local().is_none() {
+        let service = (context.service)();
+        return Destination::Reply(domain::answer(&stanza, context.service_domain, &service.contacts, (context.now)()));
+    }
+    if let (Stanza::Iq(iq), None) = (&stanza, to.resource()) {
+        if to.to_bare() == sender.to_bare() {
+            return to_own_account(sender, stanza);
+        }
+        if let Some(items) = own::items_of_another(iq) {
+            return Destination::Reply(Some(iq.result(Some(&items))));
+        }
+    }
+    Destination::User(to.clone(), stanza)
+}
+
+/// The local account that an address names; `None` if it names a session, a room, or a server.
+fn account_at(to: Option<&Jid>, sender: &FullJid, context: &RoutingContext) -> Option<BareJid> {
+    let Some(to) = to else { return Some(sender.to_bare()) };
+    (to.local().is_some() && to.resource().is_none() && to.domain() == context.domain.domain()).then(|| to.to_bare())
+}
+
+/// RFC 6120 §10.3: a stanza without `to` is for the sender's account. So is an IQ to its bare JID.
+fn to_own_account(sender: &FullJid, stanza: Stanza) -> Destination {
+    match stanza {
+        Stanza::Presence(presence) => {
+            let Some(priority) = own::priority(&presence) else { return Destination::Reply(None) };
+            let leave_rooms = (presence.kind == PresenceKind::Unavailable).then(|| presence.payloads_alone());
+            Destination::Broadcast { presence, priority, leave_rooms }
+        }
+        Stanza::Iq(ref iq) if iq.is_request() => Destination::Reply(match own::own(iq) {
+            Ok(payload) => Some(iq.result(payload.as_ref())),
+            Err(error) => stanza.error_reply(&error),
+        }),
+        Stanza::Iq(_) => Destination::Reply(None),
+        Stanza::Message(_) => Destination::User(Jid::from(sender.to_bare()), stanza),
+    }
+}
+
+/// A stanza to the domain of the rooms itself.
+fn to_service(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
+    let (service, account) = ((context.service)(), sender.to_bare());
+    // 128 random bits, so no room has had this name.
+    let unused_name: String = (context.random)()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
+    let caller = CommandCaller { account: &account, service: &service, domain: context.service_domain };
+    match commands::plan(&stanza, &caller, &unused_name) {
+        Some(Ok(plan)) => Destination::Command(account, plan, stanza),
+        Some(Err(error)) => Destination::Reply(stanza.error_reply(&error)),
+        None => match discovery::reply(&stanza, &service.contacts, &unused_name) {
+            ServiceReply::Now(answer) => Destination::Reply(answer),
+            ServiceReply::Rooms(query) => Destination::RoomList(query, stanza),
+        },
+    }
+}
