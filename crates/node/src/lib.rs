@@ -1,42 +1,36 @@
-//! One member of a cluster: it takes part in the logs, drives the homes and edges of its shards, and keeps the sessions of its clients.
+//! One member of a cluster: it takes part in the logs, drives the homes and edges of its shards, and keeps the sessions of its
+//! clients.
 //!
-//! This crate is I/O for the machines of `conclave_cluster`: [`shard_task`] and [`edge_task`] carry out the outputs of the drivers, and [`delivery`] is the way
-//! between them. [`session`] has the sessions of clients, and [`membership`] keeps the node in its cluster. No rule of a room or an account is here.
+//! This crate does the I/O for the machines of `conclave_cluster`, and has no rule of a room or an account. Its folders are
+//! layers. Each imports only the small modules at the root and the folders above it, which the test `purity` enforces.
 //!
-//! Invariants of `docs/guarantees.md` that this crate keeps: a node that ends hands over first (I20), a session goes on at any node
-//! (I17, see [`journal`]), and every queue has a bound (I23).
+//! ```text
+//! telemetry    the log, metrics and alarms
+//! membership   the node's identity, its Raft groups and meta
+//! storage      archives, backups and disk space
+//! shards       the tasks of replicas, and the streams between them and the edges
+//! sessions     the edges, the clients' sessions and their resumption
+//! node         all parts together
+//! ```
+//!
+//! Invariants of `docs/guarantees.md` that this crate keeps: a stopping node hands over first (I20), a session can resume at any
+//! node (I17), and every queue has a bound (I23).
 
-pub mod about;
-pub mod accounts;
-pub mod alarms;
-pub mod archives;
-pub mod backup;
-mod bouncing;
-pub mod delivery;
-pub mod edge_task;
-pub mod home_terms;
-pub mod homes;
-pub mod hub;
-pub mod journal;
-pub mod letters;
-pub mod listening;
-pub mod logging;
+pub mod listeners;
+pub mod locks;
 pub mod loopback;
 pub mod membership;
-pub mod metrics;
 pub mod node;
-pub mod outbound;
 #[cfg(not(debug_assertions))]
 mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
-pub mod probes;
 pub mod seed;
-pub mod session;
-pub mod settings;
-pub mod shard_task;
-pub mod space;
+pub mod sessions;
+pub mod shards;
+pub mod storage;
+pub mod telemetry;
 pub mod ticks;
 pub mod vital;
 
-pub use node::{Addresses, Node};
+pub use node::Node;

@@ -1,108 +1,85 @@
-//! A node of a cluster: its parts, and the end of its clients' streams.
+//! One node of a cluster: its parts, and how it ends its clients' streams when it stops.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::sync::{OnceCell, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
-use crate::about::About;
-use crate::accounts::Accounts;
-use crate::archives::Archives;
-use crate::hub::Hub;
-use crate::journal::bequeathing;
 use crate::membership::Cluster;
-use crate::metrics::Metrics;
-use crate::probes::Probes;
-use crate::session::handle::End;
-use crate::session::table::SessionTable;
-use crate::settings::Settings;
-use crate::shard_task::Replicas;
+use crate::membership::accounts::AccountStore;
+use crate::sessions::hub::Hub;
+use crate::sessions::resumption::migration;
+use crate::sessions::resumption::parking::Parking;
+use crate::sessions::session::handle::EndCause;
+use crate::sessions::session::table::SessionTable;
+use crate::shards::probes::Probes;
+use crate::shards::shard_task::Replicas;
+use crate::storage::archives::Archives;
+use crate::telemetry::about::About;
+use crate::telemetry::metrics::Metrics;
+use conclave_config::{Addresses, Settings};
 
-/// How long streams may take to end; a node that is its own cluster is gone within a second of SIGTERM.
+/// How long a stopping node waits for its client connections to close. A single-node cluster exits within a second of SIGTERM.
 const FAREWELL_MAX: Duration = Duration::from_millis(800);
 
 /// Timeout for transferring leadership before the node stops.
 pub const HAND_OVER_MAX: Duration = Duration::from_secs(2);
 
-/// How long homes may take to detach the sessions of a node that ends: as long as the handing over of a home may take.
+/// How long a stopping node waits for the homes to detach its sessions. A home may be transferring leadership meanwhile.
 const DETACH_MAX: Duration = HAND_OVER_MAX;
 
-/// Has the certificate read again at once. The answer says what came of it.
+/// A channel to request an immediate reload of the TLS certificate. Each request carries a sender for the outcome.
 pub type LookAgain = mpsc::Sender<oneshot::Sender<Result<String, String>>>;
 
-/// The parts of a node that the others use.
 pub struct Node {
-    /// The settings that it was started with.
     pub settings: Arc<Settings>,
-    /// The node's place in its cluster.
     pub cluster: Cluster,
-    /// The accounts of the service.
-    pub accounts: Arc<Accounts>,
-    /// The sessions of this node.
+    pub accounts: Arc<AccountStore>,
     pub sessions: Arc<SessionTable>,
-    /// The way to the homes.
     pub hub: Arc<Hub>,
-    /// The replicas of shards that are here.
     pub replicas: Arc<Replicas>,
-    /// The archives of their rooms.
     pub archives: Archives,
-    /// Its probes of the other nodes.
     pub probes: Probes,
-    /// The figures of this node.
     pub metrics: Arc<Metrics>,
-    /// What it tells administrators about itself.
     pub about: About,
-    /// For its certificate. `None`: it has none.
+    /// `None` if the node has no certificate.
     pub look_again: Option<LookAgain>,
-    /// The addresses at which it listens.
     pub addresses: Addresses,
-    /// Cancelled when the node is drained or ends. Listeners close, the node carries out nothing more for its clients, and soon ends their streams with
-    /// `system-shutdown`.
+    /// Cancelled when the node is drained or stops. The listeners then close, the node ignores further client stanzas, and it
+    /// soon ends the streams with `system-shutdown`.
     pub shutdown: CancellationToken,
-    /// Cancelled when the node shuts down; this also stops HTTP and the administration socket.
+    /// Cancelled when the node stops, but not when it is only drained. This also stops HTTP and the administration socket.
     pub ended: CancellationToken,
     /// Cancelled to make the node shut down and start again, which ends a drain.
     pub restart: CancellationToken,
-    /// The connections of clients, whose end the node awaits for a moment.
+    /// Tracks the client connections, so that a stopping node can wait briefly for them to close.
     pub connections: TaskTracker,
     pub streams_ended: OnceCell<()>,
-    /// How long the clients of this node stay when it is drained, so that load balancers can hear of it first.
+    /// How long a drained node keeps serving its clients, so that load balancers notice the drain first.
     pub linger_seconds: AtomicU32,
 }
 
-/// Where a node listens, with the ports that the system chose for 0.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct Addresses {
-    /// With STARTTLS.
-    pub c2s: Vec<SocketAddr>,
-    /// With TLS from the first byte.
-    pub c2s_tls: Vec<SocketAddr>,
-    /// With WebSocket. Nodes of earlier versions do not name any.
-    #[serde(default)]
-    pub websocket: Vec<SocketAddr>,
-    /// Metrics and health.
-    pub http: Vec<SocketAddr>,
-    /// For other nodes.
-    pub peer: Option<SocketAddr>,
-}
-
 impl Node {
-    /// Takes no more clients, and ends the streams of those that are here. Sessions that can be resumed go to an heir. If the other clients can come back through
-    /// other nodes, the homes first detach their seats, so that they find them again. If that fails, or if there is no other node, the occupants are told that the service ends. Returns when the clients are gone, or
-    /// have had their time. A second call waits for the first.
+    /// Creates an empty table of resumable sessions. All listeners of the node must share one.
+    pub fn new_parking(&self) -> Arc<Parking> {
+        Parking::new(&self.settings, self.accounts.secret("resume"), self.hub.clone(), self.shutdown.clone())
+    }
+
+    /// Accepts no more clients, and ends the streams of the connected ones. Resumable sessions migrate to a target node. If the
+    /// other clients can reconnect through other nodes, the homes first detach their seats, so that the clients get them back. If
+    /// that fails, or if there is no other node, the occupants are told that the service is shutting down. Returns when the
+    /// connections have closed or timed out. A second call waits for the first.
     pub async fn end_streams(&self) {
         self.streams_ended.get_or_init(|| self.end_all_streams()).await;
     }
 
     async fn end_all_streams(&self) {
         self.shutdown.cancel();
-        bequeathing::bequeath(&self.hub).await;
+        migration::migrate(&self.hub).await;
         let others_stay = self.cluster.meta().borrow().nodes().len() > 1;
         let ended: Vec<u16> = match (self.sessions.is_empty(), others_stay) {
             (true, _) => Vec::new(),
@@ -116,7 +93,7 @@ impl Node {
             );
         }
         self.hub.end_service(ended).await;
-        self.sessions.end_all(End::Stopped);
+        self.sessions.end_all(EndCause::Stopped);
         self.connections.close();
         if tokio::time::timeout(FAREWELL_MAX, self.connections.wait()).await.is_err() {
             warn!("timed out waiting for {} connections to close", self.connections.len());

@@ -1,7 +1,6 @@
-//! The accounts of the domain, as this node has them. The node reads them from its own replica of meta, and the meta group
-//! changes them. A change is acknowledged when it is on the disks of a majority and applied on this node.
+//! The domain's accounts. Reads use this node's replica of meta; changes are requests to the leader of meta. A change is
+//! acknowledged when it is on the disks of a majority and applied on this node.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,68 +15,65 @@ use tracing::info;
 use crate::membership::{Cluster, MetaError};
 use crate::seed;
 
-/// Bytes of an account's JID, at most. The JID is part of a key of the state store, which limits the length of its keys.
+/// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
 pub const ACCOUNT_BYTES_MAX: usize = 256;
 
-/// How long a new account waits until the rooms have forgotten a deleted account of the same name. A home that died is replaced
-/// within this time.
+/// How long creating an account waits for the shards to clean up a deleted account of the same name. It covers the failover of a
+/// home.
 const FORGET_MAX: Duration = Duration::from_secs(5);
 
-/// All accounts of the domain.
-pub struct Accounts {
+pub struct AccountStore {
     domain: BareJid,
     iterations: u32,
     cluster: Cluster,
     meta: watch::Receiver<Arc<Meta>>,
 }
 
-/// Why an account was not changed.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccountError {
-    /// The name cannot be that of an account of this server.
+    /// The name is not a valid account name on this server.
+    #[error("{0}")]
     Name(String),
-    /// The password cannot be stored.
+    #[error("{0}")]
     Password(CredentialsError),
-    /// The rules for accounts refuse the change.
+    #[error("{0}")]
     Refused(AccountRefusal),
     /// Meta did not confirm the change. It may or may not have been applied.
+    #[error("{0}")]
     Unreachable(String),
 }
 
-impl Accounts {
-    /// The accounts of this cluster. A new password gets `iterations` rounds of PBKDF2.
-    pub fn new(cluster: Cluster, domain: BareJid, iterations: u32) -> Accounts {
+impl AccountStore {
+    /// `iterations` is the number of PBKDF2 rounds for new passwords.
+    pub fn new(cluster: Cluster, domain: BareJid, iterations: u32) -> AccountStore {
         let meta = cluster.meta();
-        Accounts { domain, iterations, cluster, meta }
+        AccountStore { domain, iterations, cluster, meta }
     }
 
-    /// The stored credentials of an account, if it exists.
     pub fn credentials(&self, account: &BareJid) -> Option<Arc<Credentials>> {
         self.meta.borrow().accounts().credentials(account)
     }
 
-    /// An account, if it exists.
     pub fn get(&self, account: &BareJid) -> Option<Account> {
         self.meta.borrow().accounts().get(account).cloned()
     }
 
-    /// Lets a login with an unknown name look like one with a known name. The decoys stay the same when the node restarts.
+    /// Fake credentials, which make a login with an unknown name look like one with a known name. They survive restarts.
     pub fn decoy(&self) -> Decoy {
         Decoy { secret: self.secret("decoy"), iterations: self.iterations }
     }
 
-    /// The secret of this service for one purpose. It stays the same when the node restarts.
+    /// Derives a cluster-wide secret for `purpose`. It stays the same when the node restarts.
     pub fn secret(&self, purpose: &str) -> [u8; 32] {
-        // The secret exists when the cluster has begun, and no client is served before that.
+        // The secret exists once the cluster is initialized, and no client is served before that.
         self.meta.borrow().accounts().secret(purpose).unwrap_or_default()
     }
 
-    /// Up to `max` accounts that come after this one in the order of addresses; `None` starts with the first account.
-    pub fn behind(&self, account: Option<&BareJid>, max: usize) -> Vec<BareJid> {
-        self.meta.borrow().accounts().behind(account).take(max).cloned().collect()
+    /// Up to `max` accounts that follow `account` in JID order; `None` starts with the first account.
+    pub fn after(&self, account: Option<&BareJid>, max: usize) -> Vec<BareJid> {
+        self.meta.borrow().accounts().after(account).take(max).cloned().collect()
     }
 
-    /// The account of this name, if it exists.
     pub fn find(&self, name: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         match self.credentials(&account) {
@@ -86,8 +82,7 @@ impl Accounts {
         }
     }
 
-    /// Whether the account exists and has this password. As at a login, the time that this takes does not say which of the two
-    /// is wrong.
+    /// Whether the account exists and has this password. As at a login, the timing does not reveal whether the account exists.
     pub async fn check(&self, name: &str, password: &str) -> Result<bool, AccountError> {
         let account = self.account(name)?;
         let (found, decoy, password) = (self.credentials(&account), self.decoy(), password.to_owned());
@@ -95,14 +90,14 @@ impl Accounts {
             let decoy = decoy.credentials(&account);
             found.as_deref().unwrap_or(&decoy).verify_plain(&password) & found.is_some()
         };
-        // It computes for milliseconds.
+        // PBKDF2 takes milliseconds of CPU time.
         match tokio::task::spawn_blocking(fits).await {
             Ok(fits) => Ok(fits),
             Err(cause) => std::panic::resume_unwind(cause.into_panic()),
         }
     }
 
-    /// Creates an account. The caller must not drop the future of this or of any other change before it has ended.
+    /// Creates an account. The caller must not cancel this future, or that of any other account change.
     pub async fn add(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let credentials = self.derive(password).await?;
@@ -112,15 +107,15 @@ impl Accounts {
         Ok(account)
     }
 
-    /// An account of this name may just have been deleted. The rooms forget it within moments, unless their homes cannot be
-    /// reached.
+    /// Waits until the shards have cleaned up a deleted account of this name, for at most `FORGET_MAX`. That is quick unless a
+    /// home is unreachable.
     async fn wait_until_forgotten(&self, account: &BareJid) {
         let mut meta = self.meta.clone();
         let forgotten = meta.wait_for(|meta| !meta.is_being_deleted(account));
         let _ = timeout(FORGET_MAX, forgotten).await;
     }
 
-    /// Gives an account another password. Its sessions stay.
+    /// Changes an account's password. Its sessions stay connected.
     pub async fn set_password(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let credentials = self.derive(password).await?;
@@ -137,7 +132,7 @@ impl Accounts {
         Ok(account)
     }
 
-    /// Reads `romeo`, or `romeo@` followed by the domain of this server.
+    /// Parses an account name: `romeo`, or `romeo@` followed by the domain of this server.
     fn account(&self, name: &str) -> Result<BareJid, AccountError> {
         let domain = self.domain.as_str();
         let account = match name.contains('@') {
@@ -160,7 +155,7 @@ impl Accounts {
         Ok(account)
     }
 
-    /// Runs on a thread for blocking work, because it computes for milliseconds.
+    /// Derives credentials from a password. Uses a blocking thread, because PBKDF2 takes milliseconds of CPU time.
     async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
         let (password, iterations) = (password.to_owned(), self.iterations);
         let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
@@ -178,15 +173,3 @@ impl Accounts {
         }
     }
 }
-
-impl fmt::Display for AccountError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AccountError::Name(text) | AccountError::Unreachable(text) => f.write_str(text),
-            AccountError::Password(cause) => cause.fmt(f),
-            AccountError::Refused(refusal) => refusal.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for AccountError {}

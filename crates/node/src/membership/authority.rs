@@ -1,44 +1,42 @@
-//! The cluster's own certificate authority. Its certificates say which node is which, and nothing else.
+//! The cluster's own certificate authority (CA). Its certificates identify nodes, and nothing else.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
 
-/// An authority with its key. Its certificates hold for ever: when a node is removed, the others refuse its connections in spite
-/// of its certificate.
-pub(super) struct Authority {
-    /// The certificate, PEM.
+/// A CA with its key. Its certificates never expire: the other nodes refuse a removed node in spite of its certificate.
+pub(crate) struct Authority {
+    /// In PEM.
     pub certificate: String,
-    /// The private key, PEM.
+    /// In PEM.
     pub key: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// The certificate by which a node proves its number.
-pub(super) struct Certified {
-    /// The certificate, PEM.
+/// A node's certificate, which proves its node number, and its private key.
+pub(crate) struct Certified {
+    /// In PEM.
     pub certificate: String,
-    /// Its private key, PEM.
+    /// In PEM.
     pub key: String,
 }
 
 impl Authority {
-    /// Makes the authority of a new cluster.
     pub fn new(cluster: &str) -> Result<Authority, rcgen::Error> {
         let (params, key) = (authority_params(cluster), KeyPair::generate()?);
         let certificate = params.self_signed(&key)?.pem();
         Ok(Authority { certificate, key: key.serialize_pem(), issuer: Issuer::new(params, key) })
     }
 
-    /// Reads an authority that was made before.
+    /// Loads an existing CA from its certificate and key in PEM.
     pub fn of(cluster: &str, certificate: &str, key: &str) -> Result<Authority, rcgen::Error> {
         let pair = KeyPair::from_pem(key)?;
         let issuer = Issuer::new(authority_params(cluster), pair);
         Ok(Authority { certificate: certificate.to_owned(), key: key.to_owned(), issuer })
     }
 
-    /// A key and a certificate for a node of the cluster.
+    /// Issues a key and a certificate for a node of the cluster.
     pub fn certify(&self, cluster: &str, node: u32) -> Result<Certified, rcgen::Error> {
         let name = format!("node-{node}.{cluster}");
         let mut params = CertificateParams::new(vec![name.clone()])?;
@@ -52,7 +50,7 @@ impl Authority {
     }
 }
 
-/// These must stay the same, because the certificates of the nodes refer to them.
+/// The parameters of the CA certificate. They must never change, because the nodes' certificates refer to them.
 fn authority_params(cluster: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

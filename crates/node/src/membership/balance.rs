@@ -1,34 +1,34 @@
-//! Which node leads a group: the node that meta prefers, if it lives and has the whole log. A node that is drained hands over all
-//! that it leads.
+//! Balances leadership. A shard's leader hands over to the node that meta prefers, if that node is alive and has caught up. A
+//! draining node hands over all its groups.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, NodeState};
-use conclave_raft::{Group, Leader, NodeId, Status};
+use conclave_raft::{Group, Leader, NodeId, ReplicaStatus};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::{debug, info};
 
-use super::governing::{caught_up, reached};
+use super::leader_duties::{caught_up, reached};
 use super::{Inner, META, group_of, raft_id};
+use crate::locks::Locked;
 
-/// Leadership is not handed to a replica that has acknowledged nothing for this long, which is some heartbeats.
+/// A replica that has acknowledged nothing for this long (several heartbeats) is not offered the leadership.
 const SILENT_MAX: Duration = Duration::from_secs(1);
 
-/// The preferred home of each shard as last reckoned, and the state of meta that it was reckoned from. The leaders of all groups
-/// of a node ask for it several times a second, and at each change of meta. The answer is the same for all of them, and mostly
-/// the same as before.
+/// Caches each shard's preferred home, with the state of meta that it was computed from. Every group leader on this node looks it
+/// up several times a second and at each change of meta, but the result rarely changes.
 #[derive(Debug, Default)]
 pub(super) struct PreferredHomes(Mutex<Option<Reckoned>>);
 
 type Reckoned = (Arc<Meta>, BTreeMap<u16, u32>);
 
 impl PreferredHomes {
-    /// Reckons again only if nodes or placements have changed since the last time.
+    /// The preferred home of a shard. Recomputes the cache only if nodes or placements have changed.
     fn of(&self, meta: &Arc<Meta>, shard: u16) -> Option<u32> {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.locked();
         match &mut *last {
             Some((known, _)) if Arc::ptr_eq(known, meta) => {}
             Some((known, _)) if known.has_homes_of(meta) => *known = meta.clone(),
@@ -38,13 +38,13 @@ impl PreferredHomes {
     }
 }
 
-/// Since when another node has been the better leader of a group.
+/// Delays a leadership transfer. Holds the node that should lead the group instead of this one, and since when.
 #[derive(Debug, Default)]
 pub(super) struct Calm(Option<(u32, Instant)>);
 
 impl Calm {
-    /// Hands over if another node has been the better leader for a while. A node that is drained hands over at once. Returns
-    /// whether this node is the one that should lead.
+    /// Transfers the leadership once another node has been the preferred leader for `timing.calm`. A draining node transfers at
+    /// once. Returns whether this node should remain the leader.
     pub async fn consider(&mut self, inner: &Inner, group: &Group, shard: Option<u16>) -> bool {
         let meta = inner.meta();
         if is_draining(&meta, inner.node) {
@@ -72,7 +72,7 @@ impl Calm {
     }
 }
 
-/// Hands over all groups that this node leads, all at the same time.
+/// Transfers the leadership of all groups that this node leads, concurrently.
 pub(super) async fn hand_over(inner: &Arc<Inner>) {
     let meta = inner.meta();
     let groups = (0..meta.shards()).map(|shard| (group_of(shard), Some(shard))).chain([(META, None)]);
@@ -112,7 +112,7 @@ fn successor(inner: &Inner, meta: &Arc<Meta>, group: &Group, shard: Option<u16>)
     preferred.or_else(|| able.into_iter().max_by_key(|node| matched.get(&raft_id(*node)).copied().flatten()))
 }
 
-/// The other voters that could lead now: they live, are connected, answer, have the log, and are not drained.
+/// The other voters that could lead now: alive, connected, responsive, caught up and not draining.
 fn able(inner: &Inner, meta: &Meta, group: &Group) -> BTreeSet<u32> {
     let status = group.status();
     let (reached, caught_up, awake) = (reached(inner), caught_up(inner, &status), awake(&status));
@@ -122,8 +122,8 @@ fn able(inner: &Inner, meta: &Meta, group: &Group) -> BTreeSet<u32> {
         .collect()
 }
 
-/// The nodes that answer now. A connection does not prove that, because a frozen node keeps its connections for seconds.
-fn awake(status: &Status) -> BTreeSet<u32> {
+/// The nodes that have responded recently. Being connected is not enough: a frozen node keeps its connections for seconds.
+fn awake(status: &ReplicaStatus) -> BTreeSet<u32> {
     let awake = status.silent_for.iter().filter(|(_, silent)| **silent < SILENT_MAX);
     awake.filter_map(|(node, _)| super::number_of(*node)).collect()
 }
@@ -136,7 +136,8 @@ fn is_draining(meta: &Meta, node: u32) -> bool {
     meta.nodes().get(&node).is_some_and(|entry| entry.draining || entry.state == NodeState::Leaving)
 }
 
-/// The nodes that must not stand in for a successor that is slow. They would hand over again, and the group would pause twice.
+/// The draining and leaving nodes. They must not take the leadership in place of a slow successor: they would transfer it again,
+/// and the group would pause twice.
 fn draining(meta: &Meta) -> Vec<NodeId> {
     meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
 }
@@ -149,10 +150,9 @@ mod tests {
 
     use super::*;
 
-    /// The most shards that a cluster can have.
     const SHARDS: u16 = 1024;
 
-    /// The leaders of a node ask this often in a minute. The limit is a hundred times longer than the answers take.
+    /// A minute's worth of lookups by a node's leaders. `LIMIT` is a hundred times longer than they take.
     const ROUNDS: usize = 300;
     const LIMIT: Duration = Duration::from_secs(10);
 
@@ -183,7 +183,7 @@ mod tests {
             (0..SHARDS).for_each(|shard| assert!(homes.of(&meta, shard).is_some()));
             assert!(began.elapsed() < LIMIT, "the homes are reckoned for each question");
         }
-        // When a node leaves, the homes are reckoned again at once.
+        // When a node leaves, the homes are recomputed at once.
         let mut less = Meta::clone(&meta);
         less.apply(&MetaChange::Forget(2));
         let less = Arc::new(less);

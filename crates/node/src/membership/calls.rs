@@ -5,13 +5,12 @@ use std::sync::{Arc, OnceLock, Weak};
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::MetaRequest;
 use conclave_cluster::wire::meta as codec;
-use conclave_raft::{Caller, Channel, GroupId, Leader, Node, NodeId};
+use conclave_raft::{Caller, Channel, GroupId, Leader, NodeId, RaftNode};
 use tonic::{Request, Response, Status};
 
-use super::deciding::{Outcome, decide};
+use super::decisions::{Outcome, decide};
 use super::{Inner, number_of};
 
-/// The generated messages and calls.
 #[allow(missing_docs, clippy::all)]
 pub(super) mod wire {
     tonic::include_proto!("conclave.peers.v1");
@@ -19,21 +18,23 @@ pub(super) mod wire {
 
 use wire::ask_reply;
 use wire::meta_client::MetaClient;
+
+use crate::locks::Locked;
 pub(super) use wire::meta_server::MetaServer;
 
 /// A client for the calls of a peer; `None` if the node is not a peer.
-pub(super) fn client(raft: &Node, node: NodeId) -> Option<MetaClient<Channel>> {
+pub(super) fn client(raft: &RaftNode, node: NodeId) -> Option<MetaClient<Channel>> {
     Some(MetaClient::new(raft.channel(node)?))
 }
 
-/// Answers calls as soon as the node is open.
+/// The gRPC service for meta. It answers `unavailable` until `open` is called.
 #[derive(Clone, Default)]
 pub(super) struct Service(Arc<OnceLock<Weak<Inner>>>);
 
 impl Service {
     /// Answers calls for this node from now on.
     pub fn open(&self, inner: &Arc<Inner>) {
-        // It is set only here, and once.
+        // Cannot fail: this is the only call of `set`, and it runs once.
         let _ = self.0.set(Arc::downgrade(inner));
     }
 
@@ -71,7 +72,7 @@ impl wire::meta_server::Meta for Service {
         let leads = matches!(inner.meta_group.leader().now(), Leader::Us(_));
         if leads {
             let from = Incarnation { node, number: request.get_ref().incarnation };
-            inner.liveness().heard(from, inner.now());
+            inner.liveness.locked().heard(from, inner.now());
         }
         Ok(Response::new(wire::AliveReply { leads }))
     }
@@ -82,8 +83,8 @@ impl wire::meta_server::Meta for Service {
         let Some(group) = group.filter(|group| matches!(group.leader().now(), Leader::Us(_))) else {
             return Ok(Response::new(wire::MembersReply::default()));
         };
-        // Another leader may undo changes that are in the log but not committed. The barrier proves that a majority follows this
-        // leader, and that majority has all of its log.
+        // The next leader may undo uncommitted membership changes. The barrier proves that a majority follows this leader and has
+        // its whole log.
         let leads = group.read_barrier().await.is_ok();
         let status = group.status();
         let nodes = status.voters.iter().chain(&status.learners).map(|node| node.0).collect();

@@ -1,4 +1,4 @@
-//! How a cluster begins: a directory without an identity becomes the first node.
+//! Creates a cluster: a directory without an identity becomes the first node.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,10 +8,9 @@ use super::error::IdentityError;
 use super::identity::{self, Founding, NodeRecord, StoredIdentity};
 use crate::seed;
 
-/// The number of the first node.
-pub(super) const FIRST: u32 = 1;
+pub(crate) const FIRST: u32 = 1;
 
-/// Turns an empty directory into the first node of a new cluster. The cluster begins when this node is started.
+/// Turns an empty directory into the first node of a new cluster. The cluster is initialized when this node starts.
 ///
 /// # Errors
 /// The directory already belongs to a node, or cannot be written.
@@ -24,9 +23,9 @@ pub fn init(dir: &Path, shards: Option<u16>, initial_nodes: Option<u32>, address
     identity::store(dir, &identity, Some(&founding))
 }
 
-/// Turns empty directories into the nodes 1, 2, 3, ... of one new cluster. Each comes with the address (`host:port`) at which the
-/// other nodes find its node. The cluster begins when the first node is started, and places its shards when all nodes have been
-/// started. If all directories already belong to nodes, they stay as they are.
+/// Turns empty directories into the nodes 1, 2, 3, ... of one new cluster. Each directory is paired with its node's peer address
+/// (`host:port`). The cluster is initialized when the first node starts, and places its shards when all nodes have started. Does
+/// nothing if all directories already belong to nodes.
 ///
 /// # Errors
 /// Some of the directories already belong to nodes, or one cannot be written.
@@ -48,13 +47,14 @@ pub fn prepare(dirs: &[(PathBuf, String)], shards: Option<u16>) -> Result<(), Id
     Ok(())
 }
 
-pub(super) fn identity_of(authority: &Authority, record: NodeRecord) -> Result<StoredIdentity, IdentityError> {
+pub(crate) fn identity_of(authority: &Authority, record: NodeRecord) -> Result<StoredIdentity, IdentityError> {
     let certified = authority.certify(&record.cluster, record.node).map_err(IdentityError::Certificate)?;
     Ok(StoredIdentity { record, ca: authority.certificate.clone(), certificate: certified.certificate, key: certified.key })
 }
 
-/// The name is random, so that no node takes another cluster for its own. It is a DNS name, because the certificates contain it.
-pub(super) fn cluster_name() -> String {
+/// Generates a cluster name. It is random, so that no node mistakes another cluster for its own. It is a DNS name, because the
+/// certificates contain it.
+pub(crate) fn cluster_name() -> String {
     let random: String = seed::fresh()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
     format!("conclave-{random}")
 }

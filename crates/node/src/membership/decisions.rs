@@ -1,29 +1,28 @@
 //! How the leader of meta handles a request: it decides on the committed state, proposes the changes, and waits until this node
-//! has applied them. It handles one request at a time, so that it decides each one on the outcome of the one before.
+//! has applied them. It handles one request at a time, so that each decision sees the outcome of the previous one.
 
 use std::borrow::Cow;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use conclave_cluster::meta::{MetaDone, MetaRefusal, MetaRequest};
 use conclave_cluster::wire::meta as codec;
-use conclave_raft::{Leader, Leadership, NodeId, NotCommitted, Refusal};
+use conclave_raft::{GroupRefusal, Leader, Leadership, NodeId, NotCommitted};
 use tokio::time::timeout;
 
 use super::Inner;
+use crate::locks::Locked;
 
-/// How long a node waits for its own replica to apply what is committed already.
+/// How long the leader waits for its own replica to apply committed entries.
 const APPLY_MAX: Duration = Duration::from_secs(5);
 
-/// The outcome of a request at one node.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// The leader judged the request. `applied` is the length of meta's log up to the outcome, and the leader has applied all of
-    /// that.
+    /// The leader decided the request. `applied` is the number of entries in meta's log up to the outcome; the leader has applied
+    /// them all.
     Judged { applied: u64, outcome: Result<MetaDone, MetaRefusal> },
-    /// The node does not lead, and has done nothing. It names the leader that it knows, if any.
+    /// The node is not the leader, and has done nothing. Holds the leader, if the node knows it.
     NotLeader(Option<NodeId>),
-    /// The request may be carried out or not.
+    /// The request may or may not be executed.
     Unknown(String),
 }
 
@@ -38,7 +37,7 @@ pub(super) async fn decide(inner: &Inner, request: &MetaRequest) -> Outcome {
     if let Err(outcome) = settle(inner, &mut settled, leadership).await {
         return outcome;
     }
-    // Until this proposal has ended, an entry may be under way that `meta` does not show yet.
+    // Until this proposal completes, an entry may be in flight that `meta` does not show yet.
     *settled = None;
     let outcome = propose(inner, leadership, request).await;
     if matches!(outcome, Outcome::Judged { .. }) {
@@ -47,36 +46,35 @@ pub(super) async fn decide(inner: &Inner, request: &MetaRequest) -> Outcome {
     outcome
 }
 
-/// Waits until each entry that was ever proposed is applied here, or can never be committed.
+/// Waits until every earlier proposal is either applied here or can never be committed.
 async fn settle(inner: &Inner, settled: &mut Option<Leadership>, leadership: Leadership) -> Result<(), Outcome> {
     if *settled == Some(leadership) {
         return Ok(());
     }
     inner.meta_group.read_barrier().await.map_err(refused)?;
-    // The log of a leader has every entry that can be committed. An index counts from 0, so one more is the number of entries, as
-    // in `applied`.
+    // The leader's log has every entry that can still be committed. Indexes start at 0, so `last + 1` is the number of entries.
     let logged = inner.meta_group.status().last.map_or(0, |last| last + 1);
     applied(inner, logged).await?;
     *settled = Some(leadership);
     Ok(())
 }
 
-/// Adds to the wish of a node to stop which other nodes have the same one.
+/// Records a `DrainWhenSafe` request, and adds to it all nodes that want to stop. Other requests pass unchanged.
 fn with_wishes<'a>(inner: &Inner, request: &'a MetaRequest) -> Cow<'a, MetaRequest> {
     let MetaRequest::DrainWhenSafe { node, is_safe, .. } = *request else { return Cow::Borrowed(request) };
-    let mut wishes = inner.stop_wishes.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut wishes = inner.stop_wishes.locked();
     Cow::Owned(MetaRequest::DrainWhenSafe { node, is_safe, leaving: wishes.heard(node, inner.now()) })
 }
 
 async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -> Outcome {
     let meta = inner.meta();
-    // Other nodes may ask while the first node is still beginning the cluster.
+    // Requests may arrive before the first node has initialized the cluster.
     if !meta.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
         return Outcome::Unknown("the first node has not initialized the cluster yet".to_owned());
     }
     let decided = meta.decide(&with_wishes(inner, request));
     if let (MetaRequest::DrainWhenSafe { node, .. }, Ok(_)) = (request, &decided) {
-        inner.stop_wishes.lock().unwrap_or_else(PoisonError::into_inner).granted(*node);
+        inner.stop_wishes.locked().granted(*node);
     }
     let (changes, done) = match decided {
         Ok((changes, done)) if changes.is_empty() => return as_it_is(inner, Ok(done)).await,
@@ -93,8 +91,8 @@ async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -
     }
 }
 
-/// There is nothing to commit. A node that was deposed without knowing it must not answer, so the barrier first proves that this
-/// node leads.
+/// Returns an outcome that needs no log entry. A deposed leader must not answer, so a barrier first proves that this node still
+/// leads.
 async fn as_it_is(inner: &Inner, outcome: Result<MetaDone, MetaRefusal>) -> Outcome {
     match inner.meta_group.read_barrier().await {
         Ok(_) => Outcome::Judged { applied: *inner.applied.borrow(), outcome },
@@ -102,9 +100,9 @@ async fn as_it_is(inner: &Inner, outcome: Result<MetaDone, MetaRefusal>) -> Outc
     }
 }
 
-fn refused(refusal: Refusal) -> Outcome {
+fn refused(refusal: GroupRefusal) -> Outcome {
     match refusal {
-        Refusal::NotLeader { leader } => Outcome::NotLeader(leader),
+        GroupRefusal::NotLeader { leader } => Outcome::NotLeader(leader),
         other => Outcome::Unknown(other.to_string()),
     }
 }

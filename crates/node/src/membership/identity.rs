@@ -1,5 +1,5 @@
-//! The identity of a node on its disk: `DIR/identity/` with `node.json`, `ca.pem`, `cert.pem` and `key.pem`, and with
-//! `founding.json` on a node that is to begin a cluster, or `entering` on one that has let itself in and has not registered yet.
+//! The identity of a node on its disk: `DIR/identity/` with `node.json`, `ca.pem`, `cert.pem` and `key.pem`. A node that is to
+//! create a cluster also has `founding.json`. One that has joined through a seed has `entering` until it registers.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -12,16 +12,15 @@ use serde::{Deserialize, Serialize};
 
 use super::error::IdentityError;
 
-/// The format of the files. A file with another number was written by another version of the program.
+/// The version of the file format.
 const FORMAT: u32 = 1;
 
 const NODE: &str = "node.json";
 const FOUNDING: &str = "founding.json";
 const ENTERING: &str = "entering";
 
-/// The identity of a node, as its files have it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct StoredIdentity {
+pub(crate) struct StoredIdentity {
     pub record: NodeRecord,
     /// The CA certificate, PEM.
     pub ca: String,
@@ -33,24 +32,24 @@ pub(super) struct StoredIdentity {
 
 /// `node.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct NodeRecord {
+pub(crate) struct NodeRecord {
     pub format: u32,
     /// The cluster's name, a DNS name.
     pub cluster: String,
     pub node: u32,
-    /// The address of this node that the other nodes were given, `host:port`.
+    /// The address (`host:port`) at which the other nodes were told to reach this node.
     pub address: Option<String>,
-    /// The addresses of the other nodes when this was written. Any of these nodes tells where all of them are now.
+    /// The addresses of the other nodes when this was written. Any of these nodes can supply the current addresses of all.
     pub peers: BTreeMap<u32, String>,
 }
 
-/// `founding.json`: the cluster that the first node is to begin. The file is deleted once the beginning is committed.
+/// `founding.json`: the cluster that the first node is to create. The file is deleted once the creation is committed.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Founding {
+pub(crate) struct Founding {
     pub format: u32,
-    /// How many shards the cluster has; `None`: as many as the settings say.
+    /// The number of shards; `None`: use the `shards` setting.
     pub shards: Option<u16>,
-    /// How many nodes must be registered before the shards are placed; `None`: as many as the settings say.
+    /// How many nodes must register before the shards are placed; `None`: use the `initial_nodes` setting.
     pub wait_for: Option<u32>,
     /// The CA's private key, PEM.
     pub ca_key: String,
@@ -59,7 +58,7 @@ pub(super) struct Founding {
 }
 
 impl StoredIdentity {
-    /// The identity as `conclave_raft` takes it.
+    /// Converts to the identity type of `conclave_raft`.
     pub fn proof(&self) -> conclave_raft::Identity {
         conclave_raft::Identity {
             cluster: self.record.cluster.clone(),
@@ -83,13 +82,12 @@ impl Founding {
     }
 }
 
-/// The folder of the identity.
-pub(super) fn directory(dir: &Path) -> PathBuf {
+pub(crate) fn directory(dir: &Path) -> PathBuf {
     dir.join("identity")
 }
 
 /// Reads the identity; `None` if the directory has none.
-pub(super) fn load(dir: &Path) -> Result<Option<StoredIdentity>, IdentityError> {
+pub(crate) fn load(dir: &Path) -> Result<Option<StoredIdentity>, IdentityError> {
     let folder = directory(dir);
     let path = folder.join(NODE);
     let Some(text) = read_if_there(&path)? else { return Ok(None) };
@@ -98,21 +96,22 @@ pub(super) fn load(dir: &Path) -> Result<Option<StoredIdentity>, IdentityError> 
     Ok(Some(StoredIdentity { record, ca: file("ca.pem")?, certificate: file("cert.pem")?, key: file("key.pem")? }))
 }
 
-/// Reads the cluster that this node is to begin, if it is to begin one.
-pub(super) fn founding(dir: &Path) -> Result<Option<Founding>, IdentityError> {
+/// Reads `founding.json`; `None` if this node has no cluster to create.
+pub(crate) fn founding(dir: &Path) -> Result<Option<Founding>, IdentityError> {
     let path = directory(dir).join(FOUNDING);
     let Some(text) = read_if_there(&path)? else { return Ok(None) };
     parse(&path, &text).map(Some)
 }
 
-/// Deletes `founding.json`, because the cluster has begun.
-pub(super) fn founded(dir: &Path) -> Result<(), IdentityError> {
+/// Deletes `founding.json`. Call it once the cluster is initialized.
+pub(crate) fn founded(dir: &Path) -> Result<(), IdentityError> {
     let path = directory(dir).join(FOUNDING);
     fs::remove_file(&path).map_err(|cause| IdentityError::File("delete", path, cause))
 }
 
-/// Gives the directory an identity; it must have none. `node.json` comes last, so that a half-written identity counts as none.
-pub(super) fn store(dir: &Path, identity: &StoredIdentity, founding: Option<&Founding>) -> Result<(), IdentityError> {
+/// Writes an identity into a directory that has none. `node.json` is written last, so that `load` ignores a half-written
+/// identity.
+pub(crate) fn store(dir: &Path, identity: &StoredIdentity, founding: Option<&Founding>) -> Result<(), IdentityError> {
     check_free(dir)?;
     let folder = directory(dir);
     conclave_raft::directory::make(&folder).map_err(|cause| IdentityError::File("make", folder.clone(), cause))?;
@@ -125,18 +124,17 @@ pub(super) fn store(dir: &Path, identity: &StoredIdentity, founding: Option<&Fou
     write(&folder.join(NODE), &render(&identity.record))
 }
 
-/// Writes `node.json` again when other nodes have moved.
-pub(super) fn rewrite(dir: &Path, record: &NodeRecord) -> Result<(), IdentityError> {
+/// Rewrites `node.json` after the addresses of other nodes have changed.
+pub(crate) fn rewrite(dir: &Path, record: &NodeRecord) -> Result<(), IdentityError> {
     write(&directory(dir).join(NODE), &render(record))
 }
 
 /// Records that the node has joined through a seed, and has not registered yet.
-pub(super) fn enters(dir: &Path) -> Result<(), IdentityError> {
+pub(crate) fn enters(dir: &Path) -> Result<(), IdentityError> {
     write(&directory(dir).join(ENTERING), "This node has not registered with its cluster yet.\n")
 }
 
-/// The node has registered.
-pub(super) fn has_entered(dir: &Path) -> Result<(), IdentityError> {
+pub(crate) fn has_entered(dir: &Path) -> Result<(), IdentityError> {
     let path = directory(dir).join(ENTERING);
     match fs::remove_file(&path) {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(IdentityError::File("delete", path, cause)),
@@ -144,9 +142,9 @@ pub(super) fn has_entered(dir: &Path) -> Result<(), IdentityError> {
     }
 }
 
-/// Gives up the identity of a node that has let itself in and never registered, and returns whether it is one. It has no data. The
-/// identity goes last, so that this can be repeated.
-pub(super) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
+/// Deletes the identity of a node that joined through a seed but never registered, and so has no data. Returns `false`, and
+/// deletes nothing, for any other node. The identity is deleted last, so that an interrupted call can be retried.
+pub(crate) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
     if !directory(dir).join(ENTERING).exists() {
         return Ok(false);
     }
@@ -160,7 +158,7 @@ pub(super) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
 }
 
 /// Refuses a directory that has an identity, or data without one. A directory belongs to one node for ever.
-pub(super) fn check_free(dir: &Path) -> Result<(), IdentityError> {
+pub(crate) fn check_free(dir: &Path) -> Result<(), IdentityError> {
     if directory(dir).join(NODE).exists() {
         return Err(IdentityError::Taken(dir.to_owned()));
     }
@@ -176,7 +174,7 @@ struct Format {
     format: u32,
 }
 
-/// Reads the number of the format first, because a newer format may lack all other fields.
+/// Checks the format version before parsing the rest, because a newer format may lack all other fields.
 fn parse<T: for<'de> Deserialize<'de>>(path: &Path, text: &str) -> Result<T, IdentityError> {
     let content = |cause: serde_json::Error| IdentityError::Content(path.to_owned(), cause.to_string());
     let Format { format } = serde_json::from_str(text).map_err(content)?;

@@ -8,7 +8,7 @@ use conclave_raft::Leader;
 use tracing::{debug, info};
 
 use super::Inner;
-use super::deciding::{Outcome, decide};
+use super::decisions::{Outcome, decide};
 use crate::ticks;
 
 /// How often the leader looks for expired invitations.
@@ -24,12 +24,12 @@ pub(super) async fn withdraw(inner: Arc<Inner>) {
         let (open, max) = (inner.meta().open_invitations(), inner.settings.timing.invitation_max);
         for node in seen.look(leadership.term(), inner.now(), &open, max) {
             match decide(&inner, &MetaRequest::Withdraw { node }).await {
-                // The node may have come while the request waited for its turn.
+                // The node may have registered while the request was queued.
                 Outcome::Judged { .. } if inner.meta().nodes().contains_key(&node) => {}
                 Outcome::Judged { .. } => {
                     info!(node, "an invitation expired before the node joined; invite the node again")
                 }
-                // The next leader counts from the beginning. If this node still leads, it tries again at the next look.
+                // If this node still leads, it retries at the next tick. A new leader restarts the hour.
                 other => debug!(node, ?other, "could not withdraw an expired invitation"),
             }
         }

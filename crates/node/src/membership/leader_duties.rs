@@ -1,29 +1,29 @@
-//! The duties of a group's leader: the group has the right members, meta records them, and the right node leads.
+//! The duties of a group's leader: it adjusts the group's members, records the voters in meta, and balances leadership.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::membership::{Leaving, Step, View};
+use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
 use conclave_cluster::meta::{Meta, MetaRequest};
-use conclave_raft::{Group, Leader, NotCommitted, PeerState, Refusal, Status};
+use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, PeerState, ReplicaStatus};
 use tokio::time::sleep_until;
 use tracing::{debug, info, warn};
 
 use super::balance::Calm;
-use super::{ASK_MAX, Inner, asking, number_of, raft_id};
+use super::{ASK_MAX, Inner, number_of, raft_id, requests};
 use crate::ticks;
 
-/// A learner that lacks no more entries than this has caught up.
+/// A replica that lags by at most this many entries counts as caught up.
 pub(crate) const LAG_MAX: u64 = 100;
 
 /// How long a removed node still receives the log of meta, so that it learns of its removal. Its connections last longer.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// How often the leader looks at a group that lacks nothing. It hears of a change of meta at once.
+/// How often the leader rechecks a group that needs no change. A change of nodes or placements wakes it at once.
 const SETTLED_LOOK: Duration = Duration::from_secs(10);
 
-/// Governs a group for as long as it runs on this node. `shard` is `None` for the meta group.
+/// Performs the leader's duties whenever this node leads the group, until the group stops. `shard` is `None` for the meta group.
 pub(super) async fn govern(inner: Arc<Inner>, group: Group, shard: Option<u16>) {
     let mut leader = group.leader();
     let mut places = inner.places.clone();
@@ -50,17 +50,17 @@ pub(super) async fn govern(inner: Arc<Inner>, group: Group, shard: Option<u16>) 
     }
 }
 
-/// What a group still lacks.
+/// Which part of a group's membership still has to change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Members {
-    /// The voters are not those that it should have.
+    /// The voters differ from the wanted voters.
     Voters,
-    /// A learner has to come or to go, or meta does not know the voters.
+    /// A learner must be added or removed, or meta has not recorded the voters yet.
     Others,
     Settled,
 }
 
-/// Takes all steps that can be taken now. Returns what the group still lacks.
+/// Makes all membership changes that are possible now. Returns what still has to change.
 async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut Leaving) -> Members {
     loop {
         let (meta, status) = (inner.meta(), group.status());
@@ -78,7 +78,7 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
             };
         };
         if let Some(shard) = shard
-            && !archive_stays(inner, &view, shard, step).await
+            && !guard_allows(inner, &view, shard, step).await
         {
             debug!(
                 shard,
@@ -90,8 +90,8 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
         }
         match take(group, step).await {
             Ok(()) => info!(group = %group.id(), ?step, "changed the group's membership"),
-            // Another node leads now, and goes on.
-            Err(NotCommitted::Refused(Refusal::NotLeader { .. })) => return Members::Voters,
+            // The new leader continues the change.
+            Err(NotCommitted::Refused(GroupRefusal::NotLeader { .. })) => return Members::Voters,
             Err(error) => {
                 warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
                 return Members::Voters;
@@ -100,37 +100,37 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
     }
 }
 
-async fn take(group: &Group, step: Step) -> Result<(), NotCommitted> {
+async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
     match step {
-        Step::AddLearner(node) => group.add_learner(raft_id(node)).await,
-        Step::Promote(node) => group.promote(raft_id(node)).await,
-        Step::Replace { old, new } => group.replace(raft_id(old), raft_id(new)).await,
-        Step::Remove(node) => group.remove(raft_id(node)).await,
+        MembershipStep::AddLearner(node) => group.add_learner(raft_id(node)).await,
+        MembershipStep::Promote(node) => group.promote(raft_id(node)).await,
+        MembershipStep::Replace { old, new } => group.replace(raft_id(old), raft_id(new)).await,
+        MembershipStep::Remove(node) => group.remove(raft_id(node)).await,
     }
 }
 
-/// Whether the archive of a shard is still whole after a step. A voter that cannot be reached is not waited for.
-async fn archive_stays(inner: &Inner, view: &View, shard: u16, step: Step) -> bool {
+/// Whether the removal guard allows a step. An unreachable voter is removed without asking the guard.
+async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
     let (old, new) = match step {
-        Step::Replace { old, new } => (old, Some(new)),
-        Step::Remove(old) => (old, None),
-        Step::AddLearner(_) | Step::Promote(_) => return true,
+        MembershipStep::Replace { old, new } => (old, Some(new)),
+        MembershipStep::Remove(old) => (old, None),
+        MembershipStep::AddLearner(_) | MembershipStep::Promote(_) => return true,
     };
-    let Some(archives) = inner.archives.get().filter(|_| view.voters.contains(&old) && view.reached.contains(&old)) else {
+    let Some(guard) = inner.removal_guard.get().filter(|_| view.voters.contains(&old) && view.reached.contains(&old)) else {
         return true;
     };
     let staying = view.voters.iter().copied().filter(|node| *node != old).chain(new).map(raft_id);
-    archives.may_go(&inner.raft, shard, raft_id(old), &staying.collect::<Vec<_>>()).await
+    guard(&inner.raft, shard, raft_id(old), &staying.collect::<Vec<_>>()).await
 }
 
-/// `None`: meta has not placed the shard yet.
-fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &Status) -> Option<View> {
+/// The actual and the wanted members of a group; `None` if meta has not placed the shard yet.
+fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) -> Option<GroupView> {
     let (wanted_voters, wanted_learners) = match shard {
         Some(shard) => (meta.placement(shard)?.target.iter().copied().collect(), BTreeSet::new()),
         None => wanted_of_meta(meta),
     };
     let numbers = |nodes: &[conclave_raft::NodeId]| nodes.iter().filter_map(|node| number_of(*node)).collect();
-    Some(View {
+    Some(GroupView {
         me: inner.node,
         voters: numbers(&status.voters),
         learners: numbers(&status.learners),
@@ -141,7 +141,7 @@ fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &Status) -> Opti
     })
 }
 
-/// Each node that ever registered has a replica of meta, so that it can read it. Only a few vote.
+/// The wanted voters and learners of meta. Every registered node has a replica, so that it can read meta locally.
 fn wanted_of_meta(meta: &Meta) -> (BTreeSet<u32>, BTreeSet<u32>) {
     let voters: BTreeSet<u32> = meta.meta_voters().into_iter().collect();
     let here = meta.nodes().iter().filter(|(_, entry)| entry.incarnation != 0).map(|(node, _)| *node);
@@ -155,20 +155,20 @@ pub(super) fn reached(inner: &Inner) -> BTreeSet<u32> {
     peers.filter_map(|peer| number_of(peer.node)).chain([inner.node]).collect()
 }
 
-pub(super) fn caught_up(inner: &Inner, status: &Status) -> BTreeSet<u32> {
+pub(super) fn caught_up(inner: &Inner, status: &ReplicaStatus) -> BTreeSet<u32> {
     let last = status.last.map_or(0, |last| last + 1);
     let has_all = status.matched.iter().filter(|(_, matched)| matched.map_or(0, |index| index + 1) + LAG_MAX >= last);
     has_all.filter_map(|(node, _)| number_of(*node)).chain([inner.node]).collect()
 }
 
-/// Tells meta which nodes vote in the group. Returns whether it knew that already.
+/// Records the group's voters in meta. Returns `true` if meta was already up to date.
 async fn report(inner: &Inner, meta: &Meta, shard: Option<u16>, voters: &BTreeSet<u32>) -> bool {
     let Some((shard, placement)) = shard.and_then(|shard| Some((shard, meta.placement(shard)?))) else { return true };
     if placement.voters.iter().copied().collect::<BTreeSet<u32>>() == *voters {
         return true;
     }
     let request = MetaRequest::Made { shard, voters: voters.iter().copied().collect() };
-    if let Err(error) = asking::ask(inner, &request, ASK_MAX).await {
+    if let Err(error) = requests::ask(inner, &request, ASK_MAX).await {
         debug!(shard, %error, "could not record the shard's voters in meta; retrying");
     }
     false

@@ -4,21 +4,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{EndReason, Limits, Meta, MetaRequest, Silence};
+use conclave_cluster::meta::{DeathCause, EndReason, LivenessLimits, Meta, MetaRequest};
 use conclave_raft::{Leader, PeerState};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
 use super::calls::{self, wire};
-use super::deciding::{Outcome, decide};
+use super::decisions::{Outcome, decide};
 use super::{Inner, number_of};
+use crate::locks::Locked;
 use crate::ticks;
 
 /// How often the leader looks for silent nodes.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Timeout for the answer to a heartbeat.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// Sends heartbeats to the leader of meta.
@@ -29,12 +29,11 @@ pub(super) async fn tell(inner: Arc<Inner>) {
         let Leader::Other(leader) = inner.meta_group.leader().now() else { continue };
         let Some(mut client) = calls::client(&inner.raft, leader) else { continue };
         let incarnation = inner.me.borrow().number;
-        // Raft notices when the leader is silent.
+        // Ignore a failure: Raft itself detects an unresponsive leader.
         let _ = timeout(ANSWER_MAX, client.alive(wire::AliveRequest { incarnation })).await;
     }
 }
 
-/// The schedule of heartbeats.
 struct Pulse {
     meta: watch::Receiver<Arc<Meta>>,
     interval: Duration,
@@ -57,7 +56,7 @@ impl Pulse {
                         break;
                     }
                 }
-                // The node is about to end.
+                // The meta task has ended, so the node is shutting down.
                 Ok(Err(_)) => break sleep_until(due).await,
                 Err(_) => break,
             }
@@ -75,26 +74,26 @@ pub(super) async fn watch(inner: Arc<Inner>) {
         let dead = dead(&inner);
         let living = others_that_run(&inner.meta(), inner.node);
         let timing = inner.timing();
-        let limits = Limits { silent: timing.silent_max, dead: timing.dead_max };
-        let ended = inner.liveness().look(leadership.term(), inner.now(), &living, &dead, limits);
+        let limits = LivenessLimits { silent: timing.silent_max, dead: timing.dead_max };
+        let ended = inner.liveness.locked().look(leadership.term(), inner.now(), &living, &dead, limits);
         for (incarnation, why) in ended {
             end(&inner, incarnation, why).await;
         }
     }
 }
 
-async fn end(inner: &Inner, incarnation: Incarnation, why: Silence) {
+async fn end(inner: &Inner, incarnation: Incarnation, why: DeathCause) {
     let Incarnation { node, number } = incarnation;
     match why {
-        Silence::Dead => warn!(name: "node_dead", node, incarnation = number, "declaring a node dead: its process has exited"),
-        Silence::For(silent) => {
+        DeathCause::Dead => warn!(name: "node_dead", node, incarnation = number, "declaring a node dead: its process has exited"),
+        DeathCause::Silent(silent) => {
             let silent = silent.as_millis();
             warn!(name: "node_dead", node, incarnation = number, "declaring a node dead: no heartbeat for {silent} ms");
         }
     }
     match decide(inner, &MetaRequest::End { incarnation, why: EndReason::Silent }).await {
         Outcome::Judged { .. } => {}
-        // If another node leads now, it notices the silence, too. If this node still leads, it tries again at its next look.
+        // If this node still leads, it retries at the next tick. A new leader detects the silence itself.
         Outcome::NotLeader(_) | Outcome::Unknown(_) => {
             info!(node, "could not record in meta that the node is dead; retrying")
         }

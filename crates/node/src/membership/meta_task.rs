@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use conclave_cluster::meta::{Meta, StoredMeta};
 use conclave_cluster::wire::meta as codec;
-use conclave_raft::{Applied, Change, Pair, Step};
+use conclave_raft::{Applied, KeyChange, Pair, Step};
 use tokio::sync::watch;
 
 /// The values that the task publishes. `applied` counts the entries that are in `meta`, and is published after it.
@@ -20,27 +20,27 @@ impl Published {
     }
 }
 
-/// Runs until the group is stopped. `Err` says which part of the log or of the stored state this version cannot read. The node
-/// must not go on then, because it would know less than the others.
+/// Runs until the group is stopped. `Err` names the log entry or stored state that this version cannot read. The node must then
+/// stop, because its copy of meta would diverge from the others.
 pub(super) async fn run(mut steps: Applied, published: Published) -> Result<(), String> {
-    let mut fold = Fold { meta: StoredMeta::default(), count: 0 };
+    let mut apply = Apply { meta: StoredMeta::default(), count: 0 };
     while let Some(step) = steps.next().await {
-        fold.take(step)?;
-        // Steps that have arrived in the meantime are applied before the result is published.
+        apply.take(step)?;
+        // Apply all waiting steps, and publish once.
         while let Some(step) = steps.try_next() {
-            fold.take(step)?;
+            apply.take(step)?;
         }
-        fold.publish(&published);
+        apply.publish(&published);
     }
     Ok(())
 }
 
-struct Fold {
+struct Apply {
     meta: StoredMeta,
     count: u64,
 }
 
-impl Fold {
+impl Apply {
     fn take(&mut self, step: Step) -> Result<(), String> {
         match step {
             Step::State { index, pairs } => {
@@ -60,14 +60,14 @@ impl Fold {
             Step::Freeze(answer) => {
                 let meta = self.meta.meta().clone();
                 let pair = |(key, value)| -> Pair { (Bytes::from(key), Bytes::from(value)) };
-                // The records are made when their receiver takes them.
+                // The records are encoded lazily, when the receiver iterates over them.
                 answer.give(Box::new(std::iter::once_with(move || meta.records()).flatten().map(pair)));
             }
         }
         Ok(())
     }
 
-    fn changes(&mut self) -> Vec<Change> {
+    fn changes(&mut self) -> Vec<KeyChange> {
         self.meta.changes().into_iter().map(|(key, value)| (key.into(), value.map(Bytes::from))).collect()
     }
 

@@ -2,50 +2,50 @@
 //! nothing of rooms.
 //!
 //! ```text
-//! identity, founding, token     DIR/identity: init, invite, join
-//! restoring                     an empty directory becomes what a backup was of
-//! entering, succession          nodes form a cluster, enter it, find moved ones, and follow lost ones
-//! meta_task                     applies meta's log and publishes the result
-//! asking, deciding              how a request gets to the leader of meta, and how the leader handles it
-//! registering, liveness         this node's incarnation; whether the others live
-//! invitations, introductions    how long an invitation holds; how a node that was away learns of new nodes
-//! replicas, governing, balance  which groups run here; what the leader of a group sees to
+//! identity, creation, token         DIR/identity: init, invite, join
+//! join, succession                  nodes form or join a cluster, find moved nodes, and replace lost ones
+//! meta_task                         applies meta's log and publishes the result
+//! requests, decisions               how a request gets to the leader of meta, and how the leader handles it
+//! registration, liveness            this node's incarnation; failure detection
+//! invitations, introductions        when an invitation expires; how a node that was away learns of new nodes
+//! replicas, leader_duties, balance  which groups run here; what the leader of a group does
 //! ```
 
-mod asking;
-mod authority;
+pub mod accounts;
+pub(crate) mod authority;
 mod balance;
 mod calls;
-mod deciding;
-mod entering;
-mod error;
-mod founding;
-mod governing;
-mod identity;
+pub(crate) mod creation;
+mod decisions;
+pub(crate) mod error;
+pub(crate) mod identity;
 mod introductions;
 mod invitations;
+mod join;
+mod leader_duties;
 mod liveness;
 mod meta_task;
-pub mod narrowed;
-mod opening;
 mod peers;
-mod registering;
+mod registration;
 mod replicas;
-mod restoring;
+mod requests;
 mod settings;
+mod startup;
 mod succession;
 #[cfg(test)]
 pub(crate) mod tests;
 mod token;
+pub mod watches;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{EndReason, Liveness, Meta, MetaDone, MetaRequest, StopWishes};
-use conclave_raft::{Applied, Group, GroupId, Leadership, NodeId};
+use conclave_raft::{Applied, Group, GroupId, Leadership, NodeId, RaftNode};
+use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -53,33 +53,32 @@ use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
 use tracing::warn;
 
-use crate::archives::Archives;
-use crate::backup::group_of;
-pub use entering::SecretError;
+pub use creation::{init, prepare};
 pub use error::{ClusterError, IdentityError, InviteError, JoinError, MetaError};
-pub use founding::{init, prepare};
-pub(crate) use governing::LAG_MAX;
-pub use opening::raft_dir;
-pub use restoring::{RestoreError, Restored, restore};
-pub use settings::{ClusterSettings, ClusterTiming};
-pub use token::{Token, join};
+pub use join::{SecretError, check_secret};
+pub(crate) use leader_duties::LAG_MAX;
+pub use settings::{ClusterSettings, ClusterTiming, member};
+pub use startup::raft_dir;
+pub use token::{JoinToken, join};
 
-pub use registering::{is_address, says_removed};
+pub use registration::{is_address, says_removed};
 
 use identity::StoredIdentity;
 
 /// The meta group. Shard s is group s + 1.
-const META: GroupId = GroupId(0);
+pub(crate) const META: GroupId = GroupId(0);
 
-/// How long [`Cluster::ask`] tries.
 const ASK_MAX: Duration = Duration::from_secs(5);
 
-/// How long a node that ends tries to tell the others.
+/// How long a stopping node tries to announce its shutdown to meta.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
 
 /// Called with each replica of a shard that is started here: the number of the shard, its group, and the steps that the group
 /// applies.
 pub type OnReplica = Box<dyn Fn(u16, Group, Applied) + Send + Sync>;
+
+/// Called with a shard, the voter that is to be removed from it, and the voters that stay. `true` allows the removal.
+pub(crate) type RemovalGuard = Box<dyn for<'a> Fn(&'a RaftNode, u16, NodeId, &'a [NodeId]) -> BoxFuture<'a, bool> + Send + Sync>;
 
 /// This node as a member of its cluster. Cheap to clone.
 #[derive(Clone)]
@@ -89,24 +88,23 @@ struct Inner {
     settings: ClusterSettings,
     identity: StoredIdentity,
     node: u32,
-    /// The addresses of nodes, as other nodes told them. They count only for nodes that meta does not have here yet.
+    /// Node addresses learned from peers. They are used only for nodes that the local replica of meta does not have yet.
     told: watch::Sender<BTreeMap<u32, String>>,
-    /// The node that was last named as the leader of meta, although it is not a peer.
+    /// The last node that a peer named as the leader of meta, but that this node does not know.
     named: watch::Sender<Option<NodeId>>,
     /// The address at which other nodes find this one.
     advertised: String,
     listening: SocketAddr,
-    raft: conclave_raft::Node,
+    raft: RaftNode,
     meta_group: Group,
     meta: watch::Receiver<Arc<Meta>>,
-    /// See [`narrowed::places`].
     places: watch::Receiver<Arc<Meta>>,
     /// How many entries of meta's log are in `meta`.
     applied: watch::Receiver<u64>,
     me: watch::Sender<Incarnation>,
     failure: watch::Sender<Option<String>>,
-    /// Locked while this node decides a request. It has the leadership of this node, if `meta` is known to have all that was
-    /// proposed before.
+    /// Locked while this node decides a request. Holds this node's leadership if `meta` is known to include all earlier
+    /// proposals.
     settled: tokio::sync::Mutex<Option<Leadership>>,
     /// The heartbeats of the other nodes, while this node leads meta.
     liveness: Mutex<Liveness>,
@@ -114,59 +112,56 @@ struct Inner {
     stop_wishes: Mutex<StopWishes>,
     preferred_homes: balance::PreferredHomes,
     began: Instant,
-    /// Allows one transfer of leadership at a time, because each stops its group for a moment.
+    /// Allows one leadership transfer at a time, because each pauses its group briefly.
     transfers: Semaphore,
     on_replica: OnReplica,
-    /// The archives on this node. Nothing: shards have none.
-    archives: OnceLock<Archives>,
+    /// Unset until `guard_removals`; until then every replica may be removed.
+    removal_guard: OnceLock<RemovalGuard>,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
 impl Cluster {
-    /// From now on a replica leaves a shard only when others have its archive.
-    pub fn keep_archives(&self, archives: Archives) {
-        let _ = self.0.archives.set(archives);
+    /// From now on, the leader of a shard removes a reachable voter only if `guard` allows it.
+    pub(crate) fn guard_removals(&self, guard: RemovalGuard) {
+        let _ = self.0.removal_guard.set(guard);
     }
 
-    /// Opens the node and makes it a member of its cluster. A directory without an identity becomes the first node of a new
-    /// cluster. Returns when this node is registered. For that it needs a majority of the cluster's nodes; it waits for them
-    /// without a limit, and logs what it waits for. The groups start one by one, and `on_replica` gets each replica of a shard.
-    /// The other nodes reach `services` on the same connections.
+    /// Starts the node as a member of its cluster. A directory without an identity joins through the seeds, or else becomes the
+    /// first node of a new cluster.
     ///
-    /// # Errors
-    /// [`ClusterError`]. Its text says what to do.
+    /// Returns when this node is registered. That needs a majority; the node waits for one without a timeout, and logs what it
+    /// waits for. `on_replica` is called for each replica of a shard as it starts. `services` are served on the peer connections.
     pub async fn start(settings: ClusterSettings, services: Routes, on_replica: OnReplica) -> Result<Cluster, ClusterError> {
-        opening::start(settings, services, on_replica).await
+        startup::start(settings, services, on_replica).await
     }
 
-    /// The registered incarnation of this node. It changes when the others took the node for dead and it has registered again.
+    /// The registered incarnation of this node. It changes when the node was declared dead and has registered again.
     pub fn me(&self) -> watch::Receiver<Incarnation> {
         self.0.me.subscribe()
     }
 
-    /// Meta, as far as this node has applied its log.
+    /// The state of meta that this node has applied so far.
     pub fn meta(&self) -> watch::Receiver<Arc<Meta>> {
         self.0.meta.clone()
     }
 
     /// Sends a request to the leader of meta, which decides it and commits the outcome. Returns when this node has applied the
-    /// outcome, too. Tries for 5 s, and may send the request more than once.
+    /// outcome too. Retries for 5 s, so the leader may get the request more than once.
     ///
     /// # Errors
-    /// [`MetaError::Refused`]: the leader refused the request, and nothing has happened. After any other error the request may
-    /// still be carried out.
+    /// [`MetaError::Refused`]: the leader refused the request, and nothing has changed. After any other error the request may
+    /// still take effect.
     pub async fn ask(&self, request: MetaRequest) -> Result<MetaDone, MetaError> {
-        asking::ask(&self.0, &request, ASK_MAX).await
+        requests::ask(&self.0, &request, ASK_MAX).await
     }
 
-    /// Invites a node that the others will find at `address` (`host:port`). Returns the token that turns a directory into the new
-    /// node.
+    /// Invites a node with the peer address `address` (`host:port`). Returns the token that turns a directory into the new node.
     ///
     /// # Errors
-    /// [`InviteError`]. No node is invited then, but a number may be left unused.
-    pub async fn invite(&self, address: String) -> Result<Token, InviteError> {
-        registering::invite(self, address).await
+    /// [`InviteError`]. No node is invited then, but a node number may be left unused.
+    pub async fn invite(&self, address: String) -> Result<JoinToken, InviteError> {
+        registration::invite(self, address).await
     }
 
     /// The replica of a shard, if one runs here.
@@ -179,12 +174,11 @@ impl Cluster {
         Some(self.0.meta_group.clone())
     }
 
-    /// The Raft node. It has all groups, also that of meta, and the connections to the other nodes.
-    pub fn raft(&self) -> &conclave_raft::Node {
+    /// The Raft node, which owns all groups (including meta) and the peer connections.
+    pub fn raft(&self) -> &RaftNode {
         &self.0.raft
     }
 
-    /// The address on which this node listens for other nodes.
     pub fn peer_address(&self) -> SocketAddr {
         self.0.listening
     }
@@ -201,20 +195,19 @@ impl Cluster {
         }
     }
 
-    /// Tells the others that this incarnation has ended, and stops the node. It does not hand over leadership: call
-    /// [`Cluster::hand_over`] first.
+    /// Ends this incarnation in meta, and stops the node. It does not transfer leadership: call [`Cluster::hand_over`] first.
     pub async fn end(&self) {
         self.0.stop.cancel();
         let incarnation = *self.0.me.borrow();
         let request = MetaRequest::End { incarnation, why: EndReason::Stopped };
-        if let Err(error) = asking::decided(&self.0, &request, FAREWELL_MAX).await {
+        if let Err(error) = requests::decided(&self.0, &request, FAREWELL_MAX).await {
             warn!(%error, "could not announce this node's shutdown; the other nodes will detect it by the missing heartbeats");
         }
         self.0.tasks.close();
         self.0.raft.shutdown().await;
     }
 
-    /// The reason why this node must end, if there is one.
+    /// Why this node can no longer be a member of its cluster; `None` if it has not failed.
     pub fn failure(&self) -> Option<String> {
         self.0.failure.borrow().clone()
     }
@@ -236,7 +229,7 @@ impl Inner {
         self.meta.borrow().clone()
     }
 
-    /// The times that the service goes by now.
+    /// The node's timing, overridden by the current cluster-wide settings.
     fn timing(&self) -> ClusterTiming {
         self.settings.timing.by(self.meta.borrow().service())
     }
@@ -250,11 +243,6 @@ impl Inner {
         self.began.elapsed()
     }
 
-    fn liveness(&self) -> std::sync::MutexGuard<'_, Liveness> {
-        // A task that panicked with the lock has left nothing half done.
-        self.liveness.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Runs a task until it ends or the node stops.
     fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
@@ -264,11 +252,15 @@ impl Inner {
     }
 }
 
-fn raft_id(node: u32) -> conclave_raft::NodeId {
-    conclave_raft::NodeId(u64::from(node))
+pub(crate) fn group_of(shard: u16) -> GroupId {
+    GroupId(u32::from(shard) + 1)
 }
 
-/// `None` for a number that meta never gives.
-fn number_of(node: conclave_raft::NodeId) -> Option<u32> {
+pub(crate) fn raft_id(node: u32) -> NodeId {
+    NodeId(u64::from(node))
+}
+
+/// Converts a Raft node id to meta's node number; `None` if it is out of range.
+fn number_of(node: NodeId) -> Option<u32> {
     u32::try_from(node.0).ok()
 }

@@ -9,13 +9,13 @@ use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRequest};
 use conclave_raft::PeerState;
 use tracing::{info, warn};
 
-use super::asking::{ask, decided};
 use super::authority::Authority;
 use super::error::{ClusterError, IdentityError, InviteError, MetaError};
 use super::identity::{NodeRecord, StoredIdentity};
-use super::{ASK_MAX, Cluster, Inner, Token};
+use super::requests::{ask, decided};
+use super::{ASK_MAX, Cluster, Inner, JoinToken};
 
-/// The reason that a removed node gives before it ends.
+/// The reason that a removed node logs before it exits.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
 
 /// Whether this reason for stopping means that the node was removed. That is not a failure.
@@ -23,11 +23,11 @@ pub fn says_removed(reason: &str) -> bool {
     reason.contains("was removed")
 }
 
-/// How long one attempt to register takes. Before the next one the node says what it waits for.
+/// The timeout of one attempt to register. Between attempts the node reports what it waits for.
 const ATTEMPT_MAX: Duration = Duration::from_secs(3);
 
-/// Says what a node waits for until it is registered: a majority, and the nodes that it does not reach.
-pub(super) fn awaited(raft: &conclave_raft::Node) -> String {
+/// Describes what an unregistered node waits for: a majority, and the peers that it cannot reach.
+pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
     let away = raft.peers().into_iter().filter(|peer| peer.state != PeerState::Connected);
     let away: Vec<String> = away.map(|peer| format!("node {} at {}", peer.node.0, peer.address)).collect();
     match away.as_slice() {
@@ -36,7 +36,7 @@ pub(super) fn awaited(raft: &conclave_raft::Node) -> String {
     }
 }
 
-/// Registers this node as a new incarnation, and returns when this node has applied that. It tries without a limit of time.
+/// Registers this node as a new incarnation, and returns when this node has applied that. Retries without a timeout.
 ///
 /// # Errors
 /// The cluster refuses this node.
@@ -58,7 +58,7 @@ pub(super) async fn register(inner: &Inner, waits: &(dyn Fn(String) + Send + Syn
     }
     match done {
         MetaDone::Registered(incarnation) => Ok(incarnation),
-        // `stay_registered` finds the right incarnation.
+        // An unexpected response. `stay_registered` corrects the incarnation later.
         MetaDone::Done | MetaDone::Invited(_) | MetaDone::Account(_) | MetaDone::Set(_) => {
             Ok(current(&inner.meta(), inner.node).unwrap_or_default())
         }
@@ -83,8 +83,7 @@ fn current(meta: &Meta, node: u32) -> Option<Incarnation> {
     meta.is_current(incarnation).then_some(incarnation)
 }
 
-/// Watches over the incarnation of this node. If the others ended it although the node lives, the node registers again. If meta
-/// does not have the node any more, the node ends.
+/// Registers this node again whenever the cluster wrongly declares it dead. Fails the node when it is removed from meta.
 pub(super) async fn stay_registered(inner: Arc<Inner>) {
     let mut meta = inner.meta.clone();
     loop {
@@ -94,7 +93,7 @@ pub(super) async fn stay_registered(inner: Arc<Inner>) {
         };
         match current(&now, inner.node) {
             Some(incarnation) => adopt(&inner, incarnation),
-            // A drained node has ended its incarnation itself, because it has no clients any more.
+            // A drained node has ended its own incarnation, and must not register again.
             None if entry.draining => {}
             None => {
                 warn!(name: "taken_for_dead", "the cluster declared this node dead; registering again");
@@ -116,7 +115,7 @@ fn adopt(inner: &Inner, incarnation: Incarnation) {
 }
 
 /// Allocates a number, and creates a key and a certificate for a new node.
-pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<Token, InviteError> {
+pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<JoinToken, InviteError> {
     let inner = &cluster.0;
     if !is_address(&address) {
         return Err(InviteError::Address(address));
@@ -130,8 +129,9 @@ fn strange() -> InviteError {
     InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "unexpected response".to_owned() })
 }
 
-/// Creates a key and a certificate for an invited node. Only the first directory that uses one of them becomes the node.
-pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<Token, InviteError> {
+/// Creates a join token, with a new key and certificate, for an invited node. If there are several tokens for one node, only the
+/// first directory that uses one becomes the node.
+pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinToken, InviteError> {
     let meta = inner.meta();
     let authority = meta.authority().ok_or_else(strange)?;
     let name = &inner.identity.record.cluster;
@@ -143,10 +143,10 @@ pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<Token
     let record = NodeRecord::new(name.clone(), node, None, peers);
     let ca = inner.identity.ca.clone();
     let identity = StoredIdentity { record, ca, certificate: certified.certificate, key: certified.key };
-    Ok(Token::new(identity, address))
+    Ok(JoinToken::new(identity, address))
 }
 
-/// Whether the text is a host and a port.
+/// Whether the text has the form `host:port`.
 pub fn is_address(text: &str) -> bool {
-    crate::settings::is_host_and_port(text)
+    conclave_config::is_host_and_port(text)
 }

@@ -1,22 +1,21 @@
-//! Which replicas of shards run on this node: those that the placement names. When the placement no longer names a replica, the
-//! node deletes it, but not before the group's leader says that the group has let go of it. A voter that forgets its data could
-//! vote twice.
+//! Starts and deletes this node's replicas of shards, following the placements in meta. A replica is deleted only after the
+//! group's leader confirms that it is no longer a member: a voter that lost its data could vote twice.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_raft::{Applied, Group, GroupId, Leader, NodeId, StartError};
+use conclave_raft::{Applied, Group, GroupId, GroupStartError, Leader, NodeId};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use super::calls::{self, wire};
-use super::{Inner, META, governing, group_of, raft_id};
+use super::{Inner, META, group_of, leader_duties, raft_id};
 
-/// How long a leader may take to say which nodes belong to its group.
+/// The timeout for asking a leader for its group's members.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Starts and stops replicas whenever the placement changes. Replicas that cannot be deleted yet are looked at again soon.
+/// Starts and stops replicas whenever a placement changes. Retries deleting the replicas that are still members.
 pub(super) async fn follow(inner: Arc<Inner>) {
     let mut meta = inner.places.clone();
     loop {
@@ -53,19 +52,20 @@ fn unwanted(inner: &Inner, wanted: &BTreeSet<u16>) -> Vec<GroupId> {
     stored.filter(|group| !wanted.contains(group)).collect()
 }
 
-async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), StartError> {
+async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), GroupStartError> {
     if inner.raft.group(group_of(shard)).is_some() {
         return Ok(());
     }
     let (group, applied) = made_or_started(inner, shard).await?;
     info!(name: "replica_placed", shard, "started a replica of this shard");
-    inner.spawn(governing::govern(inner.clone(), group.clone(), Some(shard)));
+    inner.spawn(leader_duties::govern(inner.clone(), group.clone(), Some(shard)));
     (inner.on_replica)(shard, group, applied);
     Ok(())
 }
 
-/// Meta names one node that creates the group of a shard. That node adds the others, which only start the group.
-async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), StartError> {
+/// Starts the local replica of a shard's group. The one node that meta names as its `maker` creates the group first, and adds the
+/// other nodes.
+async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), GroupStartError> {
     let meta = inner.meta();
     let group = group_of(shard);
     if let Some(placement) =
@@ -74,7 +74,7 @@ async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), 
         let voters: Vec<NodeId> = placement.target.iter().map(|node| raft_id(*node)).collect();
         match inner.raft.create(group, &voters).await {
             // This node created the group in an earlier run.
-            Err(StartError::Exists(_)) => {}
+            Err(GroupStartError::Exists(_)) => {}
             made => return made,
         }
     }
@@ -87,14 +87,14 @@ async fn leave(inner: &Inner, group: GroupId) {
         return;
     }
     inner.raft.stop(group).await;
-    // The stopped replica can take nothing more. Ask again, because the group may have taken it back in the meantime.
+    // Ask again now that the replica is stopped, because the leader may have added it back in the meantime.
     if let_go(inner, group).await {
         inner.raft.forget(group).await;
         info!(name: "replica_removed", %group, "the replica of this group moved to another node; deleted its local data");
     }
 }
 
-/// Whether the leader of a group says that this node does not belong to it.
+/// Whether the group's leader confirms that this node is not a member.
 async fn let_go(inner: &Inner, group: GroupId) -> bool {
     let named = inner.raft.group(group).and_then(|group| match group.leader().now() {
         Leader::Other(node) => Some(node),

@@ -1,4 +1,4 @@
-//! The way of a request to the leader of meta, whichever node that is.
+//! Sends a request to the leader of meta, whichever node that is.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,13 +9,13 @@ use conclave_raft::{Leader, NodeId};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::calls::wire;
-use super::deciding::{Outcome, decide};
+use super::decisions::{Outcome, decide};
 use super::{Inner, MetaError};
 
-/// The pause between two attempts. Most attempts fail because of an election, which takes some 20 ms at best.
+/// The pause between two attempts. Most failures are due to an election, which takes at least about 20 ms.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// How long a node may take to answer. Then another node is asked.
+/// The timeout of one attempt. After it, another node is asked.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// Sends a request to the leader, and returns when the outcome is applied on this node.
@@ -30,8 +30,8 @@ pub(super) async fn ask(inner: &Inner, request: &MetaRequest, limit: Duration) -
     }
 }
 
-/// Sends a request to the leader, and returns when the outcome is committed. The number is the length of meta's log up to the
-/// outcome.
+/// Sends a request to the leader, and returns when the outcome is committed. Also returns the number of entries in meta's log up
+/// to the outcome.
 pub(super) async fn decided(inner: &Inner, request: &MetaRequest, limit: Duration) -> Result<(u64, MetaDone), MetaError> {
     let deadline = Instant::now() + limit;
     let mut way = Way::default();
@@ -67,12 +67,12 @@ pub(super) async fn decided(inner: &Inner, request: &MetaRequest, limit: Duratio
 struct Way {
     /// The node that the last answer named as the leader.
     hint: Option<NodeId>,
-    /// Nodes that were asked already, or did not answer. The set is cleared when it has all nodes.
+    /// Nodes that were asked already, or did not answer. The set is cleared when no candidate is left.
     avoided: BTreeSet<NodeId>,
 }
 
 impl Way {
-    /// The node that is named as the leader, or else one peer after another, because this node may have old news of the leader.
+    /// Prefers the hint, then the leader that Raft knows. Both may be stale, so the other peers follow in turn.
     fn next(&mut self, inner: &Inner) -> Option<NodeId> {
         let heard = match inner.meta_group.leader().now() {
             Leader::Us(_) => return Some(inner.raft.id()),
@@ -83,7 +83,7 @@ impl Way {
         let candidates = self.hint.take().into_iter().chain(heard).chain(peers);
         let next = candidates.into_iter().find(|node| !self.avoided.contains(node));
         match next {
-            // Ask this node once. If it does not lead either, it names the leader.
+            // Ask such a node only once. If it is not the leader, its answer names the leader.
             Some(node) if heard != Some(node) => drop(self.avoided.insert(node)),
             Some(_) => {}
             None => self.avoided.clear(),

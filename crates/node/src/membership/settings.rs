@@ -1,65 +1,62 @@
 //! The settings of a node as a member of its cluster.
 
-mod directory;
-
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use conclave_cluster::meta::ServiceSettings;
+use conclave_config::{Addresses, Entering, Member, Settings, check_service_setting};
 
-use crate::node::Addresses;
-use crate::settings::{Entering, Settings, check_service_setting};
+use super::{ClusterError, identity};
 
 const NODE_SILENT_MS: &str = "node_silent_ms";
 
-/// Everything that [`super::Cluster::start`] needs to know.
 #[derive(Debug, Clone)]
 pub struct ClusterSettings {
     /// The node's data directory. This module owns `identity/` and `raft/` in it.
     pub dir: PathBuf,
-    /// The address on which to listen for other nodes. `None`: the one in the node's identity, or else a port on loopback that
-    /// the system chooses, which is enough for a single node.
+    /// The address on which to listen for other nodes. `None`: the address in the node's identity, or else any free loopback
+    /// port, which is enough for a single node.
     pub peer_listen: Option<SocketAddr>,
-    /// The address at which other nodes find this one, `host:port`. `None`: the one on which it listens.
+    /// The address (`host:port`) at which other nodes reach this one. `None`: derived from the identity or the listening address.
     pub peer_advertise: Option<String>,
-    /// How this node forms a cluster with others, or enters one. `None`: it was invited, or is to found one.
+    /// How this node forms or joins a cluster through seeds. `None`: it was invited, or is to create a cluster.
     pub entering: Option<Entering>,
-    /// How many shards the cluster has. Counts only when the cluster is made.
+    /// The number of shards. Used only when the cluster is created.
     pub shards: u16,
-    /// How many nodes must be registered before the shards are placed. Counts only when the cluster is made.
+    /// How many nodes must register before the shards are placed. Used only when the cluster is created.
     pub initial_nodes: u32,
-    /// The program's version, for people.
+    /// The program's version, for display.
     pub version: String,
-    /// The addresses at which clients connect, for people.
+    /// The addresses at which clients connect, for display.
     pub clients: Vec<String>,
-    /// The address of metrics and health, for people.
+    /// The HTTP address for metrics and health checks, for display.
     pub http: Option<String>,
     /// How many entries before its last checkpoint each group keeps in the log.
     pub log_entries_kept: u64,
-    /// The settings of the service, as this node has them. They count when the cluster is made. Later only the domains matter,
-    /// which have to be those of the service.
+    /// This node's values of the cluster-wide settings. A new cluster adopts them. Afterwards only the domains matter: they must
+    /// match the cluster's.
     pub service: ServiceSettings,
     pub timing: ClusterTiming,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterTiming {
-    /// A node that has given no sign of life for this long counts as dead, and its sessions are detached. The service's own
-    /// setting overrides this.
+    /// A node that has sent no heartbeat for this long counts as dead, and its sessions are detached. The cluster-wide setting
+    /// `node_silent_ms` overrides this.
     pub silent_max: Duration,
-    /// A node whose process is proven to be gone counts as dead after this time. It may be restarting, and then it ends its old
+    /// A node whose process is known to have exited counts as dead after this long. The delay lets a restarting node end its old
     /// incarnation itself.
     pub dead_max: Duration,
-    /// How long another node must have been the better leader before leadership moves. Right after a change all nodes are busy.
+    /// How long another node must have been the preferred leader before leadership moves to it. The delay avoids transfers right
+    /// after a change, when all nodes are busy.
     pub calm: Duration,
-    /// How often a leader looks whether its group needs a change.
+    /// How often a leader rechecks a group that still needs a change.
     pub look_again: Duration,
-    /// How long the leader of meta sees an invitation open before it withdraws it. A new leader counts from the beginning.
+    /// How long an invitation stays open before the leader of meta withdraws it. A new leader restarts the timer.
     pub invitation_max: Duration,
-    /// How long a node must have been away before a new one with its address takes its place. It may be restarting.
+    /// How long a node must be down before a new node with the same address may replace it. The delay allows for a restart.
     pub succeed_after: Duration,
-    /// The times of Raft.
     pub raft: conclave_raft::Timing,
 }
 
@@ -78,20 +75,20 @@ impl Default for ClusterTiming {
 }
 
 impl ClusterTiming {
-    /// These times, with those that the service sets.
+    /// Overrides `silent_max` with the cluster-wide setting, if that is set.
     pub(super) fn by(self, service: &ServiceSettings) -> ClusterTiming {
         let said = service.get(NODE_SILENT_MS).and_then(|text| check_service_setting(NODE_SILENT_MS, text).ok()?.parse().ok());
         ClusterTiming { silent_max: said.map_or(self.silent_max, Duration::from_millis), ..self }
     }
 
-    /// How often a node gives a sign of life. It has five chances before it counts as silent.
+    /// The interval between heartbeats. A node counts as silent when it has missed five.
     pub(super) fn alive_interval(self) -> Duration {
         self.silent_max / 5
     }
 }
 
 impl ClusterSettings {
-    /// Takes them from the node's settings; `addresses` are those on which it listens.
+    /// `addresses` are the addresses on which the node listens.
     pub fn of(settings: &Settings, addresses: &Addresses) -> ClusterSettings {
         let clients = addresses.c2s.iter().chain(&addresses.c2s_tls).map(ToString::to_string).collect();
         ClusterSettings {
@@ -109,4 +106,27 @@ impl ClusterSettings {
             timing: ClusterTiming { silent_max: Duration::from_millis(settings.node_silent_ms), ..ClusterTiming::default() },
         }
     }
+}
+
+/// The node that the data directory belongs to; `None` if the directory is empty and may become a new node.
+///
+/// # Errors
+/// The identity cannot be read, or the directory is empty and the settings forbid a new node.
+pub fn member(settings: &Settings) -> Result<Option<Member>, ClusterError> {
+    if let Some(identity::StoredIdentity { record, .. }) = identity::load(&settings.dir)? {
+        return Ok(Some(Member { cluster: record.cluster, node: record.node, address: record.address }));
+    }
+    identity::check_free(&settings.dir)?;
+    let has_seeds = settings.entering.as_ref().is_some_and(|entering| !entering.seeds.is_empty());
+    let setting = match (&settings.cluster, settings.never_enters, has_seeds) {
+        (_, true, true) => return Err(ClusterError::NeverEnters(settings.dir.clone())),
+        (_, true, false) => "`enter` is \"never\"".to_owned(),
+        (Some(cluster), false, false) => format!("`cluster` is {cluster:?}"),
+        (_, false, _) => return Ok(None),
+    };
+    Err(ClusterError::Failed(format!(
+        "{} is empty, and {setting}: is its disk mounted? To join a cluster as a new node, use `conclave cluster join`. To \
+             create a new, empty cluster, remove that setting",
+        settings.dir.display()
+    )))
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use conclave_accounts::Secret;
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{Authority, Liveness, MetaRequest, NewNode, Newcomer};
-use conclave_raft::{Applied, Group, Sizes, StartError};
+use conclave_raft::{Applied, Group, GroupStartError, Sizes};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
@@ -16,28 +16,25 @@ use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
 use tracing::info;
 
-use super::asking::decided;
 use super::balance::PreferredHomes;
 use super::calls::{MetaServer, Service};
-use super::entering::{self, Door};
+use super::creation::FIRST;
 use super::error::{ClusterError, IdentityError, MetaError};
-use super::founding::FIRST;
 use super::identity::{self, Founding, StoredIdentity};
+use super::join::{self, Door};
 use super::liveness;
 use super::meta_task::{self, Published};
+use super::requests::decided;
 use super::{
-    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, governing, introductions, invitations, narrowed, peers, raft_id,
-    registering, replicas, succession,
+    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, introductions, invitations, leader_duties, peers, raft_id,
+    registration, replicas, succession, watches,
 };
 use crate::seed;
-use crate::settings::Entering;
+use conclave_config::Entering;
 
 impl Cluster {
-    /// Starts as [`Cluster::start`] does, and tells `waits` in words what this node waits for: first when its files are good and
-    /// it listens, then every few seconds.
-    ///
-    /// # Errors
-    /// [`ClusterError`]. Its text says what to do.
+    /// Like [`Cluster::start`], but calls `waits` with a description of what this node waits for. The first call comes once the
+    /// node has opened its files and listens; further calls follow every few seconds.
     pub async fn start_telling(
         settings: ClusterSettings,
         services: Routes,
@@ -52,7 +49,8 @@ pub(super) async fn start(settings: ClusterSettings, services: Routes, on_replic
     open_anew(settings, services, on_replica, &|_| {}).await
 }
 
-/// Opens the node. If it joined through a seed, but its invitation expired before it could register, it may join again.
+/// Opens the node. If it joined through a seed but its invitation expired before it registered, deletes its identity, so that the
+/// next start joins again.
 async fn open_anew(
     settings: ClusterSettings,
     services: Routes,
@@ -61,7 +59,7 @@ async fn open_anew(
 ) -> Result<Cluster, ClusterError> {
     let dir = settings.dir.clone();
     match open(settings, services, on_replica, waits).await {
-        Err(error) if registering::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
+        Err(error) if registration::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
             Err(ClusterError::Failed(format!(
                 "this node's invitation expired before it reached a majority of the other nodes at their `peer_advertise`; its \
                  identity in {} was deleted, and at its next start it joins as a new node",
@@ -79,17 +77,17 @@ async fn open(
     waits: &(dyn Fn(String) + Send + Sync),
 ) -> Result<Cluster, ClusterError> {
     let stop = CancellationToken::new();
-    // If the start fails or is given up, dropping this guard closes the door.
+    // If the start fails or is cancelled, dropping this guard closes the listener for joining nodes.
     let given_up = stop.clone().drop_guard();
-    let new = entering::newcomer(&settings);
-    // A member must not call itself new, not even for a moment: others could found a second cluster.
+    let new = join::newcomer(&settings);
+    // Load the identity before opening the join port. If a member answered as a newcomer, others could create a second cluster.
     let known = identity::load(&settings.dir)?;
     let door = Door::open(&settings, new.clone(), known.as_ref().map(|known| &*known.record.cluster), &stop).await?;
     let identity = match known {
         Some(known) => known,
         None => new_identity(&settings, new, waits).await?,
     };
-    crate::logging::name_node(identity.record.node, &identity.record.cluster);
+    crate::telemetry::logging::name_node(identity.record.node, &identity.record.cluster);
     if let Some(door) = &door {
         door.belongs_to(&identity.record.cluster, &settings);
     }
@@ -99,12 +97,12 @@ async fn open(
     info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");
     let service = Service::default();
     let services = services.add_service(MetaServer::new(service.clone()));
-    let raft = conclave_raft::Node::open_with(raft_settings(&settings, &identity), listener, services).await?;
+    let raft = conclave_raft::RaftNode::open_with(raft_settings(&settings, &identity), listener, services).await?;
     let peers = identity.record.peers.iter().map(|(node, address)| (raft_id(*node), address.clone())).collect();
     raft.set_peers(peers, None);
     let founding = identity::founding(&settings.dir)?;
-    waits(registering::awaited(&raft));
-    // The group may have to wait for other nodes here, if its state is lost.
+    waits(registration::awaited(&raft));
+    // If the local state of meta is lost, starting the group waits for other nodes.
     let (meta_group, steps) = tokio::select! {
         started = meta_group(&raft, founding.is_some()) => started?,
         reason = raft.failed() => {
@@ -124,7 +122,7 @@ async fn open(
         raft,
         meta_group,
         meta: published.meta.subscribe(),
-        places: narrowed::places(published.meta.subscribe()),
+        places: watches::places(published.meta.subscribe()),
         applied: published.applied.subscribe(),
         me: watch::Sender::new(Incarnation::default()),
         failure: watch::Sender::new(None),
@@ -135,7 +133,7 @@ async fn open(
         began: Instant::now(),
         transfers: Semaphore::new(1),
         on_replica,
-        archives: OnceLock::new(),
+        removal_guard: OnceLock::new(),
         stop,
         tasks: TaskTracker::new(),
     });
@@ -168,7 +166,7 @@ async fn new_identity(
     identity::check_free(&settings.dir)?;
     match settings.entering.as_ref().filter(|entering| !entering.seeds.is_empty()) {
         Some(Entering { never: true, .. }) => return Err(ClusterError::NeverEnters(settings.dir.clone())),
-        Some(entering) => entering::seek(settings, entering, new, waits).await?,
+        Some(entering) => join::seek(settings, entering, new, waits).await?,
         None => {
             let dir = settings.dir.display();
             info!(name: "cluster_founded", "{dir} has no identity yet: this becomes the first node of a new cluster");
@@ -178,8 +176,7 @@ async fn new_identity(
     Ok(identity::load(&settings.dir)?.ok_or_else(|| IdentityError::Orphaned(settings.dir.clone()))?)
 }
 
-/// The address to listen on: the one that is set, or else the one that the other nodes were given, or else one that is enough for
-/// a single node.
+/// The address on which to listen for peers: `peer_listen`, or else the address in the identity, or else any loopback port.
 fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAddr {
     let told = identity.record.address.as_deref().and_then(|address| match address.parse() {
         Ok(address) => Some(address),
@@ -190,14 +187,14 @@ fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAdd
 
 async fn listen(settings: &ClusterSettings, identity: &StoredIdentity) -> Result<TcpListener, ClusterError> {
     let address = asked_for(settings, identity);
-    crate::listening::listen(address, false).await.map_err(|cause| ClusterError::Listen(address, cause))
+    crate::listeners::listen(address, false).await.map_err(|cause| ClusterError::Listen(address, cause))
 }
 
 fn advertised(settings: &ClusterSettings, identity: &StoredIdentity, listening: SocketAddr) -> Result<String, ClusterError> {
     let listens = (!listening.ip().is_unspecified()).then(|| listening.to_string());
     let said = settings.peer_advertise.clone();
     let told = || identity.record.address.clone();
-    // An address that was set by hand is newer than the one that the other nodes were given.
+    // A configured `peer_listen` takes precedence, because it is newer than the address in the identity.
     let found = if settings.peer_listen.is_some() { listens.or_else(told) } else { told().or(listens) };
     said.or(found).ok_or(ClusterError::Advertise(listening))
 }
@@ -207,9 +204,9 @@ pub fn raft_dir(dir: &Path) -> PathBuf {
     dir.join("raft")
 }
 
-fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> conclave_raft::Settings {
+fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> conclave_raft::RaftSettings {
     let dir = raft_dir(&settings.dir);
-    conclave_raft::Settings {
+    conclave_raft::RaftSettings {
         accept_loss: format!("conclave cluster accept-loss --dir {}", settings.dir.display()),
         dir,
         identity: identity.proof(),
@@ -218,22 +215,22 @@ fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> concl
     }
 }
 
-/// The first node creates the group. The group's leader adds the other nodes.
-async fn meta_group(raft: &conclave_raft::Node, founds: bool) -> Result<(Group, Applied), StartError> {
+/// Starts the meta group. The first node (`founds`) creates it; its leader adds the other nodes later.
+async fn meta_group(raft: &conclave_raft::RaftNode, founds: bool) -> Result<(Group, Applied), GroupStartError> {
     if founds {
         match raft.create(META, &[raft_id(FIRST)]).await {
             // This node created the group in an earlier run, and stopped before the cluster was initialized.
-            Err(StartError::Exists(_)) => {}
+            Err(GroupStartError::Exists(_)) => {}
             made => return made,
         }
     }
     raft.start(META).await
 }
 
-/// Starts the tasks that run from the beginning.
+/// Spawns the tasks that run even before the node is registered.
 fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     let of_meta = inner.clone();
-    // This task does not stop with the others, because it has to apply the node's last request, too. It ends with its group.
+    // This task ignores `stop`, because it must still apply the node's last request. It ends when the meta group stops.
     inner.tasks.spawn(async move {
         if let Err(reason) = meta_task::run(steps, published).await {
             of_meta.fail(format!(
@@ -247,14 +244,14 @@ fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     inner.spawn(peers::follow(inner.clone()));
     inner.spawn(peers::watch_refusals(inner.clone()));
     inner.spawn(introductions::ask(inner.clone()));
-    inner.spawn(governing::govern(inner.clone(), inner.meta_group.clone(), None));
+    inner.spawn(leader_duties::govern(inner.clone(), inner.meta_group.clone(), None));
     inner.spawn(liveness::tell(inner.clone()));
     inner.spawn(liveness::watch(inner.clone()));
     inner.spawn(invitations::withdraw(inner.clone()));
     inner.spawn(succession::follow(inner.clone()));
 }
 
-/// Begins the cluster, if this node is to do so, and registers the node. Then it starts the other tasks.
+/// Initializes the cluster if this is its first node, and registers the node. Then spawns the tasks that need a registered node.
 async fn registered(
     inner: &Arc<Inner>,
     founding: Option<Founding>,
@@ -264,7 +261,7 @@ async fn registered(
         if let Some(founding) = founding {
             begin(inner, founding).await?;
         }
-        registering::register(inner, waits).await
+        registration::register(inner, waits).await
     };
     let mut failure = inner.failure.subscribe();
     let incarnation = tokio::select! {
@@ -273,7 +270,7 @@ async fn registered(
     };
     info!(name: "node_registered", "registered as incarnation {incarnation}");
     inner.me.send_replace(incarnation);
-    inner.spawn(registering::stay_registered(inner.clone()));
+    inner.spawn(registration::stay_registered(inner.clone()));
     inner.spawn(replicas::follow(inner.clone()));
     Ok(())
 }
@@ -283,7 +280,7 @@ async fn begin(inner: &Inner, founding: Founding) -> Result<(), ClusterError> {
     loop {
         match decided(inner, &request, ASK_MAX).await {
             Ok(_) => break,
-            // The cluster began in an earlier life of this node.
+            // An earlier run of this node has created the cluster.
             Err(MetaError::Refused(_)) => break,
             Err(error) => info!("waiting for the cluster to be initialized: {error}"),
         }

@@ -1,4 +1,5 @@
-//! A node whose disk was lost has come back as a new one. The leader of meta removes the old one, which can never come back.
+//! When a node loses its disk, it rejoins as a new node at the same address. The leader of meta then removes the old node, which
+//! can never return.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,13 +9,13 @@ use conclave_raft::Leader;
 use tracing::{debug, info};
 
 use super::Inner;
-use super::deciding::{Outcome, decide};
+use super::decisions::{Outcome, decide};
 use crate::ticks;
 
-/// How often the leader looks for such nodes.
+/// How often the leader checks for replaced nodes.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Removes succeeded nodes, while this node leads meta.
+/// Removes replaced nodes, while this node leads meta.
 pub(super) async fn follow(inner: Arc<Inner>) {
     let mut ticks = ticks::every(LOOK);
     loop {
@@ -27,7 +28,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             Outcome::Judged { outcome: Ok(_), .. } => {
                 info!(node, "removed a stopped node, because a new node has taken over its address");
             }
-            // Its shards may lack a majority now.
+            // For example, one of the old node's shards may lack a majority now.
             other => debug!(node, ?other, "cannot remove a replaced node yet"),
         }
     }

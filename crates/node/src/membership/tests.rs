@@ -8,8 +8,8 @@ use std::time::Duration;
 use conclave_cluster::meta::{EndReason, FEATURE_LEVEL, MetaRequest};
 use conclave_raft::Leader;
 
-use super::governing::reached;
-use super::{MetaError, asking, identity, join, number_of};
+use super::leader_duties::reached;
+use super::{MetaError, identity, join, number_of, requests};
 use trial::{SHARDS, Trial};
 
 pub(crate) use trial::{settings_of, take};
@@ -88,7 +88,7 @@ async fn a_cluster_grows_by_tokens_and_shrinks_by_draining() {
     trial.end_all().await;
 }
 
-/// Without its state the node first waits for the others, which refuse it.
+/// A node without its state waits for its peers at the start, and they refuse it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_lost_its_state_and_was_removed_meanwhile_does_not_start() {
     let mut trial = Trial::prepared(3);
@@ -108,7 +108,7 @@ async fn a_node_that_lost_its_state_and_was_removed_meanwhile_does_not_start() {
     trial.end_all().await;
 }
 
-/// It could reach the door of a seed, and not the ports of the nodes.
+/// The node could reach a seed's join port, but no peer port.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_whose_invitation_ran_out_before_it_registered_may_enter_again() {
     let mut trial = Trial::new();
@@ -205,7 +205,7 @@ async fn a_minority_decides_nothing_and_says_so_and_goes_on_with_the_others() {
     trial.until("both vote in meta", || trial.vote_in_meta(1).len() == 2).await;
     trial.kill(2).await;
     let drain = MetaRequest::Drain { node: 2 };
-    let late = asking::ask(&trial.node(1).0, &drain, Duration::from_millis(500)).await.unwrap_err();
+    let late = requests::ask(&trial.node(1).0, &drain, Duration::from_millis(500)).await.unwrap_err();
     assert!(matches!(late, MetaError::Late { .. }), "{late}");
     assert!(!trial.node(1).meta().borrow().nodes()[&2].draining);
 
@@ -220,13 +220,13 @@ async fn leadership_that_is_handed_over_is_led_by_others() {
     let mut trial = Trial::prepared(3);
     trial.start_all().await;
     trial.settled(&[1, 2, 3]).await;
-    let office = |shard| trial.node(1).group(shard).map(|group| group.leader().now());
-    let before: Vec<_> = (0..SHARDS).map(office).collect();
+    let activation = |shard| trial.node(1).group(shard).map(|group| group.leader().now());
+    let before: Vec<_> = (0..SHARDS).map(activation).collect();
     assert!(before.iter().any(|leader| matches!(leader, Some(Leader::Us(_)))), "{before:?}");
     trial.node(1).hand_over(Duration::from_secs(5)).await;
-    // The node may lead a shard again by now, but then in another office.
+    // The node may lead a shard again by now, but then under another leadership.
     for (shard, before) in (0..SHARDS).zip(before).filter(|(_, before)| matches!(before, Some(Leader::Us(_)))) {
-        assert_ne!(office(shard), before, "shard {shard}");
+        assert_ne!(activation(shard), before, "shard {shard}");
     }
     trial.end_all().await;
 }

@@ -1,5 +1,5 @@
-//! The token by which a node joins: one line with all that makes a directory a node of this cluster. Anyone who has it can run
-//! that node, so it is as secret as a password. Only the first directory that uses the token becomes the node.
+//! The join token: one line of text with the whole identity of an invited node. Anyone who has it can run that node, so it is as
+//! secret as a password. Only the first directory that uses the token becomes the node.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,16 +12,14 @@ use serde::{Deserialize, Serialize};
 use super::error::{IdentityError, JoinError};
 use super::identity::{self, NodeRecord, StoredIdentity};
 
-/// The format of the token.
 const FORMAT: u32 = 1;
 
 /// A token has about 2 KiB. No cluster has enough nodes for a token to exceed this.
 const BYTES_MAX: usize = 256 * 1024;
 
-/// All that makes a directory a node of a cluster. [`fmt::Display`] writes the token itself, which is a secret. [`fmt::Debug`]
-/// shows no secret.
+/// The identity of an invited node. [`fmt::Display`] writes the token itself, which is a secret. [`fmt::Debug`] shows no secret.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Token {
+pub struct JoinToken {
     pub(super) format: u32,
     pub(super) cluster: String,
     pub(super) node: u32,
@@ -32,31 +30,30 @@ pub struct Token {
     pub(super) key: String,
 }
 
-impl Token {
-    pub(super) fn new(identity: StoredIdentity, address: String) -> Token {
+impl JoinToken {
+    pub(super) fn new(identity: StoredIdentity, address: String) -> JoinToken {
         let StoredIdentity { record, ca, certificate, key } = identity;
         let NodeRecord { cluster, node, peers, .. } = record;
-        Token { format: FORMAT, cluster, node, address, peers, ca, certificate, key }
+        JoinToken { format: FORMAT, cluster, node, address, peers, ca, certificate, key }
     }
 
-    /// The number of the invited node.
     pub fn node(&self) -> u32 {
         self.node
     }
 
-    /// The address at which the others will look for the node, `host:port`.
+    /// The new node's peer address, `host:port`.
     pub fn address(&self) -> &str {
         &self.address
     }
 
     /// Reads a token as `conclave cluster invite` printed it.
-    pub fn parse(text: &str) -> Result<Token, JoinError> {
+    pub fn parse(text: &str) -> Result<JoinToken, JoinError> {
         let text = text.trim().trim_start_matches('\u{feff}').trim_start();
         if text.len() > BYTES_MAX {
             return Err(JoinError::Token(format!("it has {} bytes, but the maximum is {BYTES_MAX}", text.len())));
         }
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|cause| JoinError::Token(cause.to_string()))?;
-        let token: Token = serde_json::from_slice(&bytes).map_err(|cause| JoinError::Token(cause.to_string()))?;
+        let token: JoinToken = serde_json::from_slice(&bytes).map_err(|cause| JoinError::Token(cause.to_string()))?;
         if token.format != FORMAT {
             let text = format!("it has format {}, but this version supports only format {FORMAT}", token.format);
             return Err(JoinError::Token(text));
@@ -65,19 +62,19 @@ impl Token {
     }
 
     fn identity(self) -> StoredIdentity {
-        let Token { cluster, node, address, peers, ca, certificate, key, .. } = self;
+        let JoinToken { cluster, node, address, peers, ca, certificate, key, .. } = self;
         StoredIdentity { record: NodeRecord::new(cluster, node, Some(address), peers), ca, certificate, key }
     }
 }
 
-impl fmt::Display for Token {
+impl fmt::Display for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let json = serde_json::to_vec(self).map_err(|_| fmt::Error)?;
         f.write_str(&URL_SAFE_NO_PAD.encode(json))
     }
 }
 
-impl fmt::Debug for Token {
+impl fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The key must not get into a log.
         f.debug_struct("Token").field("cluster", &self.cluster).field("node", &self.node).finish_non_exhaustive()
@@ -88,8 +85,8 @@ impl fmt::Debug for Token {
 ///
 /// # Errors
 /// The token cannot be read, or the directory already belongs to a node.
-pub fn join(dir: &Path, token: &str) -> Result<Token, JoinError> {
-    let token = Token::parse(token)?;
+pub fn join(dir: &Path, token: &str) -> Result<JoinToken, JoinError> {
+    let token = JoinToken::parse(token)?;
     identity::store(dir, &token.clone().identity(), None).map_err(|cause: IdentityError| JoinError::Identity(cause))?;
     Ok(token)
 }
@@ -98,11 +95,11 @@ pub fn join(dir: &Path, token: &str) -> Result<Token, JoinError> {
 mod tests {
     use super::*;
 
-    fn token() -> Token {
+    fn token() -> JoinToken {
         let text = |text: &str| text.to_owned();
         let record = NodeRecord::new(text("c"), 2, None, BTreeMap::from([(1, text("10.0.0.1:7000"))]));
         let identity = StoredIdentity { record, ca: text("ca"), certificate: text("cert"), key: text("key") };
-        Token::new(identity, text("10.0.0.2:7000"))
+        JoinToken::new(identity, text("10.0.0.2:7000"))
     }
 
     #[test]
@@ -123,7 +120,7 @@ mod tests {
         for text in ["", "hello", "!", &whole[..whole.len() / 2]] {
             assert!(matches!(join(dir.path(), text), Err(JoinError::Token(_))), "{text}");
         }
-        let newer = Token { format: 2, ..token() }.to_string();
+        let newer = JoinToken { format: 2, ..token() }.to_string();
         let said = join(dir.path(), &newer).unwrap_err().to_string();
         assert!(said.contains("format 2"), "{said}");
         assert!(identity::load(dir.path()).unwrap().is_none());

@@ -1,23 +1,17 @@
 //! Lists the bugs of all crates, and plants one.
 
-use std::fmt;
-use std::sync::atomic::{AtomicUsize, Ordering};
-
 use conclave_cluster::planted as cluster;
 use conclave_muc::planted as muc;
 use conclave_raft::planted as raft;
 use conclave_segments::planted as segments;
 
-use super::{BUGS, Bug};
+use super::{BUGS, Bug, switch};
 
-/// The place of the planted bug in `BUGS`, from 1; 0 if there is none.
-static PLANTED: AtomicUsize = AtomicUsize::new(0);
-
-/// The variable of the environment that names the bug that a node is to have.
+/// The environment variable that names the bug to plant in a node.
 pub const VARIABLE: &str = "CONCLAVE_PLANTED";
 
-/// There is no bug of this name.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{}: there is no bug of the name `{}`; there are: {}", VARIABLE, .0, names().join(", "))]
 pub struct NoSuchBug(String);
 
 /// The names of all bugs, sorted.
@@ -30,34 +24,25 @@ pub fn names() -> Vec<&'static str> {
     names
 }
 
-/// Plants a bug in the whole process, instead of the one that it had before.
+/// Plants a bug in the whole process, replacing any bug planted before.
 pub fn plant(name: &str) -> Result<(), NoSuchBug> {
-    // A bug may be in two crates.
-    let known = [plant_here(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
+    // Several crates may share one bug name.
+    let known = [switch::plant(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
     if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
-}
-
-fn plant_here(name: &str) -> bool {
-    let place = BUGS.iter().position(|(known, _)| *known == name).map_or(0, |place| place + 1);
-    PLANTED.store(place, Ordering::SeqCst);
-    place > 0
 }
 
 pub(crate) fn is(bug: Bug) -> bool {
     if cfg!(test) {
-        // The tests of this crate share a process, and one of them plants all bugs in turn.
+        // Read the environment, not the switch: this crate's tests share a process, and one of them plants all bugs in turn.
         return BUGS.iter().any(|(name, known)| *known == bug && std::env::var(VARIABLE).is_ok_and(|planted| planted == *name));
     }
-    PLANTED.load(Ordering::Relaxed).checked_sub(1).and_then(|place| BUGS.get(place)).is_some_and(|(_, planted)| *planted == bug)
+    switch::is(bug)
 }
 
 /// Removes the planted bug.
 pub fn weed() {
-    plant_here("");
-    cluster::plant("");
-    muc::plant("");
-    raft::plant("");
-    segments::plant("");
+    // No bug has the empty name, so each crate only removes its bug.
+    let _ = plant("");
 }
 
 /// Plants the bug that the environment names, if it names one.
@@ -68,14 +53,6 @@ pub fn plant_by_environment() -> Result<(), NoSuchBug> {
         Err(std::env::VarError::NotUnicode(name)) => Err(NoSuchBug(name.to_string_lossy().into_owned())),
     }
 }
-
-impl fmt::Display for NoSuchBug {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{VARIABLE}: there is no bug of the name `{}`; there are: {}", self.0, names().join(", "))
-    }
-}
-
-impl std::error::Error for NoSuchBug {}
 
 #[cfg(test)]
 mod tests {
@@ -95,11 +72,14 @@ mod tests {
     #[test]
     fn bugs_of_the_journal_are_found() {
         for (bug, test) in [
-            ("acknowledged-unkept", "journal::tests::a_client_is_told_only_what_the_keeper_has"),
-            ("written-unkept", "journal::tests::a_client_is_told_only_what_the_keeper_has"),
-            ("floor-ahead", "journal::tests::a_shard_forgets_only_what_the_keeper_knows_to_be_handled"),
-            ("held-unkept", "journal::tests::the_keeper_has_the_presences_that_are_held_back"),
-            ("new-before-old", "outbound::tests::a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once"),
+            ("acknowledged-unkept", "sessions::resumption::tests::a_client_is_told_only_what_the_standby_has"),
+            ("written-unkept", "sessions::resumption::tests::a_client_is_told_only_what_the_standby_has"),
+            ("floor-ahead", "sessions::resumption::tests::a_shard_forgets_only_what_the_standby_knows_to_be_handled"),
+            ("held-unkept", "sessions::resumption::tests::the_standby_has_the_presences_that_are_held_back"),
+            (
+                "new-before-old",
+                "sessions::outbound::tests::a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once",
+            ),
         ] {
             let outcome = |bug| {
                 let ran = std::process::Command::new(std::env::current_exe().unwrap())

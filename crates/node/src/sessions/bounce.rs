@@ -1,10 +1,10 @@
-//! Stanzas that a session could not take go back to their senders.
+//! Bounces: a stanza that a session did not receive returns to its sender as an error.
 
 mod invitations;
 
 use std::sync::{Arc, Weak};
 
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Bounce, Undelivered};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::Outgoing;
@@ -13,27 +13,29 @@ use conclave_xmpp::{
 };
 use tokio::sync::{Semaphore, mpsc};
 
-use crate::edge_task::PendingRequest;
-use crate::hub::Hub;
-use crate::metrics::Refused;
-use crate::session::tally::Turn;
+use crate::sessions::edge_task::PendingRequest;
+use crate::sessions::hub::Hub;
+use crate::sessions::session::ack_counter::Turn;
+use crate::telemetry::metrics::Refused;
 
-/// Gives back the stanzas of other users that the client of an ended session never read.
+/// Bounces the stanzas from other users that the client of an ended session never read.
 pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
     for outgoing in unread {
         if let Outgoing::Whole(stanza) = outgoing {
-            // The way back ends only with the process.
+            // The send fails only if the bounce task has ended, which happens only when the process exits.
             let _ = hub.bounces.send(Bounce { session: session.clone(), stanza: stanza.to_vec(), why: Undelivered::Gone }).await;
         }
     }
 }
 
-/// The errors for the newest private messages of occupants that a client never read, each with the room that passes it on. They
-/// take no turn, so there are at most as many as a session may leave unanswered.
+/// Builds bounce errors for the unread private messages from occupants, each paired with the room that must relay it.
+///
+/// Only the newest `UNANSWERED_MAX` messages bounce, because the resulting requests bypass the session's request permits.
 pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
     let error = |outgoing| {
         let Outgoing::Stanza(stanza @ Encoded { name: StanzaName::Message, .. }) = outgoing else { return None };
-        // Nearly all of them are of this type, and parsing thousands would take long.
+        // Skips groupchat messages by their opening tag. Nearly all unread messages are such, and parsing thousands would be
+        // slow.
         let head = stanza.rest.split(|byte| *byte == b'>').next()?;
         str::from_utf8(head).ok().filter(|head| !head.contains(" type='groupchat'"))?;
         let stanza = Stanza::from_text(&stanza.for_receiver(session.jid.as_str())).ok()?;
@@ -47,8 +49,8 @@ pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>
     errors
 }
 
-/// Sends each stanza back as an error, in the name of the session that did not take it. For an invitation, the room tells the
-/// inviter.
+/// The bounce task. It returns each undelivered stanza to its sender as an error from the intended receiver. The error for a
+/// mediated invitation is sent to the inviter.
 pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) {
     let unanswered = Arc::new(Semaphore::new(UNANSWERED_MAX));
     while let Some(Bounce { session, stanza, why }) = bounces.recv().await {
@@ -61,10 +63,11 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         let Ok(stanza) = Stanza::from_text(&stanza) else { continue };
         let back = invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
             let (sender, error) = bounced(stanza, why)?;
-            Some(WayBack { from: session.jid, at: sender.to_bare(), ask: Ask::User(Jid::from(sender), error) })
+            Some(WayBack { from: session.jid, at: sender.to_bare(), ask: RequestKind::User(Jid::from(sender), error) })
         });
         let Some(WayBack { from, at, ask }) = back else { continue };
-        // With the id and a number of the node's: the session's own are the connection's to give.
+        // The request uses the node's own session id and a fresh number, because only a session's connection may assign that
+        // session's request numbers.
         let number = hub.sessions.next_id();
 
         let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, ask };
@@ -72,13 +75,12 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
     }
 }
 
-/// The request that carries an error back.
+/// The request that delivers a bounce error to the original sender.
 struct WayBack {
-    /// The node asks in this name.
     from: FullJid,
-    /// It asks the shard of this account or room.
+    /// The account or room whose shard gets the request.
     at: BareJid,
-    ask: Ask,
+    ask: RequestKind,
 }
 
 fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {

@@ -1,4 +1,4 @@
-//! One task per shard on every node: it carries out what the driver of the shard's edge says.
+//! One task per shard on every node. It executes the outputs of the shard's edge driver.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{pending, poll_fn};
@@ -11,82 +11,71 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::edge::driver::{EdgeDriver, Output};
+use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::meta::Meta;
-use conclave_cluster::wire::delivery::{Attend, ToEdge, ToHome};
-use conclave_raft::{Leader, LeaderWatch, Node};
+use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
+use conclave_raft::{Leader, LeaderWatch, RaftNode};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
-use crate::delivery::edge_end::Attending;
-use crate::homes::Homes;
-use crate::journal::Journal;
-use crate::metrics::{Metrics, Refused};
-use crate::session::table::{SessionTable, ShardSessions};
-use crate::session::tally::Turn;
-use crate::shard_task::Replicas;
-use crate::{letters, ticks, vital};
+use crate::sessions::homes::Homes;
+use crate::sessions::letters;
+use crate::sessions::resumption::JournalWriter;
+use crate::sessions::session::ack_counter::Turn;
+use crate::sessions::session::table::{SessionTable, ShardSessions};
+use crate::shards::delivery::edge_end::HomeStream;
+use crate::shards::letters::Posted;
+use crate::shards::shard_task::Replicas;
+use crate::telemetry::metrics::{Metrics, Refused};
+use crate::{ticks, vital};
 
-/// A request, and its way back.
 #[derive(Debug)]
 pub struct PendingRequest {
     pub request: Request,
-    /// Released with the answer.
+    /// The request's permits, which are released when it is answered.
     pub turn: Turn,
-    /// Gets the answer; nothing if the outcome is not known.
+    /// Receives the answer, which is `None` if the outcome is unknown.
     pub done: Option<oneshot::Sender<Option<Verdict>>>,
 }
 
-/// A request from the node to an edge.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "nearly all errands are requests, and boxing each would cost more")]
 pub enum Errand {
-    /// Ask the home.
     Ask(PendingRequest),
-    /// Drop the requests of this session, which has gone to another node.
+    /// Drop the requests of this session, which has moved to another node.
     LetGo(u64),
-    /// Tell the occupants that the service ends, and then the sender that they are told.
+    /// Notify the occupants that the service is shutting down, and then signal completion on this channel.
     ServiceEnds(oneshot::Sender<()>),
 }
 
-/// What all edges of this node share.
 #[derive(Clone)]
-pub struct Shared {
-    /// The sessions of this node.
+pub struct EdgeContext {
     pub sessions: Arc<SessionTable>,
-    /// The journal, which has the position of each edge.
-    pub journal: Arc<Journal>,
-    /// Replicas of this node.
+    /// The session journal, in which each edge records the last log entry that it has delivered.
+    pub journal: Arc<JournalWriter>,
     pub replicas: Arc<Replicas>,
-    /// Connections to other nodes.
-    pub raft: Node,
-    /// The node's number and life.
+    pub raft: RaftNode,
     pub me: watch::Receiver<Incarnation>,
-    /// The placement of replicas.
     pub meta: watch::Receiver<Arc<Meta>>,
-    /// The homes that the edges are subscribed to.
     pub homes: Arc<Homes>,
-    /// Shards of which this node has missed frames for good. It has to ask whether their sessions are still bound.
+    /// The shards whose frames this node has missed and cannot recover. The node must rebind the sessions of their accounts.
     pub missed: watch::Sender<BTreeSet<u16>>,
-    /// Takes stanzas that go back to their senders, because a session could not take them.
+    /// The queue of the bounce task, for stanzas that a session could not accept.
     pub bounces: mpsc::Sender<Bounce>,
-    /// Takes the letters of rooms to accounts.
-    pub letters: mpsc::Sender<letters::Posted>,
-    /// The figures of this node.
+    pub letters: mpsc::Sender<Posted>,
     pub metrics: Arc<Metrics>,
 }
 
-/// What a request holds until it is answered.
 #[derive(Default)]
 struct Waiting {
     turn: Turn,
     done: Option<oneshot::Sender<Option<Verdict>>>,
 }
 
-/// Starts the edge of a shard. It stops when its last sender is dropped.
-pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
-    // Bounded by the permits of the sessions.
+/// Starts the edge task of a shard and returns its inbox. The task stops when the last sender is dropped.
+pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<Errand> {
+    // The channel needs no bound, because each session has a limited number of request permits.
     let (inbox, receiver) = mpsc::unbounded_channel();
     let me = *shared.me.borrow();
     let sessions = ShardSessions { table: shared.sessions.clone(), shard, time: ticks::wall_clock() };
@@ -97,10 +86,10 @@ pub fn start(shared: Shared, shard: u16) -> mpsc::UnboundedSender<Errand> {
 }
 
 struct EdgeTask {
-    shared: Shared,
+    shared: EdgeContext,
     shard: u16,
     driver: EdgeDriver<ShardSessions>,
-    /// The shard's leader, if there is a replica on this node.
+    /// Watches who leads the shard; `None` if this node has no replica of it.
     leader: Option<LeaderWatch>,
     /// Requests without an answer, by the session's id and the request's number.
     waiting: BTreeMap<(u64, u64), Waiting>,
@@ -122,7 +111,7 @@ impl EdgeTask {
                     Some(Errand::LetGo(session)) => self.driver.let_go(session),
                     Some(Errand::ServiceEnds(told)) => {
                         self.driver.service_ends();
-                        // The node may wait no longer.
+                        // The caller may have stopped waiting.
                         let _ = told.send(());
                     }
                     None => return,
@@ -138,7 +127,8 @@ impl EdgeTask {
             let next = self.driver.deadline();
             if next != deadline {
                 deadline = next;
-                // Without a deadline the alarm is not polled. Setting it would wake a thread for each answered message.
+                // Without a deadline the timer is not polled, so it is left as it is. Resetting it would wake a thread for each
+                // answered message.
                 if let Some(at) = deadline {
                     alarm.as_mut().reset(ticks::at(at));
                 }
@@ -146,8 +136,8 @@ impl EdgeTask {
         }
     }
 
-    /// A batch of the journal has the stanzas of a step, its answers and the position after it, or none of them.
-    fn at_one_moment(&mut self, journal: &Journal, step: impl FnOnce(&mut EdgeTask)) {
+    /// Runs `step` so that its stanzas, its answers and the resulting position go into one batch of the journal.
+    fn at_one_moment(&mut self, journal: &JournalWriter, step: impl FnOnce(&mut EdgeTask)) {
         let _moment = journal.moment();
         self.driver.sessions.time = ticks::wall_clock();
         step(self);
@@ -167,7 +157,7 @@ impl EdgeTask {
             && frame.encoded.index.is_some()
         {
             let now = std::mem::replace(&mut self.driver.sessions.time, frame.encoded.time);
-            // The time from the decision to this edge, by the clocks of two machines.
+            // The latency from the home's decision to this edge. The two times may come from the clocks of different machines.
             let age = now.0.saturating_sub(frame.encoded.time.0);
             self.shared.metrics.delivery_seconds.observe(Duration::from_millis(age));
         }
@@ -187,7 +177,7 @@ impl EdgeTask {
     }
 
     fn wake(&mut self) {
-        if self.leader.is_none() && !self.driver.attends() {
+        if self.leader.is_none() && !self.driver.is_subscribed() {
             let group = self.shared.raft.group(conclave_raft::GroupId(1 + u32::from(self.shard)));
             self.leader = group.map(|group| group.leader());
             if let Some(leader) = &self.leader {
@@ -205,20 +195,20 @@ impl EdgeTask {
     fn carry_out(&mut self) {
         while let Some(output) = self.driver.next_output() {
             match output {
-                Output::Open { link, node, attend } => self.streams.open(link, self.attend(node, attend)),
-                Output::Say { link, word } => self.streams.say(link, word),
-                Output::Close(link) => self.streams.close(link),
-                Output::Answered { session, number, verdict } => self.answered((session, number), verdict),
-                Output::Bounce(bounce) => {
+                EdgeDriverOutput::Open { link, node, subscribe } => self.streams.open(link, self.subscribe(node, subscribe)),
+                EdgeDriverOutput::Say { link, word } => self.streams.say(link, word),
+                EdgeDriverOutput::Close(link) => self.streams.close(link),
+                EdgeDriverOutput::Answered { session, number, verdict } => self.answered((session, number), verdict),
+                EdgeDriverOutput::Bounce(bounce) => {
                     if self.shared.bounces.try_send(bounce).is_err() {
                         debug!(shard = self.shard, "the bounce queue is full; dropping the error reply to a sender");
                     }
                 }
-                Output::Home(home) => self.shared.homes.note(self.shard, home),
-                Output::Hole(hole) => {
+                EdgeDriverOutput::Home(home) => self.shared.homes.note(self.shard, home),
+                EdgeDriverOutput::Hole(hole) => {
                     warn!(name: "frames_missing", shard = self.shard, ?hole, "frames are missing; the edge is resubscribing")
                 }
-                Output::Missed => {
+                EdgeDriverOutput::Missed => {
                     self.shared.missed.send_if_modified(|missed| missed.insert(self.shard));
                 }
             }
@@ -236,21 +226,21 @@ impl EdgeTask {
         let _ = done.map(|done| done.send(verdict));
     }
 
-    fn attend(&self, node: u32, attend: Attend) -> Opening {
+    fn subscribe(&self, node: u32, subscribe: Subscribe) -> Opening {
         let me = self.driver.me();
         let (raft, replicas, metrics) = (self.shared.raft.clone(), self.shared.replicas.clone(), self.shared.metrics.clone());
-        Box::pin(async move { Attending::begin(node, me, attend, &raft, &replicas, &metrics).await })
+        Box::pin(async move { HomeStream::begin(node, me, subscribe, &raft, &replicas, &metrics).await })
     }
 }
 
-type Opening = Pin<Box<dyn Future<Output = Result<Attending, tonic::Status>> + Send>>;
+type Opening = Pin<Box<dyn Future<Output = Result<HomeStream, tonic::Status>> + Send>>;
 
 enum Stream {
     Opening(Opening),
-    Open(Attending),
+    Open(HomeStream),
 }
 
-/// The streams that the driver has open: to the home, and while there is none, to another replica.
+/// The driver's open streams: to the home, or to another replica while there is no home.
 #[derive(Default)]
 struct Streams(Vec<(u64, Stream)>);
 
@@ -259,10 +249,11 @@ impl Streams {
         self.0.push((link, Stream::Opening(opening)));
     }
 
-    /// The driver speaks only to a replica that has spoken.
+    /// Ignores a stream that is still opening. That loses nothing, because the driver sends only after it has heard from the
+    /// replica.
     fn say(&self, link: u64, word: ToHome) {
-        if let Some((_, Stream::Open(attending))) = self.0.iter().find(|(open, _)| *open == link) {
-            attending.say(word);
+        if let Some((_, Stream::Open(subscribing))) = self.0.iter().find(|(open, _)| *open == link) {
+            subscribing.say(word);
         }
     }
 
@@ -292,7 +283,7 @@ fn poll(stream: &mut Stream, context: &mut Context<'_>) -> Poll<Option<ToEdge>> 
     if let Stream::Opening(opening) = stream {
         match opening.as_mut().poll(context) {
             Poll::Pending => return Poll::Pending,
-            Poll::Ready(Ok(attending)) => *stream = Stream::Open(attending),
+            Poll::Ready(Ok(subscribing)) => *stream = Stream::Open(subscribing),
             Poll::Ready(Err(status)) => {
                 debug!(%status, "cannot subscribe to a replica");
                 return Poll::Ready(None);
@@ -300,7 +291,7 @@ fn poll(stream: &mut Stream, context: &mut Context<'_>) -> Poll<Option<ToEdge>> 
         }
     }
     match stream {
-        Stream::Open(attending) => attending.poll_next(context),
+        Stream::Open(subscribing) => subscribing.poll_next(context),
         Stream::Opening(_) => Poll::Pending,
     }
 }

@@ -1,106 +1,97 @@
-//! Which homes the edges of this node attend, since when a shard has had none, and which homes have moved.
+//! Tracks the home that each edge of this node is subscribed to, how long a shard has had no home, and which homes have moved.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
-/// One place for each shard.
+use crate::locks::Locked;
+
 #[derive(Debug)]
 pub struct Homes {
-    places: Mutex<BTreeMap<u16, Place>>,
-    /// Moves that nobody has taken yet. A newer move of the same shard replaces the older one.
+    places: Mutex<BTreeMap<u16, HomeStatus>>,
+    /// Moves that `next_moves` has not returned yet. A newer move of the same shard replaces the older one.
     moves: Mutex<BTreeMap<u16, Move>>,
     moved: Notify,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Place {
+enum HomeStatus {
     At(u32),
-    /// The edge attends no home.
+    /// The edge is not subscribed to a home. Holds `None` if it has never had one.
     Nowhere(Option<Lost>),
 }
 
-/// The last home that an edge attended, and when it was lost.
+/// The last home of an edge, and when the edge lost it.
 #[derive(Clone, Copy, Debug)]
 struct Lost {
     home: u32,
     at: Instant,
 }
 
-/// A shard has a home again.
+/// An edge has found a home again after losing one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Move {
     pub shard: u16,
-    /// The old home.
     pub from: u32,
-    /// The new home. It may be the old one.
+    /// The node of the new home. It may equal `from`.
     pub to: u32,
     /// When this node lost the old home.
     pub lost: Instant,
-    /// For how long this node attended no home.
+    /// How long the edge was without a home.
     pub pause: Duration,
 }
 
 impl Homes {
-    /// `shards` shards, whose homes are not known yet.
     pub fn new(shards: u16) -> Homes {
-        let places = (0..shards).map(|shard| (shard, Place::Nowhere(None))).collect();
+        let places = (0..shards).map(|shard| (shard, HomeStatus::Nowhere(None))).collect();
         Homes { places: Mutex::new(places), moves: Mutex::default(), moved: Notify::new() }
     }
 
-    /// The home of a shard, if its edge attends one.
+    /// The home of a shard, if its edge is subscribed to one.
     pub fn of(&self, shard: u16) -> Option<u32> {
-        match self.places().get(&shard)? {
-            Place::At(node) => Some(*node),
-            Place::Nowhere(_) => None,
+        match self.places.locked().get(&shard)? {
+            HomeStatus::At(node) => Some(*node),
+            HomeStatus::Nowhere(_) => None,
         }
     }
 
-    /// Shards whose edges have attended no home for at least this long.
+    /// Shards whose edges have been without a home for at least `least`.
     pub fn missing_for(&self, least: Duration) -> Vec<u16> {
-        let missing = |place: &Place| match place {
-            Place::At(_) => false,
-            Place::Nowhere(lost) => lost.is_none_or(|lost| lost.at.elapsed() >= least),
+        let missing = |place: &HomeStatus| match place {
+            HomeStatus::At(_) => false,
+            HomeStatus::Nowhere(lost) => lost.is_none_or(|lost| lost.at.elapsed() >= least),
         };
-        self.places().iter().filter(|(_, place)| missing(place)).map(|(shard, _)| *shard).collect()
+        self.places.locked().iter().filter(|(_, place)| missing(place)).map(|(shard, _)| *shard).collect()
     }
 
-    /// Notes that the edge of a shard attends this home now, or none any more.
+    /// Records the home to which the edge of a shard is now subscribed; `None` if it has lost its home.
     pub fn note(&self, shard: u16, home: Option<u32>) {
-        let mut places = self.places();
-        let place = places.entry(shard).or_insert(Place::Nowhere(None));
+        let mut places = self.places.locked();
+        let place = places.entry(shard).or_insert(HomeStatus::Nowhere(None));
         let before = *place;
         *place = match (home, before) {
-            (Some(node), _) => Place::At(node),
-            (None, Place::At(home)) => Place::Nowhere(Some(Lost { home, at: Instant::now() })),
+            (Some(node), _) => HomeStatus::At(node),
+            (None, HomeStatus::At(home)) => HomeStatus::Nowhere(Some(Lost { home, at: Instant::now() })),
             (None, nowhere) => nowhere,
         };
         drop(places);
-        if let (Some(to), Place::Nowhere(Some(Lost { home: from, at }))) = (home, before) {
-            self.moves().insert(shard, Move { shard, from, to, lost: at, pause: at.elapsed() });
+        if let (Some(to), HomeStatus::Nowhere(Some(Lost { home: from, at }))) = (home, before) {
+            self.moves.locked().insert(shard, Move { shard, from, to, lost: at, pause: at.elapsed() });
             self.moved.notify_one();
         }
     }
 
-    /// Waits until shards have found a home again, and takes these moves. One task may do so. Cancel-safe.
+    /// Waits until shards have a home again, and returns these moves. Only one task may call this. Cancel-safe.
     pub async fn next_moves(&self) -> Vec<Move> {
         loop {
-            let moves = std::mem::take(&mut *self.moves());
+            let moves = std::mem::take(&mut *self.moves.locked());
             if !moves.is_empty() {
                 return moves.into_values().collect();
             }
             self.moved.notified().await;
         }
-    }
-
-    fn places(&self) -> MutexGuard<'_, BTreeMap<u16, Place>> {
-        self.places.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn moves(&self) -> MutexGuard<'_, BTreeMap<u16, Move>> {
-        self.moves.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -133,7 +124,7 @@ mod tests {
         }
         let moves = homes.next_moves().await;
         assert_eq!(moves.iter().map(|moved| (moved.shard, moved.from, moved.to)).collect::<Vec<_>>(), [(0, 1, 2), (1, 1, 2)]);
-        // They are taken now, and the next one wakes the task that waits.
+        // The earlier moves are consumed, so `next_moves` waits until another move is recorded.
         let (next, ()) = tokio::join!(homes.next_moves(), async {
             homes.note(2, None);
             homes.note(2, Some(3));

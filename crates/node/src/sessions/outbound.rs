@@ -1,4 +1,4 @@
-//! The queue of stanzas to one session: bounded, of shared bytes. Each vectored write takes all that is ready.
+//! The bounded queue of stanzas to one session. The stanzas are shared bytes, and each vectored write takes all that are ready.
 
 mod batch;
 mod memory;
@@ -6,7 +6,7 @@ mod outflow;
 mod room;
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use conclave_xmpp::Timestamp;
@@ -15,25 +15,26 @@ use conclave_xmpp::management::Miscount;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::locks::Locked;
 use crate::planted::{self, Bug};
-pub use batch::Batch;
+pub use batch::WriteBatch;
 pub use outflow::Outflow;
 
-/// A session above its limits that takes nothing for so long does not read. To be above them is not enough: one room's history, or one long list, may be longer
-/// than the limits before its first byte can be written.
+/// A session whose queue is above its limits is ended as a slow reader if it reads nothing for this long. Exceeding the limits is
+/// not enough, because one room's history or one long list may do so before the first byte can be written.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
-/// A session that reads may have so many times its limits in the queue.
+/// The queue of a session that is still reading may grow to this multiple of its limits.
 const BURST_FACTOR: usize = 8;
 
-/// The end of the queue for all that send to the session.
+/// The end of the queue to which edges and other tasks push stanzas. The connection drains it through an `Outflow`.
 #[derive(Debug)]
 pub struct Outbound {
     queue: Mutex<Queue>,
     ready: Notify,
-    /// Notified when the room for a page is no longer reserved.
+    /// Notified when an archive query releases the space that it reserved for its page.
     released: Notify,
-    /// How much may wait for a session that does not read.
+    /// How many stanzas and bytes may be queued for a session that does not read.
     limits: Amount,
     /// Length of the session's escaped JID.
     to_len: usize,
@@ -42,25 +43,25 @@ pub struct Outbound {
 #[derive(Debug)]
 struct Queue {
     backlog: Backlog,
-    /// The batch that the client has not taken yet.
+    /// The size of the batch that is being written.
     under_way: Amount,
-    /// When the client last took something, or the queue stopped being empty.
+    /// When the last write finished, or the queue stopped being empty.
     moved: Instant,
     stage: Stage,
-    /// When another node got the session's parcel, unless the session was resumed here since.
+    /// When another node fetched the session snapshot; cleared when the session is resumed here.
     given: Option<Instant>,
-    /// When each unanswered query to an archive began, the oldest first.
+    /// When each unanswered archive query began, oldest first.
     reserved: Vec<Instant>,
-    /// Bytes that it has taken since the queues of the account were last due to be added up.
+    /// Bytes queued since the total last reached a multiple of `STEP_BYTES`.
     step_bytes: usize,
 }
 
 #[derive(Debug)]
 enum Stage {
-    /// The session comes from another node. Its stanzas wait here, by shard, until all shards have said what it has missed.
+    /// The session is arriving from another node. Its stanzas wait here, by shard, until all shards have sent what it missed.
     Arriving(Box<Early>),
     Open,
-    /// This node has the session no more.
+    /// The queue accepts no more stanzas.
     Closed,
 }
 
@@ -70,12 +71,11 @@ struct Early {
     amount: Amount,
 }
 
-/// The queue is full: the session reads too slowly to be kept.
+/// The queue has overflowed, so the session must be ended as a slow reader.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Full;
 
 impl Outbound {
-    /// A queue for a session whose escaped JID has `to_len` bytes.
     pub fn new(limits: Amount, to_len: usize) -> Outbound {
         let queue = Queue {
             backlog: Backlog::new(to_len),
@@ -89,12 +89,12 @@ impl Outbound {
         Outbound { queue: Mutex::new(queue), ready: Notify::new(), released: Notify::new(), limits, to_len }
     }
 
-    /// Queues a stanza of a shard, or of this node, which was sent at this time. Never blocks.
+    /// Queues a stanza that was sent at `time`. `shard` is `None` for a stanza from this node. Never blocks.
     pub fn push(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<(), Full> {
         self.push_in_steps(shard, outgoing, time).map(drop)
     }
 
-    /// The same. Returns whether it is time to add up the queues of the account.
+    /// Like `push`. Returns whether the caller should now check the total size of the account's queues.
     pub(crate) fn push_in_steps(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<bool, Full> {
         let mut queue = self.queue();
         let (before, length, was_ready) = (queue.unread(), outgoing.len_with(self.to_len), queue.is_ready());
@@ -105,7 +105,7 @@ impl Outbound {
         match &mut queue.stage {
             Stage::Closed => return Ok(false),
             _ if is_full => {
-                // No later stanza may follow the gap.
+                // This stanza is dropped, so the queue closes: the client must not get later stanzas after a gap.
                 queue.stage = Stage::Closed;
                 return Err(Full);
             }
@@ -120,13 +120,12 @@ impl Outbound {
         Ok(is_due)
     }
 
-    /// The client took a batch, or its connection broke.
+    /// Call when a batch has been written, or its write has failed. The batch then no longer counts against the limits.
     pub fn written(&self) {
         let mut queue = self.queue();
         (queue.under_way, queue.moved) = (Amount::default(), Instant::now());
     }
 
-    /// Reads or changes the backlog.
     pub fn with<T>(&self, change: impl FnOnce(&mut Backlog) -> T) -> T {
         let mut queue = self.queue();
         let was_ready = queue.is_ready();
@@ -135,30 +134,31 @@ impl Outbound {
         result
     }
 
-    /// Another node gets the session's parcel. Nothing is written until the session is resumed here.
+    /// Call when another node fetches the session snapshot. Nothing is written until the session is resumed here.
     pub(crate) fn give(&self) {
         self.queue().given = Some(Instant::now());
         self.ready.notify_one();
     }
 
-    /// When that was.
     pub fn given(&self) -> Option<Instant> {
         self.queue().given
     }
 
-    /// The client is back with `has` stanzas, at the server `domain`.
+    /// Resumes the stream for a client that has received `has` stanzas. `domain` is the server's domain.
     pub fn resume(&self, has: u32, domain: &str) -> Result<(), Miscount> {
         let mut queue = self.queue();
         queue.backlog.resume(has, domain).map(|()| queue.given = None)
     }
 
-    /// Begins with the backlog that the session had at another node.
+    /// Starts the arrival of a session from another node, with the backlog from its snapshot. New stanzas wait until
+    /// `end_arrival`.
     pub(crate) fn begin_arrival(&self, backlog: Excerpt) {
         let mut queue = self.queue();
         (queue.backlog, queue.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
     }
 
-    /// A shard has said all that it has sent to the session since that backlog. Some of it may have come already.
+    /// Stores `missed`: all stanzas that `shard` has sent to the arriving session since its snapshot. They include, and so
+    /// replace, the stanzas that have already arrived from that shard.
     pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>, time: Timestamp) {
         if let Stage::Arriving(arrived) = &mut self.queue().stage {
             let early = arrived.by_shard.insert(Some(shard), missed.into_iter().map(|stanza| (stanza, time)).collect());
@@ -168,7 +168,8 @@ impl Outbound {
         }
     }
 
-    /// All shards have done so.
+    /// Appends the waiting stanzas to the backlog, and opens the queue. Call when all shards have replayed what the session
+    /// missed.
     pub(crate) fn end_arrival(&self) {
         let mut queue = self.queue();
         if let Stage::Arriving(arrived) = &mut queue.stage {
@@ -178,7 +179,7 @@ impl Outbound {
         }
     }
 
-    /// Takes nothing any more. Returns the stanzas that the client may lack.
+    /// Refuses further stanzas. Returns those that the client may not have received.
     pub(crate) fn close(&self) -> impl Iterator<Item = Outgoing> + use<> {
         let mut queue = self.queue();
         queue.stage = Stage::Closed;
@@ -200,7 +201,7 @@ impl Outbound {
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.locked()
     }
 }
 
@@ -263,7 +264,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_written_after_another_node_has_the_parcel() {
+    async fn nothing_is_written_after_another_node_has_the_snapshot() {
         let (outbound, mut outflow) = (Outbound::new(LIMITS, 3), Outflow::default());
         outbound.push(None, whole("<iq/>"), TIME).unwrap();
         outflow.push(&outbound, "<a/>".into());

@@ -1,48 +1,45 @@
-//! How fast a session may send: a number of stanzas a second in the long run, and some more in a burst.
+//! The rate limit of a session: a sustained number of stanzas a second, and a burst.
 //!
-//! Messages without a text have a budget of their own, as large. Clients send chat states and markers unasked, so these must not
-//! hold up what people write.
+//! Messages without a text have a separate budget of the same size. Clients send chat states and markers automatically, and these
+//! must not delay the messages that users type.
 
 use std::time::Duration;
 
-use conclave_node::settings::Limits;
+use conclave_config::Limits;
 use conclave_xmpp::Stanza;
 use tokio::time::Instant;
 
-/// The limits of all sessions.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// Stanzas a second in the long run; 0 means no limit.
+    /// The sustained rate in stanzas a second; 0 means no limit.
     pub per_second: u32,
-    /// Stanzas that may come at once.
+    /// How many stanzas a client may send at once without a pause.
     pub burst: u32,
 }
 
 impl Pace {
-    /// The pace that the settings allow.
     pub fn of(limits: &Limits) -> Pace {
         Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst }
     }
 }
 
-/// Measures how fast one session sends. The server does not read a session that is too fast. So no stanza is lost, and TCP makes
-/// the client wait.
+/// Measures how fast one session sends. The server stops reading from a session that is too fast, so no stanza is lost, and TCP
+/// makes the client wait.
 #[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
-    /// When all stanzas so far would have been sent, if the session had kept to the pace. Signals do not count.
+    /// When the session would have finished sending its stanzas so far at the sustained rate. Messages without a text are
+    /// excluded.
     level: Instant,
-    /// The same for signals, which are messages without a text.
+    /// Like `level`, for messages without a text, such as chat states.
     signals: Instant,
 }
 
 impl Meter {
-    /// The meter of a session that has sent nothing.
     pub fn new(pace: Pace) -> Meter {
         Meter { pace, level: Instant::now(), signals: Instant::now() }
     }
 
-    /// Counts a stanza that the session has sent.
     pub fn count(&mut self, stanza: &Stanza) {
         let level = match stanza {
             Stanza::Message(message) if !message.is_talk() => &mut self.signals,
@@ -53,7 +50,7 @@ impl Meter {
         }
     }
 
-    /// Until when the server does not read the session; `None` if the session may go on.
+    /// Until when the server must not read from the session; `None` if it is within its limit.
     pub fn pause(&self) -> Option<Instant> {
         if self.pace.per_second == 0 {
             return None;

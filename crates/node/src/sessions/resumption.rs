@@ -1,77 +1,77 @@
-//! The journal of this node: the sessions that clients can resume elsewhere (XEP-0198), told to one other node, the *keeper*.
-//! [`conclave_cluster::journal`] has its form.
+//! Session resumption (XEP-0198). This file has the node's journal: the sessions that clients can resume elsewhere, replicated to
+//! one other node, the *standby*. [`conclave_cluster::journal`] defines its form.
 //!
 //! ```text
-//!  edge ─► session ─► batch ─► keeper ─► confirmation ─► connection ─► client
+//! edge ─► session ─► batch ─► standby ─► confirmation ─► connection ─► client
 //! ```
 
-mod alarm;
-pub mod bequeathing;
-pub mod fetching;
-pub mod keeper;
-pub(crate) mod telling;
+pub mod fetch;
+pub mod final_counts;
+pub mod migration;
+pub mod parking;
+pub(crate) mod replication;
+pub mod standby;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use conclave_cluster::journal::Batch;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::session::handle::SessionHandle;
-use crate::session::kept::Mark;
-use crate::session::table::SessionTable;
+use crate::locks::Locked;
+use crate::sessions::session::handle::SessionHandle;
+use crate::sessions::session::mirror::Mark;
+use crate::sessions::session::table::SessionTable;
 
-/// The generated messages and calls.
 #[allow(missing_docs, clippy::all)]
 mod wire {
     tonic::include_proto!("conclave.keeper.v1");
 }
 
-/// The largest message: all sessions of a node for a new keeper, each stanza once.
+/// The size limit of a gRPC message. The largest one is the first batch for a new standby, which has all sessions of the node.
 const MESSAGE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
-/// What waits for the keeper.
+/// What is withheld from clients until the standby confirms it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Mode {
-    /// No other node lives, so nothing does.
+    /// Nothing is withheld, because no other node is alive to be the standby.
     Alone,
-    /// Stanzas and acknowledgements do.
+    /// Stanzas and acknowledgements are withheld. This is the normal mode.
     Withholding,
-    /// The keeper is late, so only acknowledgements do. A client that has more stanzas than the keeper cannot resume without this
-    /// node.
+    /// Only acknowledgements are withheld, because the standby is late. A client that has received stanzas that the standby lacks
+    /// cannot resume if this node crashes.
     Late,
 }
 
-/// The changes that the keeper has yet to hear of.
+/// Collects the changes of resumable sessions that are not yet replicated to the standby, and makes batches of them.
 #[derive(Debug)]
-pub struct Journal {
-    /// A batch is made while no edge is in the middle of a frame.
+pub struct JournalWriter {
+    /// Edges hold this lock for reading while they deliver a frame, so that no batch contains only a part of a frame.
     moment: RwLock<()>,
-    /// The last entry that the edge of each shard has delivered.
+    /// By shard, the index of the last log entry that the edge has delivered.
     positions: Vec<AtomicU64>,
     touched: Mutex<Vec<Arc<SessionHandle>>>,
     sessions: AtomicUsize,
     mode: AtomicU8,
     is_urgent: AtomicBool,
     urgent: Notify,
-    /// The numbers of the last batch that was made, and of the last that a keeper has.
+    /// The number of the last batch that was made. `confirmed` has the number of the last one that a standby has confirmed.
     made: AtomicU64,
     confirmed: watch::Sender<u64>,
-    /// Since when a batch has waited for a standby.
+    /// Since when a batch has been waiting for a standby's confirmation; `None` if none is waiting.
     waits_since: Mutex<Option<Instant>>,
-    /// Cancelled when the keeper is to hear nothing more.
+    /// Cancelled when replication must stop.
     closed: CancellationToken,
 }
 
-impl Journal {
-    /// An empty journal of a node with so many edges.
-    pub fn new(shards: u16) -> Arc<Journal> {
-        Arc::new(Journal {
+impl JournalWriter {
+    pub fn new(shards: u16) -> Arc<JournalWriter> {
+        Arc::new(JournalWriter {
             moment: RwLock::new(()),
             positions: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             touched: Mutex::default(),
@@ -86,12 +86,12 @@ impl Journal {
         })
     }
 
-    /// A batch has all that happens while this is held, or nothing of it.
+    /// Changes made under this guard go into one batch.
     pub(crate) fn moment(&self) -> RwLockReadGuard<'_, ()> {
         self.moment.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// No edge delivers while this is held.
+    /// Takes the lock exclusively, so that no edge delivers a frame while the guard exists.
     pub(crate) fn standstill(&self) -> RwLockWriteGuard<'_, ()> {
         self.moment.write().unwrap_or_else(PoisonError::into_inner)
     }
@@ -108,7 +108,7 @@ impl Journal {
         [Mode::Alone, Mode::Withholding, Mode::Late][usize::from(self.mode.load(Ordering::SeqCst))]
     }
 
-    /// A session comes into the journal, or leaves it.
+    /// Counts a session that enters the journal (`true`) or leaves it.
     pub(crate) fn count_session(&self, comes: bool) {
         match comes {
             true => self.sessions.fetch_add(1, Ordering::SeqCst),
@@ -116,25 +116,25 @@ impl Journal {
         };
     }
 
-    /// The next batch has this session.
+    /// Includes this session in the next batch.
     pub(crate) fn note(&self, handle: Arc<SessionHandle>) {
         if !self.closed.is_cancelled() {
-            self.touched.lock().unwrap_or_else(PoisonError::into_inner).push(handle);
+            self.touched.locked().push(handle);
         }
     }
 
-    /// Somebody waits for the next batch.
+    /// Makes the replication task send the next batch at once, because a client or a task waits for it.
     pub(crate) fn hurry(&self) {
         if !self.is_urgent.load(Ordering::SeqCst) && !self.is_urgent.swap(true, Ordering::SeqCst) {
             self.urgent.notify_one();
         }
     }
 
-    /// Waits until a keeper has all changes so far, or no other node lives.
+    /// Waits until a standby has all changes so far, or no other node is alive.
     pub async fn flush(&self) {
         let (next, mut confirmed) = (self.made.load(Ordering::SeqCst) + 1, self.confirmed.subscribe());
         self.hurry();
-        // The journal has the sender.
+        // `self` owns the sender, so the channel stays open.
         let _ = confirmed.wait_for(|confirmed| *confirmed >= next || self.mode() == Mode::Alone).await;
     }
 
@@ -146,12 +146,8 @@ impl Journal {
         self.sessions.load(Ordering::SeqCst) == 0
     }
 
-    fn waits_since(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.waits_since.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn is_touched(&self) -> bool {
-        !self.touched.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        !self.touched.locked().is_empty()
     }
 
     fn set_mode(&self, mode: Mode, sessions: &SessionTable) {
@@ -160,22 +156,22 @@ impl Journal {
             self.mode.store(mode as u8, Ordering::SeqCst);
             sessions.all().iter().filter(|handle| handle.is_kept()).for_each(|handle| handle.set_mode(mode));
             self.confirmed.send_modify(|_| {});
-            self.waits_since().take_if(|_| mode == Mode::Alone);
+            self.waits_since.locked().take_if(|_| mode == Mode::Alone);
         }
     }
 
-    /// The positions that differ from those that the keeper has.
+    /// The shard positions that differ from `told`, which are the positions that the standby already has.
     fn moved_positions(&self, told: &BTreeMap<u16, u64>) -> impl Iterator<Item = (u16, u64)> {
         let positions = (0..).zip(&self.positions).map(|(shard, position)| (shard, position.load(Ordering::Relaxed)));
         positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)
     }
 
-    /// The next batch. For a new keeper it has `all` sessions.
+    /// Makes the next batch: of the changed sessions, or, for a new standby, of every resumable session in the table `all`.
     fn batch(&self, told: &BTreeMap<u16, u64>, all: Option<&SessionTable>) -> (Batch, Vec<Mark>) {
         let _still = self.standstill();
         self.is_urgent.store(false, Ordering::SeqCst);
         let number = self.made.fetch_add(1, Ordering::SeqCst) + 1;
-        let touched = std::mem::take(&mut *self.touched.lock().unwrap_or_else(PoisonError::into_inner));
+        let touched = std::mem::take(&mut *self.touched.locked());
         let handles = all.map_or(touched, |all| all.all().into_iter().filter(|handle| handle.is_kept()).collect());
         let mut marks = Vec::with_capacity(handles.len());
         let page = |handle: Arc<SessionHandle>| {

@@ -1,70 +1,68 @@
-//! A client's session on this node, from bind to end. [`OpenSession`] owns it; the connection is only what the session has at the moment.
+//! A client's session on this node, from bind to end. [`OpenSession`] owns it; a session can outlive its connection.
 //!
-//! A session begins with an id of this node. The home of its account then decides whether it holds its full JID, and ends another session that held it. At its
-//! end the session leaves its rooms, the home forgets it, and stanzas that its client never read go back to their senders. When the node stops, the homes
-//! keep the session's seats instead. A session that its client can resume may also come from another node, or go to one.
+//! A session begins with an id from this node. The home of its account then decides whether it holds its full JID, and ends the
+//! previous holder. When the session ends, it leaves its rooms, the home forgets it, and its unread stanzas bounce. When the node
+//! stops, the homes keep the session's seats instead. A resumable session may also move between nodes.
 
-pub mod arriving;
-pub mod asking_as;
+pub mod ack_counter;
+pub mod arrival;
 pub mod binding;
 pub(crate) mod budget;
-mod departing;
-pub mod ended;
+mod departure;
 pub mod handle;
-pub(crate) mod kept;
+pub(crate) mod mirror;
+pub mod proxy_requests;
 pub mod requests;
 pub mod table;
-pub mod tally;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::journal::{self, Cover};
+use conclave_cluster::journal::{self, SnapshotHeader};
 use conclave_xmpp::{BareJid, JidError, Timestamp};
 use futures_util::future::join;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::bouncing;
-use crate::hub::Hub;
-use crate::outbound::Outflow;
-use handle::{End, SessionHandle};
+use crate::sessions::bounce;
+use crate::sessions::hub::Hub;
+use crate::sessions::outbound::Outflow;
+use ack_counter::AckCounter;
+use handle::{EndCause, SessionHandle};
 use requests::Requests;
-use tally::Tally;
 
-/// How long a session that ends waits until a home has committed that. The home carries it out in any case.
+/// How long an ending session waits for a home to commit its leave or unbind request. The request stays pending after the
+/// timeout.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
 
-/// How long a client that enables resumption waits until other nodes can do that. They learn of the session in any case.
+/// How long enabling resumption waits for the standby and the account's home to learn of the session. After the timeout they
+/// still learn of it, but the client no longer waits.
 const KEEPING_MAX: Duration = Duration::from_secs(1);
 
-/// One session of a client. It ends when this is dropped, by a panic too.
+/// Owns a client's session. Dropping it ends the session, even during a panic.
 pub struct OpenSession {
-    /// The way of its stanzas into the node.
     pub requests: Requests,
-    /// The present connection's end of its queue.
+    /// The current connection's end of the outbound queue.
     pub outflow: Outflow,
-    /// Cancelled when the node is drained or ends.
+    /// Cancelled when the node is drained or stops.
     shutdown: CancellationToken,
 }
 
-/// Why a session is not bound.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NotBound {
-    /// The resource is malformed.
     Resource(JidError),
-    /// The account has all the sessions that it may have.
+    /// The account has reached its limit of sessions.
     TooMany,
-    /// The session needs an id above this one.
+    /// The current holder of the full JID has this higher id. Binding needs a new session with an id above it.
     Behind(u64),
-    /// No home of the account answers.
+    /// The account's shard has no reachable home.
     Unreachable,
 }
 
 impl OpenSession {
-    /// A session that holds its full JID. Another session that held it is ended.
+    /// Starts a session and binds its full JID, which ends the previous holder.
     pub async fn bind(
         hub: &Arc<Hub>,
         account: &BareJid,
@@ -75,18 +73,18 @@ impl OpenSession {
         let mut session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
         let mut held = binding::bind(hub, session.handle()).await;
         if let Err(NotBound::Behind(id)) = held {
-            hub.sessions.begin_behind(id);
+            hub.sessions.begin_after(id);
             session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
             held = binding::bind(hub, session.handle()).await;
         }
         held?;
         if shutdown.is_cancelled() {
-            session.handle().end(End::Stopped);
+            session.handle().end(EndCause::Stopped);
         }
         Ok(session)
     }
 
-    /// A session that nobody but this node knows. It can ask, and is answered.
+    /// Starts a session without binding it, so only this node knows it. It can send requests, and gets their answers.
     pub fn begin(
         hub: &Arc<Hub>,
         account: &BareJid,
@@ -107,8 +105,8 @@ impl OpenSession {
         self.requests.hub().service().feature_level >= journal::SINCE_LEVEL
     }
 
-    /// Lets the client resume the session at any node within so many seconds, if it can be kept.
-    pub async fn keep(&self, seconds: u32, tally: Arc<Tally>) {
+    /// Lets the client resume the session at any node within `seconds`, if the feature level allows that.
+    pub async fn keep(&self, seconds: u32, acks: Arc<AckCounter>) {
         let (hub, handle) = (self.requests.hub(), self.handle());
         if !self.can_be_kept() {
             return;
@@ -116,29 +114,36 @@ impl OpenSession {
         let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
         let account = hub.shard_of(&jid.to_bare());
         let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
-        let cover =
-            Cover { jid, generation: handle.generation, moves: 0, seconds, priority, shards, moves_level: Timestamp::default() };
-        handle.keep(&hub.journal, cover, tally);
+        let header = SnapshotHeader {
+            jid,
+            generation: handle.generation,
+            moves: 0,
+            seconds,
+            priority,
+            shards,
+            moves_level: Timestamp::default(),
+        };
+        handle.keep(&hub.journal, header, acks);
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }
 
-    /// How others reach it, and how it is told to end.
     pub fn handle(&self) -> &Arc<SessionHandle> {
         self.requests.handle()
     }
 
-    /// Ends the session, and returns when its account has room for another one.
+    /// Ends the session, and waits until the home has unbound it, so that the account can bind another one.
     pub async fn give_way(self) {
         binding::unbind(self.requests.hub(), self.handle()).await;
     }
 
-    /// Whether its client still has a say. After its end another session may hold its JID.
+    /// Whether the node still executes the client's stanzas. It must not once the session has ended, because another session may
+    /// hold the JID by then.
     pub fn is_heard(&self) -> bool {
         !self.handle().is_ended() && !self.is_stopped()
     }
 
-    /// Whether the node stops, and the homes have answered the session for the last time. While heirs take the resumable sessions,
-    /// the others go on.
+    /// Whether the node is stopping and has stopped serving this session. A resumable session stops at once; the others continue
+    /// until the migration has finished.
     pub fn is_stopped(&self) -> bool {
         self.shutdown.is_cancelled() && (self.handle().moves().is_some() || self.requests.hub().journal.is_closed())
     }
@@ -146,17 +151,17 @@ impl OpenSession {
 
 impl Drop for OpenSession {
     fn drop(&mut self) {
-        // The homes may be out of reach for a while, in which nobody must bind the session again.
+        // Prevents a rebinding of this session while its end waits for an unreachable home.
         self.handle().standing().bound = false;
-        if self.handle().why_ended() == Some(End::Moved) {
-            return departing::let_go(self.requests.hub(), self.handle());
+        if self.handle().why_ended() == Some(EndCause::Moved) {
+            return departure::let_go(self.requests.hub(), self.handle());
         }
         self.handle().unkeep();
-        // A node that stops leaves its sessions in their rooms: they have the grace to come back through another node.
+        // A stopping node leaves its sessions in their rooms. They can return through another node within the grace period.
         if self.is_stopped() {
             return self.requests.hub().sessions.forget(self.handle());
         }
-        // Without a runtime the process is at its end.
+        // Without a runtime the process is exiting.
         let Ok(runtime) = Handle::try_current() else { return };
         runtime.spawn(end(self.requests.take()));
     }
@@ -167,5 +172,5 @@ async fn end(mut requests: Requests) {
     let (hub, handle) = (requests.hub(), requests.handle());
     binding::unbind(hub, handle).await;
     hub.sessions.forget(handle);
-    bouncing::give_back(hub, &handle.session, handle.outbound().close().collect()).await;
+    bounce::give_back(hub, &handle.session, handle.outbound().close().collect()).await;
 }

@@ -1,4 +1,4 @@
-//! The settings that the homes of this node go by: those of the service, as meta has them now.
+//! The settings that the homes of this node use. They follow the cluster-wide service settings in meta.
 
 use std::sync::Arc;
 
@@ -8,21 +8,18 @@ use conclave_muc::{Budgets, Service};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use crate::settings::{AdminsInRooms, ServiceTerms, Settings, WhoMay};
 use crate::vital;
+use conclave_config::{AdminsInRooms, ServiceTerms, Settings, WhoMay};
 
-/// The settings of all homes of this node.
 #[derive(Clone, Debug)]
 pub struct HomeTerms {
-    /// The rules for rooms.
     pub service: Arc<Service>,
-    /// The rules for sessions.
     pub home: HomeSettings,
-    /// How many rooms there may be.
+    /// The limit on the rooms of all shards that have a replica on this node.
     pub rooms_max: usize,
 }
 
-/// Follows the service's settings in meta from now on. Occupant ids are made with `secret`.
+/// Returns a receiver that is updated whenever the service settings in meta change. `secret` is the key for occupant ids.
 pub fn follow(settings: &Settings, secret: [u8; 32], mut meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<HomeTerms> {
     let own = settings.of_the_service();
     let mut last = {

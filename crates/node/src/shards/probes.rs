@@ -1,7 +1,7 @@
 //! Each node asks all others once a second for their time and whether their disks are full: see `proto/probe.proto`.
 
-mod repairing;
 mod time;
+mod time_repair;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,15 +15,13 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
-use crate::alarms::{Alarm, Alarms};
 use crate::membership::Cluster;
-use crate::shard_task::Replicas;
+use crate::shards::shard_task::Replicas;
+use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
-pub use repairing::repair_time;
 pub use time::FILE as TIME_FILE;
 use time::Time;
 
-/// The generated messages and calls.
 #[allow(missing_docs, clippy::all)]
 mod wire {
     tonic::include_proto!("conclave.probe.v1");
@@ -37,16 +35,15 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of a probe. It also bounds the error of a peer's time.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// How long a node may go by a peer's report: then it has a newer one, or none.
+/// How long a node may rely on a peer's report. By then the next probe is answered or has timed out.
 pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
 
-/// The round trip that raises an alarm, in milliseconds. Above 400, a lease ends before the peer can renew it.
+/// Round trips above this many milliseconds raise an alarm. Above 400, a lease expires before the peer can renew it.
 const ROUND_TRIP_MAX_MS: i64 = 350;
 
-/// So many slow probes in a row mean a slow line, and not a busy moment.
+/// This many slow probes in a row indicate a slow link rather than a busy moment.
 const SLOW_PROBES: u32 = 10;
 
-/// The probes of one node, and its answers to those of the others.
 #[derive(Clone)]
 pub struct Probes(Arc<Probing>);
 
@@ -56,11 +53,10 @@ struct Probing {
     time: Time,
     /// The other nodes whose disks are full.
     full: watch::Sender<BTreeSet<u32>>,
-    /// Whether the node has compared its clock with the others, as far as they answer.
+    /// Whether the node has compared its clock with those of the reachable peers at least once.
     compared: watch::Sender<bool>,
 }
 
-/// The last answer of a peer.
 struct Report {
     offset: i64,
     disk_full: bool,
@@ -75,13 +71,14 @@ impl Probes {
         Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, compared }))
     }
 
-    /// Returns when [`ticks::wall_clock`] may date entries.
+    /// Waits for the first comparison of the clocks. Only then may [`ticks::wall_clock`] be used for the timestamps of log
+    /// entries.
     pub async fn compared(&self) {
-        // The sender lives as long as `self`.
+        // The wait cannot fail, because `self` owns the sender.
         let _ = self.0.compared.subscribe().wait_for(|compared| *compared).await;
     }
 
-    /// Whether the disk of this node is full, or that of another one which `has_replica`.
+    /// Whether the disk is full on this node, or on a peer for which `has_replica` is true.
     pub fn is_disk_full(&self, has_replica: impl Fn(u32) -> bool) -> bool {
         self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
     }
@@ -96,7 +93,8 @@ impl Probes {
             while let Some((node, report)) = asked.next().await {
                 let slow = reports.remove(&node).map_or(0, |last: Report| last.slow);
                 reports.extend(report.map(|report| (node, Report { slow: report.slow * (slow + 1), ..report })));
-                // A frozen peer must not hold up the start of a node whose clock a majority confirms.
+                // Decides as soon as a majority confirms this node's clock, so that a frozen peer does not delay the node's
+                // start.
                 if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
                     self.judge(&reports, peers.len() + 1);
                 }
@@ -117,7 +115,7 @@ impl Probes {
             "so messages get wrong dates and archives expire early; if `date` is right, run `conclave cluster repair-time`";
         alarms.set(
             Alarm::TimeAhead,
-            (ahead > 0).then(|| format!("the time of {} is in the future, {repair}", repairing::shards(ahead))),
+            (ahead > 0).then(|| format!("the time of {} is in the future, {repair}", time_repair::shards(ahead))),
         );
         let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
             format!(
@@ -146,7 +144,7 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let sent = ticks::monotonic_ms();
     let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
-    // After a freeze of this process, the reply can be older than the timeout.
+    // If this process was frozen, a reply can be late without the timeout having fired. Such a reply is discarded.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
     let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
         offset: time_ms.saturating_sub(sent + round_trip / 2),

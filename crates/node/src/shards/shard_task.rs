@@ -1,6 +1,6 @@
-//! One task for each replica of a shard on this node. It carries out the outputs of the replica's driver.
+//! One task for each replica of a shard on this node. It executes the outputs of the replica's driver.
 
-mod following;
+mod commits;
 mod group;
 mod replicas;
 mod streams;
@@ -17,7 +17,7 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::{LookingUp, Reading};
 use conclave_cluster::meta::{Meta, Placement, last_change};
-use conclave_cluster::replica::driver::{self, Moment, Output, ReplicaDriver};
+use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, Step};
@@ -27,60 +27,57 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
-use crate::archives::Archives;
-use crate::home_terms::HomeTerms;
-use crate::metrics::{Metrics, Refused};
-use crate::probes::Probes;
+use crate::shards::home_terms::HomeTerms;
+use crate::shards::letters;
+use crate::shards::probes::Probes;
+use crate::storage::archives::Archives;
+use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{ticks, vital};
 use group::Proposals;
-pub use replicas::{Figures, Replicas};
+pub use replicas::{ReplicaFigures, Replicas};
 pub use streams::EdgeStream;
 use streams::EdgeStreams;
 
-/// A message to a shard's task.
 #[derive(Debug)]
 pub enum ToShard {
-    /// An edge has opened a stream.
     Opened(EdgeStream),
-    /// An edge says something.
+    /// A message from an edge.
     Word {
-        /// The stream on which the edge says it.
         stream_id: u64,
         edge: Incarnation,
         word: ToHome,
     },
-    /// The stream of an edge has ended.
     Left(u64),
-    /// A question to an archive is answered.
-    WasRead { reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError> },
-    /// The revisions of a message were looked up in its archive.
-    LookedUp { asked: LookingUp, revisions: Vec<Revision> },
-    /// The operator wants the time of the shard taken back, if it is ahead.
+    /// The result of an archive query that ran in another task.
+    WasRead {
+        reading: Reading,
+        stanzas: Result<Vec<Encoded>, StanzaError>,
+    },
+    /// The result of looking up a message's revisions in the archive.
+    LookedUp {
+        asked: LookingUp,
+        revisions: Vec<Revision>,
+    },
+    /// The operator wants the shard's time rewound, if it is ahead.
     RewindTime,
 }
 
-/// A deleted account that a shard has cleared: the account, the number of its deletion, and the shard.
+/// Reports that a shard has removed the data of a deleted account: the account, the number of its deletion, and the shard.
 pub type Cleared = (BareJid, u64, u16);
 
-/// What the tasks of all shards on this node share.
 #[derive(Clone)]
-pub struct Shared {
-    /// The replicas of this node, where edges find them.
+pub struct ShardContext {
     pub replicas: Arc<Replicas>,
-    /// The incarnation of this node.
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
-    /// Meta as it was at the last change of the living incarnations or of the deleted accounts.
+    /// Like `meta`, but updated only when the live incarnations or the deleted accounts change.
     pub lives: watch::Receiver<Arc<Meta>>,
-    /// Takes the stanzas between users that did not arrive.
+    /// The queue of the bounce task, for stanzas between users that were not delivered.
     pub bounces: mpsc::Sender<Bounce>,
-    /// Takes the letters of rooms to accounts.
-    pub letters: mpsc::Sender<crate::letters::Posted>,
-    /// Takes the deleted accounts that a shard has cleared.
+    pub letters: mpsc::Sender<letters::Posted>,
     pub cleared: mpsc::Sender<Cleared>,
-    /// The settings that homes go by.
     pub terms: watch::Receiver<HomeTerms>,
-    /// How many rooms all shards with a replica here have together.
+    /// The total number of rooms in the shards that have a replica on this node.
     pub rooms: Arc<AtomicUsize>,
     pub metrics: Arc<Metrics>,
     pub archives: Archives,
@@ -88,7 +85,7 @@ pub struct Shared {
 }
 
 /// Starts the task of a replica. The task ends when the group is stopped on this node.
-pub fn start(shared: Shared, shard: u16, group: Group, applied: Applied) {
+pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     // The channel needs no bound, because each session may leave only a limited number of requests unanswered.
     let (inbox, receiver) = mpsc::unbounded_channel();
     shared.replicas.put(shard, inbox);
@@ -115,7 +112,6 @@ pub fn start(shared: Shared, shard: u16, group: Group, applied: Applied) {
     vital::spawn("the replica task of a shard", task.run(receiver, applied));
 }
 
-/// What has woken the task.
 enum Event {
     Refused(Leadership),
     Step(Step),
@@ -132,32 +128,32 @@ enum Event {
 type BarrierRound = Pin<Box<dyn Future<Output = (u64, bool)> + Send>>;
 
 struct ShardTask {
-    shared: Shared,
+    shared: ShardContext,
     shard: u16,
     group: Group,
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
     proposals: Proposals,
-    /// The driver's activation when this task last checked. The task logs each new activation.
+    /// The leadership under which the driver was home at the last check, if it was. The task compares it to log each new
+    /// activation.
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
     /// When the entries in flight were proposed.
     proposed_at: VecDeque<Instant>,
-    /// Stanzas that go back to their senders as soon as there is room for them. When a node dies, all that it was sent comes back
-    /// at once.
+    /// Bounces that wait for space in the bounce queue. They come in bursts: when a node crashes, all stanzas sent to it bounce.
     bounced: VecDeque<Bounce>,
     rooms_counted: usize,
-    /// Nothing has happened since the last tick, and nothing is due.
+    /// Whether the task is idle and ticks only every `REST`: no event has come since the last tick, and nothing is due.
     rests: bool,
-    /// When the archive is looked after next.
+    /// When the archive is next expired and verified.
     tend_at: Instant,
 }
 
 const TICK: Duration = Duration::from_millis(driver::TICK);
 const REST: Duration = Duration::from_millis(driver::REST);
 
-/// How often an archive is looked after. With a file of 32 MiB each time, a week is enough for 5 GB.
+/// The interval for expiring old messages and verifying an archive. Each round verifies one file of 32 MiB, so 5 GB take a week.
 const TEND: Duration = Duration::from_secs(60 * 60);
 
 impl ShardTask {
@@ -285,7 +281,8 @@ impl ShardTask {
         }
     }
 
-    /// Before which time the archive may forget messages. A clock that is ahead must not delete anything, so the time of the log counts, too.
+    /// The time before which archived messages expire; `None` if they never do. It is based on the earlier of the wall clock and
+    /// the shard's last change, so that a clock that is ahead deletes nothing.
     fn forgotten_before(&self) -> Option<Timestamp> {
         let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
         self.shared.terms.borrow().service.archives_since(now)
@@ -295,7 +292,7 @@ impl ShardTask {
         let shard = self.driver.replica().shard();
         let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
         let serves = self.driver.replica().serves().is_some();
-        let figures = Figures {
+        let figures = ReplicaFigures {
             epoch: shard.epoch(),
             applied: shard.applied(),
             time: self.driver.replica().time(),
@@ -306,9 +303,10 @@ impl ShardTask {
         self.publish(Some(figures));
     }
 
-    /// The metrics count the rooms and occupants of the shards that have their home here.
-    fn publish(&self, figures: Option<Figures>) {
-        let at_home = |figures: Option<Figures>| figures.filter(|figures| figures.serves).unwrap_or_default();
+    /// Publishes the replica's figures; `None` when it stops. The metrics of rooms and occupants count only shards whose home is
+    /// here.
+    fn publish(&self, figures: Option<ReplicaFigures>) {
+        let at_home = |figures: Option<ReplicaFigures>| figures.filter(|figures| figures.serves).unwrap_or_default();
         let (former, now) = (at_home(self.shared.replicas.note(self.shard, figures)), at_home(figures));
         self.shared.metrics.rooms.inc_by(now.rooms as i64 - former.rooms as i64);
         self.shared.metrics.occupants.inc_by(now.occupants as i64 - former.occupants as i64);
@@ -324,29 +322,29 @@ impl ShardTask {
         }
         while let Some(output) = self.driver.next_output() {
             match output {
-                Output::Propose { leadership, entry } => {
-                    // `run` polls `submit_until_refused`, which hands it to Raft.
+                ReplicaDriverOutput::Propose { leadership, entry } => {
+                    // This only queues the entry. `run` polls `submit_until_refused`, which submits it to Raft.
                     self.proposals.push(leadership, entry.into(), self.driver.replica().in_flight());
                     self.proposed_at.push_back(Instant::now());
                 }
-                Output::Barrier(round) => {
+                ReplicaDriverOutput::Barrier(round) => {
                     let group = self.group.clone();
                     self.barrier = Some(Box::pin(async move { (round, group::barrier(group).await) }));
                 }
-                Output::Say { stream_id, said } => {
+                ReplicaDriverOutput::Say { stream_id, said } => {
                     if !self.streams.say(stream_id, said) {
                         self.driver.left(stream_id);
                     }
                 }
-                Output::Close(stream_id) => self.streams.close(stream_id),
-                Output::Bounce(bounce) => self.bounced.push_back(bounce),
-                Output::Letter(letter) => crate::letters::post(&self.shared.letters, *letter),
-                Output::Cleared(account, number) => {
-                    // If there is no room for it now, the driver says it again later.
+                ReplicaDriverOutput::Close(stream_id) => self.streams.close(stream_id),
+                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push_back(bounce),
+                ReplicaDriverOutput::Letter(letter) => letters::post(&self.shared.letters, *letter),
+                ReplicaDriverOutput::Cleared(account, number) => {
+                    // A full queue loses nothing, because the driver reports the account again later.
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
-                Output::Read(reading) => self.read(reading),
-                Output::LookUp(asked) => self.look_up(asked),
+                ReplicaDriverOutput::Read(reading) => self.read(reading),
+                ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
             }
         }
         self.give_back();
@@ -366,7 +364,8 @@ impl ShardTask {
         );
     }
 
-    /// Reads the archives in another task. If the replica ends meanwhile, nobody hears of it, and the edge asks the next home.
+    /// Reads the archives in another task. If the replica stops meanwhile, the result is dropped, and the edge asks the next
+    /// home.
     fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
         let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
         tokio::spawn(async move {
@@ -377,7 +376,7 @@ impl ShardTask {
         });
     }
 
-    /// Sends stanzas back to their senders while there is room. The rest follows with the next tick.
+    /// Moves waiting bounces into the bounce queue until that is full. The next tick retries the rest.
     fn give_back(&mut self) {
         while let Some(bounce) = self.bounced.pop_front() {
             if let Err(TrySendError::Full(bounce)) = self.shared.bounces.try_send(bounce) {
@@ -387,11 +386,11 @@ impl ShardTask {
     }
 }
 
-fn known(leader: Leader) -> driver::Leader<Leadership> {
+fn known(leader: Leader) -> driver::KnownLeader<Leadership> {
     match leader {
-        Leader::Us(leadership) => driver::Leader::Us(leadership),
-        Leader::Other(node) => u32::try_from(node.0).map_or(driver::Leader::Nobody, driver::Leader::Other),
-        Leader::Nobody => driver::Leader::Nobody,
+        Leader::Us(leadership) => driver::KnownLeader::Us(leadership),
+        Leader::Other(node) => u32::try_from(node.0).map_or(driver::KnownLeader::Nobody, driver::KnownLeader::Other),
+        Leader::Nobody => driver::KnownLeader::Nobody,
     }
 }
 

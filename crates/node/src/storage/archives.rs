@@ -1,19 +1,19 @@
-//! The archives of rooms on this node's disk (`DIR/archive`), a directory for each shard with a replica here.
+//! The room archives on this node's disk (`DIR/archive`), with a directory for each shard that has a replica here.
 //!
-//! One thread writes them all, in the order of the logs, and syncs them before a checkpoint lets the log forget what they hold. So an
-//! archive never lacks what users saw. Questions are answered on other threads.
+//! One thread writes all archives, in log order. It syncs an archive before a checkpoint lets the log drop the same entries, so
+//! an archive never lacks a message that users saw. Queries run on other threads.
 
-mod accepting;
-mod copying;
-mod fetching;
+mod accepted_loss;
+mod cleanup;
+mod copy;
+mod fetch;
 mod files;
-mod freeing;
 mod names;
 mod records;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
-mod wiping;
+mod wipe;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use conclave_archive::{Reader, Record};
+use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
 use conclave_muc::archive::{Archived, Lookup, Query, Revision, answer, look_up};
 use conclave_raft::Pair;
@@ -31,89 +31,86 @@ use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tracing::{error, warn};
 
-pub use accepting::accept_loss;
-pub use copying::{Copied, Copying};
-pub use fetching::ArchivesServer;
+pub use accepted_loss::accept_loss;
+pub use copy::{Copied, Copying};
+pub use fetch::ArchivesServer;
 use files::Files;
 use names::Named;
 pub(crate) use names::RoomNames;
 pub(crate) use records::{Wipe, is_message, records_of};
 use source::{Room, Unreadable};
-pub(crate) use wiping::repeat_wipes;
+pub(crate) use wipe::repeat_wipes;
 
-/// The directory of all archives, in that of a node.
 pub const DIR: &str = "archive";
 
-/// Where the archive of a shard is, in the directory of a node.
+/// The directory of a shard's archive, below the data directory `node`.
 pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
     node.join(DIR).join(shard.to_string())
 }
 
-/// Questions that are answered at one time, on all shards together. More would only share the same disk; others wait.
+/// The limit on concurrent queries, over all shards. More would only compete for the same disk.
 const READING_MAX: usize = 8;
 
-/// After a message, the thread batches further ones for this long: waking it costs as much as writing one. No other job waits.
+/// After a message, the writer sleeps this long to batch further ones, because waking it costs as much as a write. Any other job
+/// wakes it at once.
 const GATHERING: Duration = Duration::from_millis(20);
 
-/// While jobs keep coming, they get this much time between two slices of the work that frees space.
+/// While the writer is busy, it runs jobs for this long between two slices of cleanup.
 const BETWEEN_SLICES: Duration = Duration::from_millis(20);
 
-/// The archives of this node.
 #[derive(Clone)]
 pub struct Archives {
     dir: Arc<PathBuf>,
     jobs: Sender<Job>,
     writer: Thread,
     reading: Arc<Semaphore>,
-    /// Retractions have permits of their own, so that no reader of the archives holds up a moderator.
+    /// Lookups for retractions have separate permits, so that archive queries cannot delay a moderator.
     looking_up: Arc<Semaphore>,
-    /// One segment at a time is copied for backups.
+    /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
     copying: Arc<Mutex<()>>,
     disk_bytes: Arc<AtomicU64>,
     disk_reserve: Arc<AtomicU64>,
 }
 
-/// Work for the thread that writes.
 enum Job {
-    /// A replica begins with the state at an entry. The last message in an archive was in this one; 0: there was none.
+    /// A replica starts from a state. `archived` is the log index of that state's last archived message, or 0 if it has none.
     Begin { shard: u16, archived: u64 },
-    /// Messages of committed entries.
+    /// Appends the records of committed entries.
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
-    /// All archives together may take so many bytes; 0: there is no limit.
+    /// The limit for all archives together, in bytes; 0: no limit.
     Limit(u64),
     /// `archive_days` has changed.
     Expire { days: u32, now: Timestamp },
-    /// Messages from before this time may go, and the next file is to be checked.
+    /// Deletes the messages from before this time, and verifies the next file.
     Tend { shard: u16, before: Option<Timestamp> },
-    /// Everything so far is to be on disk before `then` is called.
+    /// Syncs the shard's archive to disk, then calls `then`.
     Sync { shard: u16, then: Box<dyn FnOnce() + Send> },
-    /// A request for a reader.
-    Read { shard: u16, reader: oneshot::Sender<Reader> },
-    /// The same, if a replica of the shard is here.
+    /// Gets a reader, and opens the archive if necessary.
+    Read { shard: u16, reader: oneshot::Sender<ArchiveReader> },
+    /// Gets a reader only if the shard has a replica here.
     Find { shard: u16, found: oneshot::Sender<Option<Found>> },
-    /// A request for the gaps and damaged segments of all archives.
+    /// Lists the gaps and damaged segments of all archives.
     Lacks(oneshot::Sender<Vec<(u16, Lack)>>),
-    /// A segment has come from another replica.
+    /// Installs a segment that was fetched from another replica.
     Adopt { shard: u16, name: String, file: PathBuf, adopted: oneshot::Sender<Result<(), String>> },
-    /// Everything up to this entry has come, or, with `None`, everything that was damaged.
+    /// A fetch is complete. `upto` is the log index at which the filled gap ends; `None` if only damaged segments were fetched.
     Complete { shard: u16, upto: Option<u64>, done: oneshot::Sender<()> },
-    /// No replica of this shard is here any more.
+    /// Deletes the archive of a shard that no longer has a replica here.
     Forget { shard: u16 },
 }
 
-/// The archive of a replica that is here.
+/// The archive of a local replica.
 pub(crate) struct Found {
-    pub reader: Reader,
-    /// The entry of its newest record, also if that is forgotten; 0: it never had one.
+    pub reader: ArchiveReader,
+    /// The log index of the newest record, even if that record has been deleted; 0 if there never was one.
     pub last: u64,
 }
 
-/// The gap and the damaged segments of an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lack {
-    /// Records up to this index.
+    /// The records up to this log index are missing; `None` if there is no gap.
     pub upto: Option<u64>,
-    /// Segments that are damaged, by their names.
+    /// The names of the damaged segments.
     pub damaged: Vec<String>,
 }
 
@@ -121,10 +118,10 @@ impl Archives {
     /// Starts the writer thread for this directory. It exits when the last handle is dropped.
     ///
     /// # Errors
-    /// The system gives no thread.
+    /// The directory or the thread cannot be created.
     pub fn start(dir: PathBuf) -> std::io::Result<Archives> {
         std::fs::create_dir_all(&dir)?;
-        // The channel needs no bound: the log of each shard is on the same disk, and goes no faster.
+        // The channel needs no bound: the shards' logs are on the same disk, so they cannot outrun the writer.
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
         let disk_bytes = files.freeing.total.clone();
@@ -142,38 +139,37 @@ impl Archives {
         })
     }
 
-    /// A replica begins, or gets another state. The last message that its log has brought to an archive was in the entry `archived`;
-    /// 0: there was none.
+    /// Call when a replica starts or installs a snapshot. `archived` is the log index of the state's last archived message, or 0
+    /// if it has none.
     pub fn begin(&self, shard: u16, archived: u64) {
         self.give(Job::Begin { shard, archived });
     }
 
-    /// Writes the changes of an entry. After a start the log brings some again, which the archive knows.
+    /// Archives the changes of an entry. The log replays entries after a restart; the archive ignores those duplicates.
     pub fn keep(&self, shard: u16, archived: &[Archived]) {
         self.give(Job::Keep { shard, records: records_of(archived), names: names::of_changes(archived) });
     }
 
-    /// Notes the rooms of the state with which a replica begins, for `conclave disk`. The state was read from `pairs`.
+    /// Records the room names of a replica's initial state, for `conclave disk`. `state` was read from `pairs`.
     pub fn name_rooms(&self, shard: u16, state: &Shard, pairs: &[Pair]) {
         self.give(Job::Keep { shard, records: Vec::new(), names: names::of_state(state, pairs) });
     }
 
-    /// From now on deletes the oldest messages whenever all archives together take more bytes than this; 0: never.
+    /// Limits the total size of all archives; above it, the oldest messages are deleted. 0 means no limit.
     pub fn limit(&self, bytes_max: u64) {
         self.give(Job::Limit(bytes_max));
     }
 
-    /// Deletes the files of all archives that are older than so many days.
+    /// Deletes the files of all archives that are older than `days`.
     pub fn expire(&self, days: u32, now: Timestamp) {
         self.give(Job::Expire { days, now });
     }
 
-    /// The bytes that all archives take on disk.
     pub fn disk_bytes(&self) -> u64 {
         self.disk_bytes.load(Ordering::Relaxed)
     }
 
-    /// Segments from other nodes leave half of this reserve free.
+    /// Sets the disk reserve. Fetching segments from other nodes stops when only half of it is free.
     pub fn set_disk_reserve(&self, bytes: u64) {
         self.disk_reserve.store(bytes, Ordering::Relaxed);
     }
@@ -183,7 +179,7 @@ impl Archives {
         self.give(Job::Tend { shard, before });
     }
 
-    /// Calls `then` when everything that was kept before is on disk.
+    /// Calls `then` when everything passed to `keep` so far is on disk.
     pub fn synced(&self, shard: u16, then: impl FnOnce() + Send + 'static) {
         self.give(Job::Sync { shard, then: Box::new(then) });
     }
@@ -193,13 +189,14 @@ impl Archives {
         self.give(Job::Forget { shard });
     }
 
-    /// Answers a question. An error says why nothing can be read.
+    /// Answers an archive query. Fails if the archive cannot be read.
     pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
         self.read(shard, &self.reading, move |reader| answer(&query, &Room { reader, room: &query.room, archive: query.archive }))
             .await
     }
 
-    /// Finds the revisions of a message. Damage yields none, so that a retraction still wipes the message that it names.
+    /// Finds the revisions of a message. Returns none if the archive is damaged, so that a retraction still wipes the message
+    /// itself.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
         let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
         self.read(shard, &self.looking_up, read).await.unwrap_or_default()
@@ -209,7 +206,7 @@ impl Archives {
         &self,
         shard: u16,
         permits: &Semaphore,
-        read: impl FnOnce(Reader) -> Result<T, Unreadable> + Send + 'static,
+        read: impl FnOnce(ArchiveReader) -> Result<T, Unreadable> + Send + 'static,
     ) -> Result<T, StanzaError> {
         let ends = || StanzaError::wait("this node is shutting down");
         let _turn = permits.acquire().await.map_err(|_| ends())?;
@@ -235,7 +232,7 @@ impl Archives {
 
     fn give(&self, job: Job) {
         let can_wait = matches!(job, Job::Keep { .. });
-        // The thread ends after everybody else.
+        // The thread outlives all handles.
         let _ = self.jobs.send(job);
         if !can_wait {
             self.writer.unpark();
@@ -243,7 +240,7 @@ impl Archives {
     }
 }
 
-/// Checkpoints need the writer thread, so the process must not continue without it.
+/// Aborts the process if the writer thread panics, because checkpoints depend on that thread.
 struct Vital;
 
 impl Drop for Vital {
@@ -260,7 +257,7 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let (mut has_kept, mut freed_at) = (false, Instant::now());
     loop {
         let next = jobs.try_recv();
-        // Messages are wiped before anybody sees the archive, or when there is nothing else to do.
+        // Wipes are batched while messages keep coming. Finish them before any other job can see the archive, and when idle.
         if !matches!(next, Ok(Job::Keep { .. })) {
             files.finish_wiping();
         }
@@ -284,7 +281,7 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
             Job::Expire { days, now } => files.expire(days, now),
             Job::Tend { shard, before } => files.tend(shard, before),
             Job::Sync { shard, then } => files.sync_then(shard, then),
-            // The asker may have left.
+            // The caller may have stopped waiting.
             Job::Read { shard, reader } => drop(reader.send(files.reader(shard))),
             Job::Find { shard, found } => drop(found.send(files.find(shard))),
             Job::Lacks(answer) => drop(answer.send(files.lacks())),

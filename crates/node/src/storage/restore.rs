@@ -1,7 +1,7 @@
-//! An empty directory becomes the first node of a new cluster, which has everything that a backup has.
+//! Restores a backup into an empty directory, which becomes the first node of a new cluster.
 //!
-//! The new directory is put together in `DIR/restoring`. Its parts are moved to their places at the end, and the identity comes
-//! last: without it no node starts.
+//! The files are built in `DIR/restoring`, and moved into place at the end. The identity is moved last, because no node starts
+//! without it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -13,72 +13,66 @@ use conclave_archive::Archive;
 use conclave_cluster::meta::{Authority as SignedBy, Meta, MetaRefusal, NewCluster, generation_in, node_in, with_archive};
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 
-use super::authority::Authority;
-use super::error::IdentityError;
-use super::founding::{cluster_name, identity_of};
-use super::identity::{self, NodeRecord};
-use super::{META, group_of, raft_id};
-use crate::archives;
-use crate::backup::{Archived, BackupError, Contents, Group, Head, Reader, Section, name_of};
+use crate::membership::authority::Authority;
+use crate::membership::creation::{cluster_name, identity_of};
+use crate::membership::error::IdentityError;
+use crate::membership::group_of;
+use crate::membership::identity::{self, NodeRecord};
+use crate::membership::{META, raft_id};
+use crate::storage::archives;
+use crate::storage::backup::{
+    ArchiveChunk, BackupError, BackupHeader, BackupReader, BackupSection, Contents, GroupHeader, name_of,
+};
 
-/// Where the new directory is put together.
+/// The subdirectory in which the files are built.
 const UNFINISHED: &str = "restoring";
 
-/// The part that has the log and the state of all groups.
+/// The subdirectory with the log and the state of all groups.
 const RAFT: &str = "raft";
 
-/// The part that has the identity of the node.
+/// The subdirectory of `UNFINISHED` in which the node's identity is built.
 const NODE: &str = "node";
 
-/// The root of a file system has this directory from the beginning.
+/// A new file system has this directory in its root, so it does not count as data.
 const OF_THE_SYSTEM: &str = "lost+found";
 
 /// A node that was restored from a backup, and has not started yet.
 pub struct Restored {
-    /// Its number.
     pub node: u32,
-    /// The name of the new cluster.
     pub cluster: String,
     authority: Authority,
-    /// The origin of the backup.
-    pub head: Head,
-    /// The contents of the backup.
+    pub head: BackupHeader,
     pub contents: Contents,
 }
 
-/// Why nothing is restored. The directory is as it was.
+/// Why a restore failed. The directory is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// Nothing that is there may be lost.
+    /// A restore never overwrites existing data.
     #[error("{} is not empty: it has {:?}. Restoring needs an empty directory", .0.display(), .1)]
     NotEmpty(PathBuf, String),
-    /// The system refuses to read or write.
     #[error("could not {0} {path}: {2}", path = .1.display())]
     Directory(&'static str, PathBuf, io::Error),
-    /// The backup cannot be read.
     #[error("the backup {0}")]
     Backup(#[from] BackupError),
-    /// The disk does not take an archive.
     #[error("could not write the archive of {0}: {1}")]
     Archive(String, io::Error),
-    /// The new directory cannot be written.
     #[error(transparent)]
     Open(#[from] OpenError),
-    /// The node gets no identity.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The cluster has had too many nodes.
+    /// The cluster has run out of node numbers.
     #[error("{0}")]
     Meta(#[from] MetaRefusal),
 }
 
-/// Makes an empty directory the first node of a new cluster. Other nodes will reach it at `peer` (`host:port`), if that is known.
+/// Makes an empty directory the first node of a new cluster. `peer` is the node's peer address (`host:port`), if known.
 ///
 /// # Errors
-/// [`RestoreError`]. The directory is as it was.
+/// [`RestoreError`]. The directory is unchanged.
 pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Restored, RestoreError> {
     check_empty(dir)?;
-    let (head, mut reader) = Reader::open(from)?;
+    let (head, mut reader) = BackupReader::open(from)?;
     let unfinished = Unfinished { dir: dir.to_owned(), was_there: dir.is_dir() };
     conclave_raft::directory::make(dir).map_err(failed("make", dir))?;
     let built = Restoring::begin(&unfinished.path(), RAFT)?;
@@ -90,24 +84,25 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
     Ok(restored)
 }
 
-/// Puts all groups into the new directory, those of shards as they come. Meta comes last, because it has to know all nodes that the others name.
+/// Writes all groups into the new directory. Shards are written as they are read. Meta is written last, because it needs the
+/// highest node number that occurs in any shard.
 fn fill(
     mut built: Restoring,
     into: &Path,
-    head: Head,
-    reader: &mut Reader<impl Read>,
+    head: BackupHeader,
+    reader: &mut BackupReader<impl Read>,
     peer: Option<&str>,
 ) -> Result<Restored, RestoreError> {
     let (mut contents, mut last_node, mut last_generation, mut meta) = (Contents::default(), 0, 0, None);
     let mut archive = None;
     while let Some(section) = reader.next_section()? {
-        let Group { group, index } = match section {
-            Section::Archive(archived) => {
+        let GroupHeader { group, index } = match section {
+            BackupSection::Archive(archived) => {
                 contents.count_archived(&archived);
                 append(&mut archive, into, &archived)?;
                 continue;
             }
-            Section::Group(group) => group,
+            BackupSection::Group(group) => group,
         };
         let upto = end(archive.take(), group)?;
         contents.groups.insert(group);
@@ -146,8 +141,8 @@ fn fill(
     Ok(Restored { node, cluster, authority, head, contents })
 }
 
-/// Puts records into the archive of their shard, which begins with the first ones.
-fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &Archived) -> Result<(), RestoreError> {
+/// Appends records to their shard's archive. Opens that archive at the shard's first chunk.
+fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &ArchiveChunk) -> Result<(), RestoreError> {
     if archive.as_ref().is_none_or(|(group, _)| *group != archived.group) {
         end(archive.take(), archived.group)?;
         let dir = into.join((archived.group.0 - 1).to_string());
@@ -157,13 +152,13 @@ fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &Arch
     archived.records.iter().try_for_each(|record| archive.append(record)).map_err(failed("write", into))
 }
 
-/// Completes the archive that precedes the state of a group. Returns its last entry; `None`: this group has no archive.
+/// Completes the archive that precedes the state of `group`. Returns its last log index; `None` if the group has no archive.
 fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64>, RestoreError> {
     let Some((of, mut archive)) = archive else { return Ok(None) };
     if of != group {
         return Err(unreadable(of, &"the backup has its archive, but not its state"));
     }
-    // A message may come from one replica, and its retraction from another.
+    // Repeat the wipes: the backup may have taken a message from one replica, and its retraction from another.
     archives::repeat_wipes(&mut archive)
         .and_then(|()| archive.sync())
         .map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
@@ -178,7 +173,7 @@ fn failed(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> RestoreE
     move |cause| RestoreError::Directory(what, path.to_owned(), cause)
 }
 
-/// Refuses a directory that has anything. What an earlier attempt left when the power failed is removed.
+/// Refuses a directory that contains data. Removes the leftovers of an interrupted restore.
 fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let entries = match fs::read_dir(dir) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -187,7 +182,7 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let names = entries.map(|entry| entry.map(|entry| entry.file_name())).collect::<io::Result<Vec<_>>>();
     let names = names.map_err(failed("list", dir))?;
     let has = |name: &str| names.iter().any(|found| found == name);
-    // Without an identity, the others were moved to their places by an attempt that got no further.
+    // If there is no identity yet, `raft` and `archive` were moved into place by an interrupted restore.
     let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR] } else { &[] };
     let is_data = |name: &&std::ffi::OsString| {
         *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
@@ -201,7 +196,7 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     Ok(())
 }
 
-/// Whether this is what a node leaves that has only waited for its cluster: its socket, or a directory for archives without any.
+/// Whether `path` was left by a node that only waited to join a cluster: its socket, or an empty archive directory.
 fn is_of_a_waiting_node(path: &Path) -> bool {
     let is_empty = || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
     fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket()) || path.ends_with(archives::DIR) && is_empty()
@@ -218,10 +213,10 @@ impl Unfinished {
         self.dir.join(UNFINISHED)
     }
 
-    /// Gives the new directory to the owner of the old one, since it is often root who restores. Then moves its parts.
+    /// Gives the new files to the owner of the data directory, because root often runs the restore. Then moves them into place.
     fn put_in_place(&self) -> Result<(), RestoreError> {
         let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
-        // A volume of Kubernetes belongs to root, and the node writes to it through its group.
+        // Skip this if root owns the directory, as with a Kubernetes volume: the node writes to that through its group.
         if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
             give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }
@@ -241,7 +236,7 @@ impl Drop for Unfinished {
         // The next attempt removes any leftovers.
         let _ = fs::remove_dir_all(self.path());
         if !self.was_there {
-            // This fails if the directory has its node.
+            // After a successful restore the directory is not empty, so this fails and leaves it.
             let _ = fs::remove_dir(&self.dir);
         }
     }

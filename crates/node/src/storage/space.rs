@@ -1,5 +1,5 @@
-//! The free space on the disk of the data directory. Below a reserve the node raises an alarm, and homes refuse whatever adds data.
-//! The reserve then serves the requests that go on, and the commands that free space.
+//! Watches the free space on the data directory's disk. When it falls below a reserve, the node raises an alarm, and homes refuse
+//! requests that add data. The reserve is then left for the other requests, and for the commands that free space.
 
 mod ballast;
 mod reserve;
@@ -15,22 +15,23 @@ use tokio::sync::watch;
 
 pub use ballast::make_room_to_start;
 use reserve::Reserve;
-pub use usage::{RoomUsage, Usage, bytes_below};
+pub use usage::{DiskUsage, RoomUsage, bytes_below};
 
-use crate::alarms::{Alarm, Alarms};
-use crate::archives::Archives;
 use crate::membership::Cluster;
-use crate::metrics::Metrics;
-use crate::settings::{ServiceTerms, Settings};
+use crate::storage::archives::Archives;
+use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::telemetry::metrics::Metrics;
 use crate::{ticks, vital};
+use conclave_config::{ServiceTerms, Settings};
 
-/// How often the node looks at the disk. It wakes for its pulses as often. In between, the log throttles itself.
+/// How often the node checks the disk. This matches the pulse interval, so it adds no wakeups. Between checks, the log throttles
+/// itself.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// The pause after a compaction that has not made the log small enough. A follower may still need the entries.
 const COMPACT_AGAIN: Duration = Duration::from_secs(1);
 
-/// The reserve in bytes, for this `disk_reserve_bytes` and a disk of this size.
+/// The reserve in bytes for a disk of this size. `setting` is `disk_reserve_bytes`.
 pub fn reserve_bytes(setting: u64, disk_bytes: u64) -> u64 {
     Reserve::of(setting, disk_bytes).bytes
 }
@@ -40,7 +41,7 @@ pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
     free < (size / 100 * 15).max(reserve.saturating_add(reserve / 2))
 }
 
-/// Watches the disk for as long as the node runs. If it is full now, the alarm is raised when this returns.
+/// Watches the disk for as long as the node runs. If the disk is already full, the alarm is raised before this returns.
 pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics) {
     let (dir, setting) = (settings.dir.clone(), settings.limits.disk_reserve_bytes);
     reserve::note_setting(&dir, setting);
@@ -65,7 +66,7 @@ struct Watcher {
     /// `disk_reserve_bytes`.
     setting: u64,
     alarms: Alarms,
-    raft: conclave_raft::Node,
+    raft: conclave_raft::RaftNode,
     archives: Archives,
 }
 
@@ -78,7 +79,7 @@ impl Watcher {
         }
     }
 
-    /// The reserve is derived at each look, because a volume can grow while the node runs.
+    /// Checks the disk once. Recomputes the reserve each time, because a volume can grow while the node runs.
     fn look(&self) {
         let Ok(volume) = Volume::of(&self.dir) else { return };
         let reserve = Reserve::of(self.setting, volume.size);

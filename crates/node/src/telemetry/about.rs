@@ -1,71 +1,65 @@
-//! What a node tells administrators about itself, beside its metrics.
+//! What a node reports to administrators besides metrics: recent events, its start time, and its certificate's expiry.
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use crate::locks::Locked;
 use crate::ticks;
 
-/// How many events a node keeps, in memory. A cluster has a few on a bad day, and some dozens while it is upgraded.
+/// How many events a node keeps in memory. A cluster has a few on a bad day, and some dozens during an upgrade.
 pub const EVENTS_MAX: usize = 200;
 
-/// One event, as a node has seen it.
+/// A cluster event, as one node observed it.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct Event {
+pub struct NodeEvent {
     /// When, in milliseconds since 1970, by the node's clock.
     pub time_ms: u64,
-    /// The node that has seen it.
+    /// The node that observed the event.
     pub node: u32,
-    /// For machines; a name that never changes.
+    /// The event's stable, machine-readable name.
     pub event: String,
-    /// The node that it is about. Null: none.
+    /// The node that the event concerns, if any.
     #[serde(default)]
     pub about: Option<u32>,
-    /// Which life of that node; null if that does not matter.
+    /// The incarnation of the node in `about`, if it matters.
     #[serde(default)]
     pub life: Option<u32>,
-    /// For people.
+    /// A human-readable description.
     pub text: String,
 }
 
-/// Tells when the certificate ends that clients get now. `None`: there is no certificate, or nobody can tell.
+/// Returns when the current certificate expires. `None`: there is no certificate, or its expiry cannot be read.
 pub type CertificateEnd = Box<dyn Fn() -> Option<SystemTime> + Send + Sync>;
 
-/// What a node knows about itself.
 pub struct About {
     /// When this process began to serve as a node, in milliseconds since 1970.
     pub began_ms: u64,
-    /// The end of its certificate.
     pub certificate_end: CertificateEnd,
-    events: Mutex<VecDeque<Event>>,
+    events: Mutex<VecDeque<NodeEvent>>,
 }
 
 impl About {
-    /// A node that begins now.
     pub fn new(certificate_end: CertificateEnd) -> About {
         About { began_ms: ticks::wall_clock().0, certificate_end, events: Mutex::default() }
     }
 
-    /// Keeps an event. The oldest one goes if there are too many.
-    pub fn note(&self, event: Event) {
-        let mut events = self.events();
+    /// Records an event, and drops the oldest one if there are too many.
+    pub fn note(&self, event: NodeEvent) {
+        let mut events = self.events.locked();
         if events.len() >= EVENTS_MAX {
             events.pop_front();
         }
         events.push_back(event);
     }
 
-    /// The newest events, at most so many, the oldest of them first.
-    pub fn newest(&self, most: usize) -> Vec<Event> {
-        let events = self.events();
+    /// The newest `most` events, oldest first.
+    pub fn newest(&self, most: usize) -> Vec<NodeEvent> {
+        let events = self.events.locked();
         events.iter().skip(events.len().saturating_sub(most)).cloned().collect()
-    }
-
-    fn events(&self) -> MutexGuard<'_, VecDeque<Event>> {
-        self.events.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -83,7 +77,7 @@ mod tests {
     fn only_the_newest_events_are_kept() {
         let about = About::new(Box::new(|| None));
         for time_ms in 0..EVENTS_MAX as u64 + 5 {
-            about.note(Event { time_ms, node: 1, event: "e".to_owned(), about: None, life: None, text: String::new() });
+            about.note(NodeEvent { time_ms, node: 1, event: "e".to_owned(), about: None, life: None, text: String::new() });
         }
         let times = |most| about.newest(most).iter().map(|event| event.time_ms).collect::<Vec<_>>();
         assert_eq!(times(usize::MAX), (5..EVENTS_MAX as u64 + 5).collect::<Vec<_>>());

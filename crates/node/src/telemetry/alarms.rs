@@ -1,18 +1,19 @@
-//! Alarms: conditions of a node that last until somebody acts. The log, the metrics and `cluster status` show each of them.
+//! Alarms: conditions of a node that last until an operator acts. The log, the metrics and `cluster status` show each of them.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use tracing::{info, warn};
 
-/// The kinds of alarms.
+use crate::locks::Locked;
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Alarm {
-    /// Less than the reserve of the disk is free.
+    /// The free disk space is below the reserve.
     DiskFull,
     /// An archive lacks a part that no other node has supplied.
     ArchiveDamaged,
@@ -20,11 +21,11 @@ pub enum Alarm {
     ClockWrong,
     /// The newest timestamp of a shard is in the future.
     TimeAhead,
-    /// No standby has the resumable sessions.
+    /// No standby mirrors this node's resumable sessions.
     NoStandby,
     /// The round trip to another node is too long.
     PeerSlow,
-    /// Clients have all the file descriptors that they may have.
+    /// Clients have used up their share of the file descriptors.
     OpenFiles,
 }
 
@@ -54,8 +55,8 @@ impl Alarms {
     /// before the text. Only raising and clearing are logged, so a caller may repeat this at every check.
     pub fn set(&self, alarm: Alarm, text: Option<String>) {
         let before = match text.clone() {
-            Some(text) => self.all().insert(alarm, text),
-            None => self.all().remove(&alarm),
+            Some(text) => self.0.locked().insert(alarm, text),
+            None => self.0.locked().remove(&alarm),
         };
         let name = alarm.name();
         match (before, text) {
@@ -65,18 +66,13 @@ impl Alarms {
         }
     }
 
-    /// Whether this alarm is raised.
     pub fn is_raised(&self, alarm: Alarm) -> bool {
-        self.all().contains_key(&alarm)
+        self.0.locked().contains_key(&alarm)
     }
 
     /// The texts of the raised alarms, by name.
     pub fn raised(&self) -> BTreeMap<String, String> {
-        self.all().iter().map(|(alarm, text)| (alarm.name().to_owned(), text.clone())).collect()
-    }
-
-    fn all(&self) -> MutexGuard<'_, BTreeMap<Alarm, String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked().iter().map(|(alarm, text)| (alarm.name().to_owned(), text.clone())).collect()
     }
 }
 

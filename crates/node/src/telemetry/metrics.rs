@@ -1,15 +1,14 @@
 //! The metrics of a node, for Prometheus.
 //!
-//! Frequent events are counted in atomic numbers, without a lock. Figures that a shard or the log has anyway are asked for at
-//! each reading.
+//! Frequent events are counted in atomics, without a lock. Values that a shard or the log already tracks are sampled at each
+//! scrape.
 
-mod asked;
-mod build;
 mod format;
 mod histogram;
 mod process;
 mod raft_log;
 mod reasons;
+mod sampled_gauges;
 mod shard_figures;
 #[cfg(test)]
 mod tests;
@@ -17,10 +16,12 @@ mod tests;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_raft::LogStats;
-use prometheus_client::encoding::text;
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder, text};
+use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
@@ -29,55 +30,34 @@ pub use histogram::Histogram;
 pub use reasons::{Reasons, Refused, SessionEnd, TurnedAway};
 pub use shard_figures::ShardFigures;
 
-use crate::alarms::Alarms;
-use asked::Asked;
-use build::Build;
+use crate::telemetry::alarms::Alarms;
 use process::Process;
 use raft_log::RaftLog;
+use sampled_gauges::Asked;
 use shard_figures::Shards;
 
-/// A number that only grows.
 pub type Counter = prometheus_client::metrics::counter::Counter<u64, AtomicU64>;
 
-/// A number that goes up and down.
 pub type Gauge = prometheus_client::metrics::gauge::Gauge;
 
 /// The metrics of one node. Each field is one metric; the functions `register_*` name them.
 pub struct Metrics {
-    /// Bound sessions with their connection at this node.
     pub sessions: Gauge,
-    /// Rooms whose home is this node.
     pub rooms: Gauge,
-    /// Occupants of the rooms whose home is this node, detached ones among them.
     pub occupants: Gauge,
-    /// Frames to other nodes.
     pub frames_sent: Counter,
-    /// Frames from other nodes.
     pub frames_received: Counter,
-    /// Bytes of the frames to other nodes.
     pub frame_bytes_sent: Counter,
-    /// Bytes of the frames from other nodes.
     pub frame_bytes_received: Counter,
-    /// Stanzas from the clients of this node.
     pub stanzas_in: Counter,
-    /// Stanzas put into the queues of sessions of this node.
     pub deliveries: Counter,
-    /// Entries that this node proposed and that were committed.
     pub commits: Counter,
-    /// The time from the proposal of an entry until its home has applied it.
     pub commit_seconds: Histogram,
-    /// The time of a delivery: from the time of the entry, by the clock of its home, until its stanzas are in the queues of this
-    /// node's sessions.
     pub delivery_seconds: Histogram,
-    /// Logins with a wrong password or an unknown account.
     pub login_failures: Counter,
-    /// The alarms of this node.
     pub alarms: Alarms,
-    /// Stanzas that were refused.
     pub refused: Reasons<Refused>,
-    /// Connections that ended before anybody had logged in on them.
     pub turned_away: Reasons<TurnedAway>,
-    /// Sessions that ended.
     pub sessions_ended: Reasons<SessionEnd>,
     registry: Registry,
     /// The metrics of the process, whose names do not begin with `conclave`.
@@ -126,40 +106,39 @@ impl Metrics {
         metrics
     }
 
-    /// Adds a function that gives the figures of shards. It is called at each reading, and must not wait for anything.
+    /// Adds a function that gives the figures of shards. It is called at each scrape, and must not block.
     pub fn register_shards(&self, ask: Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>) {
         self.shards.ask(ask);
     }
 
-    /// Sets the function that gives the figures of the log. It is called at each reading.
+    /// Sets the function that gives the figures of the Raft log. It is called at each scrape.
     pub fn register_log(&self, ask: Box<dyn Fn() -> LogStats + Send + Sync>) {
         self.raft_log.ask(ask);
     }
 
-    /// Counts what a home has refused.
-    pub fn count_refused(&self, by_home: conclave_cluster::home::Refused) {
-        let conclave_cluster::home::Refused { full, pace, size, disk } = by_home;
+    pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
+        let conclave_cluster::home::RefusalCounts { full, pace, size, disk } = by_home;
         for (why, number) in [(Refused::Full, full), (Refused::Pace, pace), (Refused::Size, size), (Refused::Disk, disk)] {
             self.refused.count_all(why, number);
         }
     }
 
-    /// Sets the name of the cluster, once the node knows it.
+    /// Sets the name of the cluster, once the node knows it. Later calls are ignored, because a node never changes its cluster.
     pub fn register_cluster(&self, name: &str) {
-        self.build.is_of(name);
+        let _ = self.build.0.set(name.to_owned());
     }
 
-    /// Sets the data directory of the node. Its disk is asked at each reading.
+    /// Sets the data directory, whose disk is measured at each scrape.
     pub fn register_directory(&self, dir: PathBuf) {
         self.asked.ask_disk(dir);
     }
 
-    /// Adds a gauge in bytes. `ask` is called at each reading, and must not wait for anything.
+    /// Adds a gauge in bytes. `ask` is called at each scrape, and must not block.
     pub fn register_bytes(&self, name: &'static str, help: &'static str, ask: impl Fn() -> Option<u64> + Send + Sync + 'static) {
         self.asked.ask(name, help, Some(Unit::Bytes), Box::new(ask));
     }
 
-    /// Sets the function that gives the end of the certificate that clients get now.
+    /// Sets the function that returns the expiry time of the certificate currently served to clients.
     pub fn register_certificate(&self, end: impl Fn() -> Option<SystemTime> + Send + Sync + 'static) {
         let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
         let end = move || Some(end()?.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
@@ -172,7 +151,7 @@ impl Metrics {
         self.asked.ask("backup_timestamp", help, Some(Unit::Seconds), Box::new(last));
     }
 
-    /// Sets the functions that give the feature level of the cluster, and the one that all its nodes speak.
+    /// Sets the functions that return the cluster's feature level, and the highest level that all its nodes support.
     pub fn register_feature_levels(
         &self,
         is: impl Fn() -> Option<u64> + Send + Sync + 'static,
@@ -183,7 +162,6 @@ impl Metrics {
         self.asked.ask("feature_level_possible", help, None, Box::new(possible));
     }
 
-    /// All metrics, in this format.
     pub fn text_in(&self, format: Format) -> String {
         match format {
             Format::OpenMetrics => self.text(),
@@ -199,7 +177,7 @@ impl Metrics {
             .and_then(|()| text::encode_eof(&mut text));
         match encoded {
             Ok(()) => text,
-            // Writing to a string does not fail. If a metric failed, there would be no metrics.
+            // Writing to a string cannot fail. Should a metric fail to encode, serve an empty document.
             Err(fmt::Error) => "# EOF\n".to_owned(),
         }
     }
@@ -270,5 +248,20 @@ impl Default for Metrics {
 impl fmt::Debug for Metrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Metrics").finish_non_exhaustive()
+    }
+}
+
+/// The labels of the metric `build`. The cluster's name is empty until the node knows its cluster.
+#[derive(Clone, Default, Debug)]
+struct Build(Arc<OnceLock<String>>);
+
+impl EncodeMetric for Build {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
+        let cluster = self.0.get().map_or("", String::as_str);
+        encoder.encode_info(&[("version", env!("CARGO_PKG_VERSION")), ("cluster", cluster)])
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Info
     }
 }

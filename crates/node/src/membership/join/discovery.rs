@@ -3,28 +3,27 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Answered, Forming, FormingStep, Newcomer};
+use conclave_cluster::meta::{FormationStep, Forming, Newcomer, SeedReply};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::secret::Secrets;
-use super::{from_wire, greeting, to_wire, wire};
+use super::{from_wire, handshake, to_wire, wire};
 use crate::membership::error::{ClusterError, JoinError};
 use crate::membership::{ClusterSettings, identity, init, token};
-use crate::settings::Entering;
+use conclave_config::Entering;
 
 /// The pause before the seeds are asked again.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// How long a seed may take for an answer.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// Timeout for a seed to admit this node. The seed needs a majority for that.
 const ENTER_MAX: Duration = Duration::from_secs(10);
 
-/// Gives the directory an identity: that of a founder, or the one with which a seed lets this node in. It takes as long as it
-/// takes, and tells `waits` for what.
+/// Obtains an identity for the directory: either this node creates the cluster, or a seed admits it. Retries without a timeout,
+/// and reports to `waits` what it is waiting for.
 pub(in crate::membership) async fn seek(
     settings: &ClusterSettings,
     entering: &Entering,
@@ -36,13 +35,13 @@ pub(in crate::membership) async fn seek(
     loop {
         let secrets = Secrets::read(&entering.secret_file)?;
         let asked = entering.seeds.iter().map(|seed| async { (seed.clone(), who(seed, &secrets).await) });
-        let answers: BTreeMap<String, Answered> = join_all(asked).await.into_iter().collect();
+        let answers: BTreeMap<String, SeedReply> = join_all(asked).await.into_iter().collect();
         let why = match forming.next(&answers) {
-            FormingStep::Found => {
+            FormationStep::Found => {
                 info!(name: "cluster_founded", "all seeds are new: this node is creating the cluster");
                 return Ok(init(&settings.dir, None, None, settings.peer_advertise.clone())?);
             }
-            FormingStep::Enter(seed) => match enter(&seed, &secrets, &forming.me).await {
+            FormationStep::Enter(seed) => match enter(&seed, &secrets, &forming.me).await {
                 Ok(token) => {
                     let joined = token::join(&settings.dir, &token).map_err(|error| match error {
                         JoinError::Identity(error) => ClusterError::Identity(error),
@@ -54,7 +53,7 @@ pub(in crate::membership) async fn seek(
                 }
                 Err(why) => format!("for {seed} to let it join: {why}"),
             },
-            FormingStep::Wait(why) => why,
+            FormationStep::Wait(why) => why,
         };
         if why != said {
             info!(name: "node_waits", "this node has not joined a cluster yet; waiting {why}");
@@ -65,20 +64,20 @@ pub(in crate::membership) async fn seek(
     }
 }
 
-async fn who(seed: &str, secrets: &Secrets) -> Answered {
+async fn who(seed: &str, secrets: &Secrets) -> SeedReply {
     let question = wire::question::Question::Who(wire::Nothing {});
     match timeout(ANSWER_MAX, ask(seed, secrets, question)).await {
-        Ok(Ok(wire::answer::Answer::New(new))) => Answered::New(from_wire(new)),
+        Ok(Ok(wire::answer::Answer::New(new))) => SeedReply::New(from_wire(new)),
         Ok(Ok(wire::answer::Answer::Member(wire::Member { cluster, domain, service_domain }))) => {
-            Answered::Member { cluster, domain, service_domain }
+            SeedReply::Member { cluster, domain, service_domain }
         }
-        Ok(Ok(_)) => Answered::Nothing("unexpected response".to_owned()),
-        Ok(Err(why)) => Answered::Nothing(why),
-        Err(_) => Answered::Nothing("request timed out".to_owned()),
+        Ok(Ok(_)) => SeedReply::Nothing("unexpected response".to_owned()),
+        Ok(Err(why)) => SeedReply::Nothing(why),
+        Err(_) => SeedReply::Nothing("request timed out".to_owned()),
     }
 }
 
-/// The token, or the reason why there is none.
+/// Asks a seed to admit this node. Returns the join token, or the reason why the seed gave none.
 async fn enter(seed: &str, secrets: &Secrets, me: &Newcomer) -> Result<String, String> {
     let question = wire::question::Question::Enter(to_wire(me));
     match timeout(ENTER_MAX, ask(seed, secrets, question)).await {
@@ -94,9 +93,9 @@ pub(super) async fn ask(
     secrets: &Secrets,
     question: wire::question::Question,
 ) -> Result<wire::answer::Answer, String> {
-    let mut stream = greeting::call(seed, secrets).await?;
-    let asked = greeting::write(&mut stream, &wire::Question { question: Some(question) }).await;
+    let mut stream = handshake::call(seed, secrets).await?;
+    let asked = handshake::write(&mut stream, &wire::Question { question: Some(question) }).await;
     asked.map_err(|cause| cause.to_string())?;
-    let wire::Answer { answer } = greeting::read(&mut stream).await.map_err(|cause| cause.to_string())?;
+    let wire::Answer { answer } = handshake::read(&mut stream).await.map_err(|cause| cause.to_string())?;
     answer.ok_or_else(|| "cannot decode the response; the seed runs a different version".to_owned())
 }

@@ -1,10 +1,10 @@
-//! The port on which a node answers others that look for their cluster, and lets them join.
+//! The join port, on which a node answers nodes that look for their cluster, and admits them.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, Newcomer, NodeEntry, NodeState};
@@ -15,28 +15,29 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use super::locating::{Announced, locate};
+use super::rediscovery::{Announced, locate};
 use super::secret::Secrets;
-use super::{Absences, from_wire, greeting, to_wire, wire};
-use crate::listening::listen;
+use super::{Absences, from_wire, handshake, to_wire, wire};
+use crate::listeners::listen;
+use crate::locks::Locked;
 use crate::membership::error::ClusterError;
-use crate::membership::registering::{certify, is_address};
-use crate::membership::{Cluster, ClusterSettings, Inner, registering};
+use crate::membership::registration::{certify, is_address};
+use crate::membership::{Cluster, ClusterSettings, Inner, registration};
 
-/// Connections at one time, in all and from one address. New nodes are few, and ask once a second.
+/// The limits on concurrent connections: in total, and per IP address. New nodes are few, and ask once a second.
 const CONNECTIONS_MAX: usize = 64;
 const CONNECTIONS_OF_ONE_MAX: usize = 8;
 
-/// How long a connection may take. An invitation needs a majority, which may have to elect a leader first.
+/// The timeout of a whole connection. An invitation needs a majority, which may have to elect a leader first.
 const CONNECTION_MAX: Duration = Duration::from_secs(10);
 
-/// How long a caller with a wrong secret keeps its place, so that guessing is slow.
+/// How long a caller with a wrong secret keeps its slot, so that guessing is slow.
 const WRONG_SECRET_PAUSE: Duration = Duration::from_secs(1);
 
-/// The log names callers with a wrong secret this often, at most.
+/// The minimum interval between warnings about callers with a wrong secret.
 const COMPLAIN_EVERY: Duration = Duration::from_secs(60);
 
-/// The door of a node, from before it has an identity until it ends.
+/// The listener for joining nodes. It runs from before this node has an identity until it stops.
 pub(in crate::membership) struct Door {
     secret_file: PathBuf,
     acceptor: TlsAcceptor,
@@ -47,15 +48,16 @@ pub(in crate::membership) struct Door {
     complained: Mutex<Option<Instant>>,
 }
 
-/// How far this node has got in joining.
+/// Whether this node belongs to a cluster yet.
 enum State {
     New(Newcomer),
-    /// It has an identity, and is joining. The `Inner` is there once it has started.
+    /// The node has an identity. The `Weak` is empty until `open_for` is called.
     Member(wire::Member, Weak<Inner>),
 }
 
 impl Door {
-    /// Listens, if the settings have a secret. Answers until `stop`: as a member, if the node has an identity in this cluster.
+    /// Opens the join port, and serves it until `stop`. Returns `None` if the settings have no cluster secret. `cluster` is the
+    /// name in the node's identity; with `None`, the node answers as the newcomer `new`.
     pub async fn open(
         settings: &ClusterSettings,
         new: Newcomer,
@@ -64,7 +66,7 @@ impl Door {
     ) -> Result<Option<Arc<Door>>, ClusterError> {
         let Some(entering) = &settings.entering else { return Ok(None) };
         match Secrets::read(&entering.secret_file) {
-            // A member serves without the secret, and rereads the file at every use.
+            // A member can run without the secret. The file is reread at every use, so it can be fixed later.
             Err(cause) if cluster.is_some() => warn!("{cause}; no node can join through this one until that is corrected"),
             read => drop(read?),
         }
@@ -74,7 +76,7 @@ impl Door {
         let listening = listener.local_addr().map_err(failed)?;
         let door = Arc::new(Door {
             secret_file: entering.secret_file.clone(),
-            acceptor: greeting::acceptor().map_err(failed)?,
+            acceptor: handshake::acceptor().map_err(failed)?,
             state: Mutex::new(cluster.map_or(State::New(new), |cluster| joining(cluster, settings))),
             absences: Mutex::default(),
             announced: Arc::default(),
@@ -87,14 +89,14 @@ impl Door {
         Ok(Some(door))
     }
 
-    /// Answers as a member of a cluster from now on, although it may not have joined yet.
+    /// From now on, answers as a member of `cluster`, even if this node has not registered yet.
     pub fn belongs_to(&self, cluster: &str, settings: &ClusterSettings) {
-        *held(&self.state) = joining(cluster, settings);
+        *self.state.locked() = joining(cluster, settings);
     }
 
     /// Accepts joining nodes from now on, and looks for members that have moved.
     pub fn open_for(&self, inner: &Arc<Inner>) {
-        if let State::Member(_, member) = &mut *held(&self.state) {
+        if let State::Member(_, member) = &mut *self.state.locked() {
             *member = Arc::downgrade(inner);
         }
         inner.spawn(locate(inner.clone(), self.announced.clone()));
@@ -104,8 +106,8 @@ impl Door {
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
-                    // A caller above the limits asks again in a second.
-                    let Some(place) = Place::take(&self, from.ip()) else { continue };
+                    // Drop a connection over the limits. The caller retries in a second.
+                    let Some(place) = JoinSlot::take(&self, from.ip()) else { continue };
                     tokio::spawn(async move {
                         match timeout(CONNECTION_MAX, place.0.converse(stream, from)).await {
                             Ok(Ok(())) => {}
@@ -130,12 +132,12 @@ impl Door {
                 return Ok(());
             }
         };
-        let Some(mut stream) = greeting::take(stream, &self.acceptor, &secrets).await? else {
+        let Some(mut stream) = handshake::take(stream, &self.acceptor, &secrets).await? else {
             self.complain(from);
             sleep(WRONG_SECRET_PAUSE).await;
             return Ok(());
         };
-        let wire::Question { question } = greeting::read(&mut stream).await?;
+        let wire::Question { question } = handshake::read(&mut stream).await?;
         let answer = match question {
             Some(wire::question::Question::Who(_)) => self.who(),
             Some(wire::question::Question::Enter(new)) => self.enter(&from_wire(new)).await,
@@ -144,12 +146,12 @@ impl Door {
             }
             None => wire::answer::Answer::Wait("the seed runs an older version that does not support this request".to_owned()),
         };
-        greeting::write(&mut stream, &wire::Answer { answer: Some(answer) }).await?;
+        handshake::write(&mut stream, &wire::Answer { answer: Some(answer) }).await?;
         tokio::io::AsyncWriteExt::shutdown(&mut stream).await
     }
 
     fn complain(&self, from: SocketAddr) {
-        let mut last = held(&self.complained);
+        let mut last = self.complained.locked();
         if last.is_none_or(|last| last.elapsed() >= COMPLAIN_EVERY) {
             *last = Some(Instant::now());
             warn!(
@@ -161,15 +163,15 @@ impl Door {
     }
 
     fn who(&self) -> wire::answer::Answer {
-        match &*held(&self.state) {
+        match &*self.state.locked() {
             State::New(new) => wire::answer::Answer::New(to_wire(new)),
             State::Member(member, _) => wire::answer::Answer::Member(member.clone()),
         }
     }
 
-    /// This node as a member, or the reason why a caller has to wait.
+    /// The running node, or the reason why the caller has to wait.
     fn member(&self) -> Result<Arc<Inner>, String> {
-        let inner = match &*held(&self.state) {
+        let inner = match &*self.state.locked() {
             State::New(_) => None,
             State::Member(_, inner) => inner.upgrade(),
         };
@@ -208,24 +210,25 @@ impl Door {
         }
         let token = match self.place(&meta, &new.peer, inner.settings.timing.succeed_after)? {
             Some(node) => certify(inner, node, new.peer.clone()).map_err(|error| error.to_string())?,
-            None => registering::invite(&Cluster(inner.clone()), new.peer.clone()).await.map_err(|error| error.to_string())?,
+            None => registration::invite(&Cluster(inner.clone()), new.peer.clone()).await.map_err(|error| error.to_string())?,
         };
         info!(name: "node_enters", node = token.node(), peer = new.peer, "a new node is joining");
         Ok(token.to_string())
     }
 
-    /// The number that is meant for a node at this address already; `None`: it needs a new one. An error says why it has to wait.
+    /// The node number already reserved for the address `peer`; `None` if the caller needs a new number. An error says why the
+    /// caller has to wait.
     fn place(&self, meta: &Meta, peer: &str, succeed_after: Duration) -> Result<Option<u32>, String> {
         let same = |(_, entry): &(&u32, &NodeEntry)| entry.peer == peer && entry.state != NodeState::Leaving;
         let Some((node, entry)) = meta.nodes().iter().rev().find(same) else { return Ok(None) };
         if entry.incarnation == 0 {
-            // The answer to the first request was lost.
+            // The caller was invited before, but the response was lost.
             return Ok(Some(*node));
         }
         if entry.runs() {
             return Err(format!("node {node} already has the address {peer}, and the cluster considers it running"));
         }
-        let since = *held(&self.absences).entry((*node, entry.incarnation)).or_insert_with(Instant::now);
+        let since = *self.absences.locked().entry((*node, entry.incarnation)).or_insert_with(Instant::now);
         let left = succeed_after.saturating_sub(since.elapsed());
         if left.is_zero() {
             return Ok(None);
@@ -242,33 +245,28 @@ fn joining(cluster: &str, settings: &ClusterSettings) -> State {
     State::Member(wire::Member { cluster: cluster.to_owned(), domain, service_domain }, Weak::new())
 }
 
-/// A connection counts as long as this is there.
-struct Place(Arc<Door>, IpAddr);
+/// Counts one connection against the limits until it is dropped.
+struct JoinSlot(Arc<Door>, IpAddr);
 
-impl Place {
-    fn take(door: &Arc<Door>, from: IpAddr) -> Option<Place> {
-        let mut callers = held(&door.callers);
+impl JoinSlot {
+    fn take(door: &Arc<Door>, from: IpAddr) -> Option<JoinSlot> {
+        let mut callers = door.callers.locked();
         let all: usize = callers.values().sum();
         let of_one = callers.entry(from).or_default();
         if all >= CONNECTIONS_MAX || *of_one >= CONNECTIONS_OF_ONE_MAX {
             return None;
         }
         *of_one += 1;
-        Some(Place(door.clone(), from))
+        Some(JoinSlot(door.clone(), from))
     }
 }
 
-impl Drop for Place {
+impl Drop for JoinSlot {
     fn drop(&mut self) {
-        let mut callers = held(&self.0.callers);
+        let mut callers = self.0.callers.locked();
         if let Some(of_one) = callers.get_mut(&self.1) {
             *of_one -= 1;
         }
         callers.retain(|_, of_one| *of_one > 0);
     }
-}
-
-/// A task that panicked with the lock has left nothing half done.
-pub(super) fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
-    lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

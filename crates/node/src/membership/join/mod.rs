@@ -1,13 +1,14 @@
-//! How nodes with empty directories form one cluster, and how later ones enter it. The rules are in `conclave_cluster::meta::Forming`.
+//! How nodes with empty directories form one cluster, and how later nodes join it. The rules are in
+//! `conclave_cluster::meta::Forming`.
 //!
-//! Each node with a `cluster_secret_file` listens on a port of its own for that ([`door`]). It has to answer before the node has an
-//! identity, so it cannot be the port of the other nodes, whose certificates prove who they are.
+//! Each node with a `cluster_secret_file` listens on a separate join port ([`door`]). The peer port cannot serve for this: it
+//! requires certificates, and a node must answer before it has one.
 
+mod discovery;
 mod door;
-mod greeting;
-mod locating;
+mod handshake;
+mod rediscovery;
 mod secret;
-mod seeking;
 #[cfg(test)]
 mod tests;
 
@@ -15,20 +16,19 @@ use std::collections::BTreeMap;
 
 use conclave_cluster::meta::Newcomer;
 
+pub(super) use discovery::seek;
 pub(super) use door::Door;
-pub use secret::SecretError;
-pub(super) use seeking::seek;
+pub use secret::{SecretError, check_secret};
 
 use super::ClusterSettings;
 use crate::seed;
 
-/// The generated messages.
 #[allow(missing_docs, clippy::all)]
 mod wire {
     include!(concat!(env!("OUT_DIR"), "/conclave.entering.v1.rs"));
 }
 
-/// This node, as it shows itself to others before it has a cluster.
+/// Describes this node to others while it has no cluster.
 pub(super) fn newcomer(settings: &ClusterSettings) -> Newcomer {
     let said = |key: &str| settings.service.get(key).cloned().unwrap_or_default();
     Newcomer {
@@ -50,5 +50,5 @@ fn from_wire(new: wire::Newcomer) -> Newcomer {
     Newcomer { id, peer, seeds, domain, service_domain }
 }
 
-/// Since when each node that is to be succeeded has been seen not to run, by its number and incarnation.
+/// When each node that a newcomer wants to replace was first seen down, by node number and incarnation.
 type Absences = BTreeMap<(u32, u32), tokio::time::Instant>;

@@ -1,7 +1,9 @@
-//! How members find each other when all their addresses have changed. Meta records a new address, but needs a majority for that,
-//! and so connections. A node that lacks one tells the seeds where it is, and learns where the others have said that they are.
+//! How members find each other when all their addresses have changed. Meta can record a new address only with a majority, which
+//! needs connections first. So a node that cannot reach a peer sends its address to the seeds, and gets the addresses that the
+//! other nodes have sent.
 //!
-//! Both sides prove the cluster's secret. An address is still only a hint: the transport accepts a peer there by its certificate.
+//! Both sides prove that they know the cluster secret. An address is still only a hint: the transport checks the peer's
+//! certificate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -12,30 +14,29 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 use tracing::debug;
 
-use super::door::held;
+use super::discovery::{ANSWER_MAX, ask};
 use super::secret::Secrets;
-use super::seeking::{ANSWER_MAX, ask};
 use super::wire::{self, answer::Answer, question::Question};
+use crate::locks::Locked;
 use crate::membership::{Inner, is_address, number_of, raft_id};
 use crate::ticks;
 
-/// How often a node asks the seeds while it lacks a connection to a peer.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// The longest address that is passed on: a DNS name and a port.
 const ADDRESS_BYTES_MAX: usize = 253 + 6;
 
-/// The address that each peer has last told this node.
+/// The address that each peer last announced to this node.
 #[derive(Default)]
 pub(super) struct Announced(Mutex<BTreeMap<u32, String>>);
 
 impl Announced {
-    /// Notes where the caller is, and tells it where the others are.
+    /// Records the caller's address, and replies with all known addresses.
     pub fn answer(&self, inner: &Inner, wire::Locate { cluster, caller }: wire::Locate) -> Answer {
         if cluster != inner.identity.record.cluster {
             return Answer::Wait(format!("the seed belongs to the cluster {}", inner.identity.record.cluster));
         }
-        let mut announced = held(&self.0);
+        let mut announced = self.0.locked();
         announced.extend(caller.and_then(read));
         announced.retain(|node, _| inner.raft.channel(raft_id(*node)).is_some());
         let meta = inner.meta();
@@ -46,7 +47,7 @@ impl Announced {
     }
 }
 
-/// Gives the transport hints for the peers that it does not reach.
+/// Looks up addresses for the disconnected peers, and passes them to the transport as hints.
 pub(super) async fn locate(inner: Arc<Inner>, announced: Arc<Announced>) {
     let mut ticks = ticks::every(ASK_EVERY);
     loop {
@@ -56,7 +57,7 @@ pub(super) async fn locate(inner: Arc<Inner>, announced: Arc<Announced>) {
             continue;
         }
         let mut found = ask_seeds(&inner).await;
-        found.extend(held(&announced.0).clone());
+        found.extend(announced.0.locked().clone());
         for peer in away {
             let hints = found.iter().filter(|(node, _)| Some(*node) == number_of(peer.node));
             inner.raft.set_hints(peer.node, hints.map(|(_, address)| address.clone()).collect());
@@ -66,7 +67,7 @@ pub(super) async fn locate(inner: Arc<Inner>, announced: Arc<Announced>) {
 
 async fn ask_seeds(inner: &Inner) -> BTreeSet<(u32, String)> {
     let Some(entering) = &inner.settings.entering else { return BTreeSet::new() };
-    // The door logs a file that cannot be read.
+    // `Door` already logs an unreadable secret file.
     let Ok(secrets) = &Secrets::read(&entering.secret_file) else { return BTreeSet::new() };
     let asked = entering.seeds.iter().map(|seed| async move {
         let caller = Some(wire::NodeAt { node: inner.node, peer: inner.advertised.clone() });

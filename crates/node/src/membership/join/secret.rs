@@ -6,35 +6,30 @@ use std::path::{Path, PathBuf};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use crate::settings::{EncodingError, Entering, decode_text};
+use conclave_config::{EncodingError, Entering, decode_text};
 
 /// The minimum length of a secret. An attacker who guesses the secret can read everything.
 const BYTES_MIN: usize = 32;
 
-/// The most bytes that are read of the file.
+/// The maximum size of the secret file.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
-/// Why there is no secret that can be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// The file cannot be read.
     #[error("`cluster_secret_file` {path} cannot be read: {1}", path = .0.display())]
     File(PathBuf, io::Error),
-    /// The file is no text.
+    /// The file is not text.
     #[error("`cluster_secret_file` {path} {1}", path = .0.display())]
     Encoding(PathBuf, EncodingError),
-    /// A line is too short.
     #[error(
         "{path}:{1}: the secret has {2} bytes, but the minimum is {BYTES_MIN}; generate one with `openssl rand -hex 32`",
         path = .0.display()
     )]
     Short(PathBuf, usize, usize),
-    /// There are only empty lines and comments.
     #[error("{} has no secret (lines that begin with # are comments); generate one with `openssl rand -hex 32`", .0.display())]
     Empty(PathBuf),
 }
 
-/// One side of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Side {
     Caller,
@@ -42,7 +37,7 @@ pub(super) enum Side {
 }
 
 impl Side {
-    /// Keeps a proof of one side from serving as that of the other.
+    /// A prefix for the MAC, so that one side's proof cannot be replayed as the other's.
     fn context(self) -> &'static [u8] {
         match self {
             Side::Caller => b"conclave entering, caller",
@@ -51,7 +46,7 @@ impl Side {
     }
 }
 
-/// The secrets of the file, one a line. The first is used, all are accepted.
+/// The secrets in the file, one per line. This node calls with the first, and accepts all.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Secrets(Vec<String>);
 
@@ -79,27 +74,25 @@ impl Secrets {
         if secrets.is_empty() { Err(SecretError::Empty(path.to_owned())) } else { Ok(Secrets(secrets)) }
     }
 
-    /// The secret that this node uses by itself.
+    /// The secret that this node uses when it calls a seed.
     pub fn first(&self) -> &str {
         self.0.first().map_or("", String::as_str)
     }
 
-    /// The secret by which the other side has made its proof.
+    /// The secret that matches the other side's proof; `None` if none does.
     pub fn proved(&self, side: Side, exported: &[u8], proof: &[u8]) -> Option<&str> {
         self.0.iter().map(String::as_str).find(|secret| mac(secret, side, exported).verify_slice(proof).is_ok())
     }
 }
 
-/// A secret in base64 may begin with two slashes, but has no space.
+/// A line that begins with `;` or `//` is a comment only if it has a space, because a base64 secret may begin with `//`.
 fn is_comment(line: &str) -> bool {
     line.starts_with('#') || ((line.starts_with(';') || line.starts_with("//")) && line.contains(' '))
 }
 
-impl Entering {
-    /// Reads the file of the secret, as the node does when it starts.
-    pub fn check_secret(&self) -> Result<(), SecretError> {
-        Secrets::read(&self.secret_file).map(drop)
-    }
+/// Checks the secret file, as the node does when it starts.
+pub fn check_secret(entering: &Entering) -> Result<(), SecretError> {
+    Secrets::read(&entering.secret_file).map(drop)
 }
 
 /// The proof that one side of a connection knows a secret.

@@ -14,21 +14,21 @@ use tonic::service::Routes;
 use crate::loopback::{free_port, own_host};
 use crate::membership::tests::{settings_of, take};
 use crate::membership::{Cluster, ClusterError, ClusterSettings};
-use crate::settings::Entering;
+use conclave_config::Entering;
 
 /// No step of these tests takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
 const SECRET: &str = "b1946ac92492d2347c6235b4d2611184b1946ac92492d2347c6235b4d2611184";
 
-/// Machines that have their settings, and nothing else.
+/// Machines with settings and empty data directories.
 struct Machines {
     root: tempfile::TempDir,
-    /// Where each is found by other nodes, and where it lets new ones in.
+    /// Each machine's peer address and join address.
     at: Vec<(SocketAddr, SocketAddr)>,
 }
 
-/// A node that starts, and the last words about what it waits for.
+/// A starting node, and its last report of what it waits for.
 struct Starting(JoinHandle<Result<Cluster, ClusterError>>, Arc<Mutex<String>>);
 
 impl Machines {
@@ -106,7 +106,7 @@ fn name(cluster: &Cluster) -> String {
 async fn empty_directories_become_one_cluster_and_a_lost_disk_is_followed() {
     let machines = Machines::new(4);
     let (third, first) = (machines.start(2), machines.start(0));
-    // Two of three are there, and the third one may know a cluster.
+    // Two of the three seeds run. They must wait, because the third may already belong to a cluster.
     first.waits("for all seeds").await;
     let (second, fourth) = (machines.start(1), machines.start(3));
     let mut nodes = Vec::new();
@@ -152,7 +152,7 @@ async fn what_does_not_belong_to_the_cluster_is_told_why_it_waits() {
     stranger.entering.as_mut().unwrap().secret_file = other.clone();
     let stranger = machines.start_with(stranger);
     stranger.waits("does not accept our secret").await;
-    // The file is read at each use: a second line lets the stranger in, without a restart of anybody.
+    // The file is read at each use, so a second secret admits the new node without any restart.
     std::fs::write(machines.root.path().join("secret"), format!("{SECRET}\n{}\n", "a".repeat(64))).unwrap();
     running.push(stranger.done().await);
     assert_eq!(name(&running[3]), name(&running[0]));

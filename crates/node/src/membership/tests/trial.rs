@@ -14,7 +14,7 @@ use tokio::time::{interval, timeout};
 use tonic::service::Routes;
 
 use crate::loopback::{free_port, own_host};
-use crate::membership::governing::reached;
+use crate::membership::leader_duties::reached;
 use crate::membership::{Cluster, ClusterError, ClusterSettings, ClusterTiming, join, number_of, prepare, raft_dir};
 
 pub const SHARDS: u16 = 4;
@@ -24,7 +24,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 pub struct Trial {
     root: TempDir,
-    /// An address of its own, so that no other program takes the port of a node that does not run.
+    /// A loopback address for this cluster alone, so that no other program takes the port of a stopped node.
     host: Ipv4Addr,
     addresses: BTreeMap<u32, SocketAddr>,
     nodes: BTreeMap<u32, Cluster>,
@@ -34,7 +34,7 @@ pub struct Trial {
     moved: BTreeSet<u32>,
 }
 
-/// The least that the user of a shard has to do.
+/// A minimal `OnReplica`: it consumes the steps that the group applies.
 pub fn take(_shard: u16, _group: Group, mut applied: Applied) {
     tokio::spawn(async move {
         while let Some(step) = applied.next().await {
@@ -159,7 +159,7 @@ impl Trial {
         self.nodes = started.into_iter().collect();
     }
 
-    /// Starts a node while the test goes on.
+    /// Starts a node in the background.
     pub fn starting(&self, node: u32) -> JoinHandle<Result<Cluster, ClusterError>> {
         tokio::spawn(Cluster::start(self.settings(node), Routes::default(), Box::new(take)))
     }
@@ -189,7 +189,7 @@ impl Trial {
         self.nodes.clear();
     }
 
-    /// Ends a node without a word to the others.
+    /// Stops a node without notifying the others.
     pub async fn kill(&mut self, node: u32) {
         let cluster = self.nodes.remove(&node).unwrap();
         cluster.0.stop.cancel();
@@ -227,7 +227,7 @@ impl Trial {
         self.within(what, looking).await;
     }
 
-    /// Waits until this holds on all nodes.
+    /// Waits until the predicate holds for meta on all nodes.
     pub async fn everywhere(&self, holds: impl Fn(&Meta) -> bool) {
         for cluster in self.nodes.values() {
             let mut meta = cluster.meta();
@@ -266,7 +266,7 @@ impl Trial {
         .await;
     }
 
-    /// The nodes that vote in meta, as the node `by` has heard.
+    /// The voters of meta, as the node `by` sees them.
     pub fn vote_in_meta(&self, by: u32) -> BTreeSet<u32> {
         self.node(by).0.meta_group.status().voters.into_iter().filter_map(number_of).collect()
     }

@@ -1,15 +1,15 @@
-//! A mediated invitation (XEP-0045 §7.8.2) that a session did not take. Its sender is a room, so the error goes to the inviter.
+//! Bounces a mediated invitation (XEP-0045 §7.8.2). Its sender is a room, so the error is sent to the inviter.
 //!
-//! The invitation is all that this node has. In a semi-anonymous room it names only the inviter's nick, so the error goes through
-//! the room. Another person may have that nick by then, so the error does not name the invitee.
+//! This node knows only what the invitation contains. In a semi-anonymous room that is the inviter's nick, so the room must relay
+//! the error. Another user may have the nick by then, so a relayed error does not name the invitee.
 
-use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Undelivered;
 use conclave_xmpp::{BareJid, Condition, FullJid, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns};
 
 use super::WayBack;
 
-/// The error for the inviter; `None` if the stanza is no invitation by a room of the service `rooms`.
+/// The error for the inviter; `None` unless the stanza is an invitation from a room of the service `rooms`.
 pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, why: Undelivered) -> Option<WayBack> {
     let Stanza::Message(Message { head, kind: MessageKind::Normal, payloads }) = stanza else { return None };
     let room = head.from.as_ref().filter(|from| from.domain() == rooms.domain() && from.resource().is_none())?.to_bare();
@@ -24,7 +24,8 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, wh
     };
     let head = Head { to: Some(inviter.clone()), id: head.id.clone(), ..Head::default() };
     let error = Stanza::Message(Message { head, kind: MessageKind::Error, payloads: vec![error.to_element()] });
-    let (from, ask) = if at == room { (rooms, Ask::Room(room.clone(), error)) } else { (&room, Ask::User(inviter, error)) };
+    let (from, ask) =
+        if at == room { (rooms, RequestKind::Room(room.clone(), error)) } else { (&room, RequestKind::User(inviter, error)) };
     Some(WayBack { from: from.with_resource("node").ok()?, at, ask })
 }
 
@@ -32,7 +33,7 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, wh
 mod tests {
     use super::*;
 
-    /// Who asks where, and the text of the error.
+    /// The sender and the target of the bounce, and the text of its error.
     fn way_back(from: &str, inviter: &str, why: Undelivered) -> Option<String> {
         let invite = format!("<x xmlns='{}'><invite from='{inviter}'/></x>", ns::MUC_USER);
         let stanza = Stanza::from_text(format!("<message xmlns='jabber:client' from='{from}'>{invite}</message>").as_bytes());

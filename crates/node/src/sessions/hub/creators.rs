@@ -1,21 +1,22 @@
-//! In a cluster of more than three nodes, some shards have no replica on this one. Whenever an account asks a home of this node for
-//! a new room, the node counts the account's rooms in those shards. The home does not wait for that, so a shard without a home keeps
-//! nobody from creating rooms in the others.
+//! Counts an account's rooms in the shards that have no replica on this node, which exist in clusters of more than three nodes.
+//!
+//! The node counts whenever an account asks one of its homes for a new room. The home does not wait for the count, so a shard
+//! without a home does not block the creation of rooms in the others.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{Ask, Search};
+use conclave_cluster::delivery::request::{RequestKind, Search};
 use conclave_cluster::ledger;
 use conclave_xmpp::BareJid;
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 
 use super::Hub;
-use crate::shard_task::Replicas;
+use crate::shards::shard_task::Replicas;
 
-/// Creations that wait for the next count, at most. An account that finds no room is counted after its next one.
+/// The capacity of the queue of accounts to count. An account that does not fit is counted when it next creates a room.
 const WAITING_MAX: usize = 256;
 
 pub(super) async fn count(hub: Weak<Hub>, replicas: Arc<Replicas>) {
@@ -31,10 +32,10 @@ pub(super) async fn count(hub: Weak<Hub>, replicas: Arc<Replicas>) {
     }
 }
 
-/// A shard that does not answer counts as empty.
+/// Counts the account's rooms in the shards without a local replica. A shard that does not answer counts as empty.
 async fn count_elsewhere(hub: &Hub, replicas: &Replicas, account: &BareJid) {
     let shards = hub.shards().filter(|shard| replicas.get(*shard).is_none() && hub.home_of(*shard).is_some());
-    let answers = join_all(shards.map(|shard| hub.ask_own(shard, Ask::Search(Search::CreatedBy(account.clone()))))).await;
+    let answers = join_all(shards.map(|shard| hub.ask_own(shard, RequestKind::Search(Search::CreatedBy(account.clone()))))).await;
     let rooms =
         answers.into_iter().map(|answer| if let Ok(Some(Verdict::Found(rooms))) = answer { rooms.len() as u64 } else { 0 });
     replicas.ledger.note_elsewhere(account, rooms.sum());

@@ -9,38 +9,37 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::web_socket::{Framing, message_head};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-/// So many bytes at the start of a write are copied into one slice, because the system takes longer for three small slices than for
-/// the copy. The rest stays shared, so that a client that does not read holds little memory of its own.
+/// Up to this many bytes at the start of a write are copied into one slice, because copying a stanza is faster than passing its
+/// three small slices to the kernel. The rest stays shared, so that a slow reader holds little memory of its own.
 const COPIED_BYTES_MAX: usize = 16 * 1024;
 
-/// Slices of one write, at most (Linux takes 1024).
+/// The most slices in one write. Linux allows 1024.
 const SLICES_MAX: usize = 1020;
 
-/// Bytes after which a batch is full. A larger one gains nothing, and the connection has to finish it before it can end the stream.
+/// A batch is full at this size. A larger one gains nothing, and the connection must finish it before it can end the stream.
 const BATCH_BYTES_MAX: usize = 128 * 1024;
 
 thread_local! {
-    /// The first slice of this thread's last batch. To allocate one for each write costs more than to fill it.
+    /// The copy buffer of this thread's last batch, kept for reuse. Allocating one for each write would cost more than filling
+    /// it.
     static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// Slices that go out in as few writes as possible.
 #[derive(Debug)]
-pub struct Batch {
-    /// The first slice, and how much of it is written.
+pub struct WriteBatch {
+    /// The first slice of the write, into which small stanzas are copied.
     copied: Vec<u8>,
     copied_written: usize,
     slices: VecDeque<Bytes>,
-    /// Its stanzas.
     pub(super) amount: Amount,
 }
 
-impl Batch {
-    pub(super) fn new() -> Batch {
+impl WriteBatch {
+    pub(super) fn new() -> WriteBatch {
         let mut copied = SPARE.take();
         copied.clear();
         copied.reserve(COPIED_BYTES_MAX);
-        Batch { copied, copied_written: 0, slices: VecDeque::new(), amount: Amount::default() }
+        WriteBatch { copied, copied_written: 0, slices: VecDeque::new(), amount: Amount::default() }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -69,7 +68,6 @@ impl Batch {
         }
     }
 
-    /// Adds bytes as they are.
     pub(super) fn push_framed(&mut self, bytes: Bytes) {
         self.slices.push_back(bytes);
     }
@@ -79,7 +77,7 @@ impl Batch {
         copied.into_iter().chain(self.slices.iter().map(|bytes| &bytes[..]))
     }
 
-    /// Writes the rest. A cancelled write can be continued.
+    /// Writes the unwritten part of the batch. Cancel-safe: the next call continues where this one stopped.
     pub async fn write<W: AsyncWrite + Unpin>(&mut self, io: &mut W) -> std::io::Result<()> {
         while self.unwritten().next().is_some() {
             let written = match self.slices.is_empty() {
@@ -109,9 +107,9 @@ impl Batch {
     }
 }
 
-impl Drop for Batch {
+impl Drop for WriteBatch {
     fn drop(&mut self) {
-        // A thread that ends has no use for it.
+        // This fails only while the thread exits.
         let _ = SPARE.try_with(|spare| spare.set(std::mem::take(&mut self.copied)));
     }
 }
@@ -127,7 +125,7 @@ mod tests {
         let stanza = StanzaWriter::new(StanzaName::Iq).attribute("id", "12").finish();
         let whole = b"<iq to='a@b' id='12'/><a/><iq to='a@b' id='12'/>";
         for at in 0..=whole.len() {
-            let mut batch = Batch::new();
+            let mut batch = WriteBatch::new();
             for outgoing in [Outgoing::Stanza(stanza.clone()), Outgoing::Whole("<a/>".into()), Outgoing::Stanza(stanza.clone())] {
                 batch.push(&outgoing, &"a@b".into(), Framing::Stream);
             }

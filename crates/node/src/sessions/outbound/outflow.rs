@@ -1,4 +1,4 @@
-//! A connection's end of a session's queue. It puts the elements that are no stanzas between the stanzas.
+//! A connection's end of a session's queue. It interleaves the stanzas with other stream elements.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,54 +9,55 @@ use conclave_xmpp::management;
 use conclave_xmpp::web_socket::Framing;
 use tokio::time::Instant;
 
-use super::{Batch, Outbound};
+use super::{Outbound, WriteBatch};
 
-/// After so many stanzas the server asks the client. The answer costs a phone energy, and the node as much as several deliveries.
+/// The server requests an acknowledgement after this many stanzas. More often would be costly: each answer drains a phone's
+/// battery, and costs the node as much as several deliveries.
 const ASK_AT: usize = 256;
 
-/// It also asks after this fraction of the queue's limits, because a query to an archive waits for the acknowledgement of earlier
-/// pages.
+/// The server also requests an acknowledgement after `1 / ASK_AT_ONE_IN` of the queue's limits, because an archive query waits
+/// until earlier pages are acknowledged.
 const ASK_AT_ONE_IN: usize = 16;
 
-/// With fewer stanzas it asks so long after its last question, so that a quiet session keeps few. It never asks in a packet of its own.
+/// Under light traffic, the server requests an acknowledgement at this interval, so that few stanzas stay unacknowledged. The
+/// request is always appended to a batch of stanzas, and never sent in a packet of its own.
 const ASK_AFTER: Duration = Duration::from_secs(5);
 
-/// What one connection writes besides stanzas.
 #[derive(Debug, Default)]
 pub struct Outflow {
-    /// Bytes in the framing of the connection, each with the number of stanzas that come before it.
+    /// Stream elements other than stanzas, already framed for the connection. Each has the number of stanzas that must precede
+    /// it.
     framed: VecDeque<(u64, Bytes)>,
-    /// When the client was last asked how many stanzas it has (XEP-0198 §4).
+    /// When the server last requested an acknowledgement (XEP-0198 §4).
     asked_at: Option<Instant>,
     awaits_answer: bool,
-    /// Stanzas since that question.
+    /// The stanzas written since the last request for an acknowledgement.
     unasked: Amount,
 }
 
 impl Outflow {
-    /// Queues bytes after all stanzas that may be written now.
+    /// Queues a framed stream element after all stanzas that are ready to be written.
     pub fn push(&mut self, outbound: &Outbound, framed: Bytes) {
         self.framed.push_back((outbound.queue().backlog.progress().1, framed));
     }
 
-    /// The stanzas are numbered from 0 again. Bytes that wait come before all of them.
+    /// Starts counting stanzas from 0, for stream management. Elements that are already queued precede all counted stanzas.
     pub fn begin_counting(&mut self, outbound: &Outbound) {
         outbound.queue().backlog.begin_counting();
         self.framed.iter_mut().for_each(|(before, _)| *before = 0);
     }
 
-    /// The client has said how many stanzas it has.
+    /// Call when the client has sent an acknowledgement.
     pub fn answered(&mut self) {
         self.awaits_answer = false;
     }
 
-    /// Whether something is to be written.
     pub fn is_ready(&self, outbound: &Outbound) -> bool {
         let queue = outbound.queue();
         queue.given.is_none() && (!self.framed.is_empty() || queue.is_ready())
     }
 
-    /// Waits until something is to be written. Returns false if another node has got the session's parcel instead. Cancel-safe.
+    /// Waits until there is something to write. Returns false if another node has fetched the session snapshot. Cancel-safe.
     pub async fn ready(&self, outbound: &Outbound) -> bool {
         while !self.is_ready(outbound) {
             if outbound.given().is_some() {
@@ -67,11 +68,11 @@ impl Outflow {
         true
     }
 
-    /// The next batch of slices. The rest stays for the one after it.
-    pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> Batch {
+    /// Takes the next batch to write. Whatever does not fit stays queued.
+    pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> WriteBatch {
         let mut queue = outbound.queue();
-        let mut batch = Batch::new();
-        // The sender of such a stanza gets an error if it is never acknowledged.
+        let mut batch = WriteBatch::new();
+        // Whether the batch has a stanza that bounces if it is never acknowledged.
         let mut is_urgent = false;
         while !batch.is_full() && queue.given.is_none() {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {
@@ -92,7 +93,7 @@ impl Outflow {
         batch
     }
 
-    /// Whether a batch of so many stanzas ends with a request for an acknowledgement.
+    /// Whether this batch ends with a request for an acknowledgement.
     fn asks(&mut self, batch: Amount, is_urgent: bool, unasked_max: Amount) -> bool {
         self.unasked = self.unasked.plus(batch);
         let is_much = self.unasked.stanzas >= ASK_AT || !self.unasked.is_within(unasked_max);

@@ -1,4 +1,4 @@
-//! The task that replicates the journal to a standby (keeper), one batch at a time, and picks another standby after a timeout.
+//! The task that replicates the journal to a standby, one batch at a time, and picks another standby after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -16,69 +16,69 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 use tracing::debug;
 
-use super::fetching::Peers;
-use super::{Journal, Mode, wire};
-use crate::session::table::SessionTable;
+use super::fetch::Peers;
+use super::{JournalWriter, Mode, wire};
+use crate::locks::Locked;
+use crate::sessions::session::table::SessionTable;
 use crate::ticks;
 
-/// The time from one batch to the next, at least. Under load, a batch then has the stanzas of many frames.
+/// The minimum interval between batches. Under load, a batch then has the stanzas of many frames.
 const BATCH_EVERY: Duration = Duration::from_millis(2);
 
-/// How often the standby gets the changes that nothing waits for: positions, and the acknowledgements of clients.
+/// The interval for replicating changes that are not urgent: the positions of the edges, and the acknowledgements from clients.
 const LIGHT_EVERY: Duration = Duration::from_secs(1);
 
 /// The minimum timeout for a standby to take the next chunk of a batch, or to acknowledge it.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 
-/// How long stanzas wait for any standby. That is enough to take a second one.
+/// How long stanzas are withheld from clients while no standby confirms them. That is enough to fail over to a second standby.
 const WITHHELD_MAX: Duration = Duration::from_millis(500);
 
 /// The maximum timeout for a standby. Each timeout doubles the next one, so that slow links still work.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
-/// A batch is long from this size on: the minimum timeout at two megabits per second.
+/// A batch of at least this size counts as long. At 2 Mbit/s its transfer takes about `PATIENCE_MIN`.
 const LONG_BYTES: usize = 64 * 1024;
 
 /// The pause after all nodes have failed as standbys.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// How often a former standby is told that its journal is out of date, with [`PATIENCE_MAX`] for each time. After a minute it
-/// drops the journal by itself.
+/// How many times the node tries to tell a former standby to drop its outdated journal, with [`PATIENCE_MAX`] for each try. The
+/// standby also drops the journal by itself, a minute after the grace period.
 const FORGET_TRIES: usize = 20;
 
-/// Tells the journal until it is closed. `process` tells this process from all others.
-pub(crate) async fn run(journal: Arc<Journal>, sessions: Arc<SessionTable>, peers: Peers, process: u64) {
+/// Replicates the journal until it is closed. `process` identifies this process, and is unique in the cluster.
+pub(crate) async fn run(journal: Arc<JournalWriter>, sessions: Arc<SessionTable>, peers: Peers, process: u64) {
     let (meta, closed) = (peers.meta.clone(), journal.closed.clone());
     let (link, former, patience) = (None, BTreeSet::new(), PATIENCE_MIN);
-    let telling = Telling { journal, sessions, peers, meta, process, link, keeper: 0, former, failed: 0, patience };
+    let telling = Telling { journal, sessions, peers, meta, process, link, standby: 0, former, failed: 0, patience };
     closed.run_until_cancelled(telling.run()).await;
 }
 
 struct Telling {
-    journal: Arc<Journal>,
+    journal: Arc<JournalWriter>,
     sessions: Arc<SessionTable>,
     peers: Peers,
     meta: watch::Receiver<Arc<Meta>>,
     process: u64,
     link: Option<Link>,
-    /// The node that was told the last batch.
-    keeper: u32,
-    /// Nodes that may have a journal that is out of date.
+    /// The node to which the last batch was sent.
+    standby: u32,
+    /// The nodes that were sent a batch, and are not yet told to drop the journal. This includes the current standby.
     former: BTreeSet<u32>,
     /// How many standbys have failed in a row.
     failed: usize,
     patience: Duration,
 }
 
-/// The stream to the standby.
 struct Link {
-    keeper: Incarnation,
+    standby: Incarnation,
     batches: mpsc::Sender<wire::Told>,
     confirmations: Streaming<wire::Nothing>,
-    /// The positions that the standby has.
+    /// The position of each shard's edge, as last sent to the standby.
     positions: BTreeMap<u16, u64>,
     progress: Arc<Progress>,
-    /// How long the last long batch took. It tells the speed of the line, which the short ones in between do not.
+    /// How long the last long batch took. It shows the bandwidth of the link, which short batches do not.
     long_took: Duration,
 }
 
@@ -88,14 +88,14 @@ impl Telling {
         loop {
             self.meta.mark_unchanged();
             let candidates = self.peers.successors();
-            self.link.take_if(|link| !candidates.contains(&link.keeper));
+            self.link.take_if(|link| !candidates.contains(&link.standby));
             match (candidates.is_empty(), self.journal.mode()) {
                 (true, _) => self.journal.set_mode(Mode::Alone, &self.sessions),
                 (false, Mode::Alone) => self.journal.set_mode(Mode::Withholding, &self.sessions),
                 (false, _) => {}
             }
-            let lacks_keeper = self.link.is_none() && (!self.journal.is_empty() || !self.former.is_empty());
-            if !lacks_keeper || candidates.is_empty() {
+            let lacks_standby = self.link.is_none() && (!self.journal.is_empty() || !self.former.is_empty());
+            if !lacks_standby || candidates.is_empty() {
                 tokio::select! {
                     changed = self.meta.changed() => if changed.is_ok() { continue } else { return },
                     () = broken(self.link.as_mut()) => self.link = None,
@@ -123,7 +123,7 @@ impl Telling {
         self.journal.is_touched() || self.link.as_ref().is_some_and(has_moved)
     }
 
-    /// Sends one batch. If there is no standby, the candidate after the previous standby becomes one.
+    /// Sends one batch, and waits for its confirmation. If there is no current standby, it tries the next node of `candidates`.
     async fn tell(&mut self, candidates: &[Incarnation]) -> Result<(), Status> {
         let link = self.link.take();
         let mut positions = link.as_ref().map(|link| link.positions.clone()).unwrap_or_default();
@@ -131,16 +131,16 @@ impl Telling {
         positions.extend(&batch.positions);
         let (began, incarnation) = (Instant::now(), self.peers.me.borrow().number);
         let told = wire::Told { process: self.process, incarnation, batch: encode(&batch) };
-        let next = candidates.iter().position(|candidate| candidate.node == self.keeper).map_or(0, |last| last + 1);
-        let keeper = link.as_ref().map_or(candidates[next % candidates.len()], |link| link.keeper);
-        self.keeper = keeper.node;
-        self.former.insert(keeper.node);
-        let late = *self.journal.waits_since().get_or_insert(began) + WITHHELD_MAX;
+        let next = candidates.iter().position(|candidate| candidate.node == self.standby).map_or(0, |last| last + 1);
+        let standby = link.as_ref().map_or(candidates[next % candidates.len()], |link| link.standby);
+        self.standby = standby.node;
+        self.former.insert(standby.node);
+        let late = *self.journal.waits_since.locked().get_or_insert(began) + WITHHELD_MAX;
         let (progress, long_took) = link.as_ref().map(|link| (link.progress.clone(), link.long_took)).unwrap_or_default();
         let is_long = told.batch.len() >= LONG_BYTES;
         let patience = if is_long { self.patience.max(4 * long_took).min(PATIENCE_MAX) } else { self.patience };
         let confirmed = {
-            let mut confirmed = pin!(progress.timeout(patience, send(&self.peers, link, keeper, &progress, told)));
+            let mut confirmed = pin!(progress.timeout(patience, send(&self.peers, link, standby, &progress, told)));
             tokio::select! {
                 biased;
                 confirmed = &mut confirmed => confirmed,
@@ -152,30 +152,30 @@ impl Telling {
         };
         let Some(link) = confirmed else {
             self.patience = (2 * self.patience).min(PATIENCE_MAX);
-            return Err(Status::deadline_exceeded(format!("timed out waiting for node {}", keeper.node)));
+            return Err(Status::deadline_exceeded(format!("timed out waiting for node {}", standby.node)));
         };
         self.link = Some(Link { positions, long_took: if is_long { began.elapsed() } else { long_took }, ..link? });
         marks.into_iter().for_each(|mark| mark.confirm());
         self.journal.confirmed.send_replace(batch.number);
-        (self.failed, *self.journal.waits_since()) = (0, None);
+        (self.failed, *self.journal.waits_since.locked()) = (0, None);
         self.patience = (4 * began.elapsed()).clamp(PATIENCE_MIN, PATIENCE_MAX);
         if began.elapsed() < WITHHELD_MAX {
             self.journal.set_mode(Mode::Withholding, &self.sessions);
         }
         let former = wire::Former { process: self.process, number: batch.number };
-        for node in self.former.iter().filter(|node| **node != keeper.node) {
+        for node in self.former.iter().filter(|node| **node != standby.node) {
             tokio::spawn(forget(self.peers.clone(), *node, former));
         }
-        self.former.retain(|node| *node == keeper.node);
+        self.former.retain(|node| *node == standby.node);
         Ok(())
     }
 }
 
-/// Sends a batch, by a new stream if there is none, and waits until it is confirmed.
+/// Sends a batch and waits until it is confirmed. Opens a new stream to the standby if `link` is `None`.
 async fn send(
     peers: &Peers,
     link: Option<Link>,
-    keeper: Incarnation,
+    standby: Incarnation,
     progress: &Arc<Progress>,
     told: wire::Told,
 ) -> Result<Link, Status> {
@@ -186,9 +186,9 @@ async fn send(
             let (batches, receiver) = mpsc::channel(1);
             batches.try_send(told).map_err(|_| ended())?;
             let confirmations =
-                peers.tracked_client(keeper.node, progress)?.keep(ReceiverStream::new(receiver)).await?.into_inner();
+                peers.tracked_client(standby.node, progress)?.keep(ReceiverStream::new(receiver)).await?.into_inner();
             Link {
-                keeper,
+                standby,
                 batches,
                 confirmations,
                 positions: BTreeMap::new(),
@@ -201,7 +201,7 @@ async fn send(
     Ok(link)
 }
 
-/// Waits until the stream to the standby ends. A standby sends nothing unsolicited.
+/// Waits until the stream to the standby breaks. A standby sends nothing between batches, so any result means a failure.
 async fn broken(link: Option<&mut Link>) {
     match link {
         Some(link) => drop(link.confirmations.message().await),

@@ -1,13 +1,13 @@
-//! This node as the standby (keeper) for the journals of other nodes, as the holder of its own sessions, and as the target of a
-//! migration: `proto/keeper.proto`.
+//! The gRPC service of `proto/keeper.proto`. It stores the journals of other nodes as their standby, hands out session snapshots,
+//! and accepts migrated sessions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::journal::{Batch, Journal, Parcel};
+use conclave_cluster::journal::{Batch, Journal, SessionSnapshot};
 use conclave_cluster::wire::journal::{decode, encode};
 use conclave_xmpp::{FullJid, Session};
 use futures_util::{Stream, StreamExt};
@@ -16,69 +16,73 @@ use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::wire::keeper_server::{self, KeeperServer};
-use super::{MESSAGE_BYTES_MAX, alarm, wire};
-use crate::bouncing;
-use crate::delivery::caller;
-use crate::hub::Hub;
-use crate::session::handle::End;
+use super::{JournalWriter, MESSAGE_BYTES_MAX, wire};
+use crate::locks::Locked;
+use crate::sessions::bounce;
+use crate::sessions::hub::Hub;
+use crate::sessions::session::handle::EndCause;
+use crate::shards::delivery::caller;
+use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::ticks;
 
-/// How long a holder waits for the answers to a session's stanzas before it gives the parcel. Some clients do not send their
-/// unacknowledged stanzas again.
+/// How long a holder waits for the answers to a session's stanzas before it hands out the snapshot. Without the wait those
+/// stanzas could be lost, because some clients do not resend unacknowledged ones.
 pub(crate) const SETTLING_MAX: Duration = Duration::from_millis(100);
 
-/// A journal stays for the grace after its stream has ended, and for so much longer: the grace begins when meta has noticed.
+/// After its stream ends, a journal is kept for the grace period plus this time, because the grace period begins only when meta
+/// has noticed the failure.
 const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
 
-/// The sessions of a node that stops.
-pub struct Bequest {
-    /// The node.
+/// The sessions that a stopping node migrates to this one.
+pub struct Migration {
     pub from: u32,
     pub sessions: Vec<Session>,
-    /// Tells the node that all are tried.
+    /// Signals that this node has tried to resume all of them.
     pub done: oneshot::Sender<()>,
 }
 
-/// The journals that this node keeps. Cheap to clone.
+/// Stores the journals of the nodes for which this node is the standby. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Keeper(Arc<Keeping>);
+pub struct Standby(Arc<Keeping>);
 
 #[derive(Default)]
 struct Keeping {
-    /// The hub has this service among its parts, so the service must not keep the hub.
+    /// Weak, because the hub owns this service.
     hub: OnceLock<Weak<Hub>>,
-    heir: OnceLock<mpsc::Sender<Bequest>>,
-    /// By process.
+    target: OnceLock<mpsc::Sender<Migration>>,
+    /// The journals, by the id of the process that writes each.
     journals: Mutex<BTreeMap<u64, Held>>,
 }
 
 struct Held {
     journal: Journal,
     of: Incarnation,
-    /// The incarnation of this node when the journal began. A node that was declared dead may have been replaced as the standby.
+    /// The incarnation of this node when the journal began. If the node has been declared dead since, another may have replaced
+    /// it as the standby, so the journal is not trusted.
     by: Incarnation,
-    /// The sessions that other nodes have got, with a count that fits.
+    /// The sessions whose snapshots another node has fetched in order to resume them. Their stanzas must not bounce when the
+    /// journal expires.
     given: BTreeSet<u64>,
 }
 
-impl Keeper {
-    /// The calls of other nodes.
-    pub fn service(&self) -> KeeperServer<Keeper> {
+impl Standby {
+    pub fn service(&self) -> KeeperServer<Standby> {
         KeeperServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    /// Answers calls from now on, and watches whether this node has a standby itself.
+    /// Starts answering calls, and starts the task that raises an alarm while this node has no standby of its own.
     pub(crate) fn open(&self, hub: &Arc<Hub>) {
-        // It is set only here, and once.
+        // `set` cannot fail, because `open` is called only once.
         let _ = self.0.hub.set(Arc::downgrade(hub));
-        tokio::spawn(alarm::watch(hub.journal.clone(), hub.metrics.alarms.clone()));
+        tokio::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
     }
 
-    /// This node accepts migrated sessions for as long as the receiver is open.
-    pub fn bequests(&self) -> mpsc::Receiver<Bequest> {
-        let (heir, bequests) = mpsc::channel(1);
-        // A node takes clients once.
-        let _ = self.0.heir.set(heir);
-        bequests
+    /// Returns the receiver of the sessions that other nodes migrate here. The node accepts migrations until it is dropped.
+    pub fn migrations(&self) -> mpsc::Receiver<Migration> {
+        let (target, migrations) = mpsc::channel(1);
+        // `set` cannot fail, because a node starts to accept clients only once.
+        let _ = self.0.target.set(target);
+        migrations
     }
 
     pub(super) async fn give_to(&self, wanted: wire::Wanted) -> Result<wire::Given, Status> {
@@ -86,35 +90,35 @@ impl Keeper {
         let me = *hub.peers.me.borrow();
         let (mut found, mut is_refused) = (None, false);
         if wanted.node != me.node {
-            let mut journals = self.journals();
+            let mut journals = self.0.journals.locked();
             let mut held = journals.values_mut().filter(|held| held.of.node == wanted.node && held.by == me);
             found = held.find_map(|held| {
-                let parcel = held.journal.parcel(session.id).filter(|parcel| parcel.cover.moves == wanted.moves)?;
-                if wanted.has.is_none_or(|has| parcel.backlog.fits(has)) {
+                let snapshot = held.journal.snapshot(session.id).filter(|snapshot| snapshot.header.moves == wanted.moves)?;
+                if wanted.has.is_none_or(|has| snapshot.backlog.fits(has)) {
                     held.given.insert(session.id);
                 }
-                Some((held.journal.number(), parcel))
+                Some((held.journal.number(), snapshot))
             });
         } else if let Some(handle) = hub.sessions.find(&session).filter(|handle| handle.moves() == Some(wanted.moves)) {
             if let Some(sent) = wanted.has.and_then(|has| handle.outbound().with(|backlog| backlog.falls_short_of(has))) {
-                handle.end(End::Miscounted);
+                handle.end(EndCause::Miscounted);
                 return Ok(wire::Given { parcel: None, is_refused: true, sent: Some(sent) });
             }
-            found = handle.give(wanted.has, SETTLING_MAX).await.map(|parcel| (0, parcel));
-            is_refused = found.is_none() && handle.why_ended() != Some(End::Moved);
+            found = handle.give(wanted.has, SETTLING_MAX).await.map(|snapshot| (0, snapshot));
+            is_refused = found.is_none() && handle.why_ended() != Some(EndCause::Moved);
         }
-        let batch = |(number, parcel): (u64, Parcel)| Batch {
+        let batch = |(number, snapshot): (u64, SessionSnapshot)| Batch {
             number,
-            pages: vec![(session.id, Some(parcel.into()))],
+            pages: vec![(session.id, Some(snapshot.into()))],
             ..Batch::default()
         };
         Ok(wire::Given { parcel: found.map(|found| encode(&batch(found))), is_refused, sent: None })
     }
 
-    fn fold(&self, node: u32, told: &wire::Told, stream: &mut Telling) -> Result<wire::Nothing, Status> {
+    fn apply(&self, node: u32, told: &wire::Told, stream: &mut Telling) -> Result<wire::Nothing, Status> {
         let batch = decode(&told.batch).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
         let (of, by) = (Incarnation { node, number: told.incarnation }, *self.hub()?.peers.me.borrow());
-        let mut journals = self.journals();
+        let mut journals = self.0.journals.locked();
         let held = journals.get(&told.process).map(|held| held.journal.number());
         match stream.last {
             None if held.is_none_or(|held| held < batch.number) => {
@@ -130,11 +134,12 @@ impl Keeper {
             held.given.remove(session);
         }
         held.of = of;
-        held.journal.fold(batch);
+        held.journal.apply(batch);
         Ok(wire::Nothing {})
     }
 
-    /// Drops a journal that has had no update for a long time. If its node is gone, the stanzas of other users are bounced.
+    /// Drops a journal that gets no batch after number `last` within the grace period plus `KEPT_BEYOND_GRACE`. If the journal's
+    /// node is dead, bounces the undelivered stanzas from other users.
     async fn expire(self, process: u64, last: u64) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;
@@ -142,14 +147,14 @@ impl Keeper {
         if !hub.peers.meta.borrow().incarnations().has_ended(held.of) || held.by != *hub.peers.me.borrow() {
             return;
         }
-        for (id, parcel) in held.journal.into_parcels().filter(|(id, _)| !held.given.contains(id)) {
-            bouncing::give_back(&hub, &Session { jid: parcel.cover.jid, id }, parcel.backlog.stanzas.into()).await;
+        for (id, snapshot) in held.journal.into_snapshots().filter(|(id, _)| !held.given.contains(id)) {
+            bounce::give_back(&hub, &Session { jid: snapshot.header.jid, id }, snapshot.backlog.stanzas.into()).await;
         }
     }
 
-    /// Takes out a journal, unless it has a later batch.
+    /// Removes and returns the journal of `process`, unless it has a batch later than `last`.
     fn take(&self, process: u64, last: u64) -> Option<Held> {
-        let mut journals = self.journals();
+        let mut journals = self.0.journals.locked();
         journals.get(&process).filter(|held| held.journal.number() <= last)?;
         journals.remove(&process)
     }
@@ -157,35 +162,31 @@ impl Keeper {
     fn hub(&self) -> Result<Arc<Hub>, Status> {
         self.0.hub.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("this node is not serving yet"))
     }
-
-    fn journals(&self) -> MutexGuard<'_, BTreeMap<u64, Held>> {
-        self.0.journals.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-/// One stream of batches. The journal begins to expire when it ends.
+/// An incoming stream of journal batches. Dropping it starts the journal's expiry timer.
 struct Telling {
-    keeper: Keeper,
-    /// The process, and the number of its last batch.
+    standby: Standby,
+    /// The id of the sending process and the number of its last batch; `None` before the first batch.
     last: Option<(u64, u64)>,
 }
 
 impl Drop for Telling {
     fn drop(&mut self) {
         if let Some(((process, last), runtime)) = self.last.zip(tokio::runtime::Handle::try_current().ok()) {
-            runtime.spawn(self.keeper.clone().expire(process, last));
+            runtime.spawn(self.standby.clone().expire(process, last));
         }
     }
 }
 
 #[tonic::async_trait]
-impl keeper_server::Keeper for Keeper {
+impl keeper_server::Keeper for Standby {
     type KeepStream = Pin<Box<dyn Stream<Item = Result<wire::Nothing, Status>> + Send>>;
 
     async fn keep(&self, request: Request<Streaming<wire::Told>>) -> Result<Response<Self::KeepStream>, Status> {
         let node = caller(&request)?;
-        let (keeper, mut stream) = (self.clone(), Telling { keeper: self.clone(), last: None });
-        Ok(Response::new(Box::pin(request.into_inner().map(move |told| keeper.fold(node, &told?, &mut stream)))))
+        let (standby, mut stream) = (self.clone(), Telling { standby: self.clone(), last: None });
+        Ok(Response::new(Box::pin(request.into_inner().map(move |told| standby.apply(node, &told?, &mut stream)))))
     }
 
     async fn forget(&self, request: Request<wire::Former>) -> Result<Response<wire::Nothing>, Status> {
@@ -206,7 +207,7 @@ impl keeper_server::Keeper for Keeper {
         let from = caller(&request)?;
         let sessions = request.into_inner().sessions.into_iter().map(read).collect::<Result<_, _>>()?;
         let (refused, (done, is_done)) = (|| Status::unavailable("this node is not accepting clients"), oneshot::channel());
-        self.0.heir.get().ok_or_else(refused)?.send(Bequest { from, sessions, done }).await.map_err(|_| refused())?;
+        self.0.target.get().ok_or_else(refused)?.send(Migration { from, sessions, done }).await.map_err(|_| refused())?;
         is_done.await.map_err(|_| refused())?;
         Ok(Response::new(wire::Nothing {}))
     }
@@ -216,4 +217,27 @@ fn read(session: wire::Session) -> Result<Session, Status> {
     let jid = FullJid::from_stored(&session.jid)
         .ok_or_else(|| Status::invalid_argument("the session's JID is not a valid full JID"))?;
     Ok(Session { jid, id: session.id })
+}
+
+/// The alarm is raised when a batch has waited this long for a standby. Failing over from a crashed or hung standby takes less.
+const WAITING_MAX: Duration = Duration::from_secs(3);
+
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// Raises and clears `Alarm::NoStandby` until the journal is closed.
+pub(super) async fn watch_alarm(journal: Arc<JournalWriter>, alarms: Alarms) {
+    let mut ticks = ticks::every(CHECK_EVERY);
+    while journal.closed.run_until_cancelled(ticks.tick()).await.is_some() {
+        alarms.set(Alarm::NoStandby, alarm_text(&journal));
+    }
+}
+
+pub(super) fn alarm_text(journal: &JournalWriter) -> Option<String> {
+    let waited = journal.waits_since.locked().map(|since| since.elapsed());
+    let waited = waited.filter(|waited| *waited >= WAITING_MAX && !journal.is_empty())?;
+    Some(format!(
+        "no other node has mirrored its resumable sessions for {} s, so their clients get no acknowledgements and may not be able \
+         to resume after a crash; check the connections and the bandwidth to the other nodes",
+        waited.as_secs()
+    ))
 }

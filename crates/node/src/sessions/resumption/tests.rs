@@ -2,22 +2,23 @@ mod slow_line;
 
 use std::time::Duration;
 
-use conclave_cluster::journal::{self, Cover, Parcel, numbers};
+use conclave_cluster::journal::{self, SessionSnapshot, SnapshotHeader, numbers};
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, StanzaName, StanzaWriter, Timestamp};
 
 use super::*;
-use crate::metrics::Metrics;
-use crate::session::tally::Tally;
+use crate::locks::Locked;
+use crate::sessions::session::ack_counter::AckCounter;
+use crate::telemetry::metrics::Metrics;
 
 const LIMITS: Amount = Amount { stanzas: 100, bytes: 100_000 };
 
-/// A node with one session in its journal, and the node's keeper.
+/// A node with one session in its journal, and the node's standby.
 struct Bench {
-    journal: Arc<Journal>,
+    journal: Arc<JournalWriter>,
     table: SessionTable,
     handle: Arc<SessionHandle>,
-    tally: Arc<Tally>,
+    acks: Arc<AckCounter>,
     kept: journal::Journal,
 }
 
@@ -27,49 +28,49 @@ impl Bench {
     }
 
     fn with(limits: Amount) -> Bench {
-        let (journal, table) = (Journal::new(1), SessionTable::new(limits, 1, Arc::new(Metrics::new())));
-        let (handle, tally) = (table.begin(&BareJid::parse("a@h").unwrap(), 0, "r").unwrap(), Arc::<Tally>::default());
+        let (journal, table) = (JournalWriter::new(1), SessionTable::new(limits, 1, Arc::new(Metrics::new())));
+        let (handle, acks) = (table.begin(&BareJid::parse("a@h").unwrap(), 0, "r").unwrap(), Arc::<AckCounter>::default());
         let (jid, shards) = (handle.session.jid.clone(), [(0, None)].into());
         journal.set_mode(Mode::Withholding, &table);
         handle.outbound().with(|backlog| backlog.begin_counting());
         handle.keep(
             &journal,
-            Cover { jid, generation: 0, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
-            tally.clone(),
+            SnapshotHeader { jid, generation: 0, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
+            acks.clone(),
         );
-        Bench { journal, table, handle, tally, kept: journal::Journal::default() }
+        Bench { journal, table, handle, acks, kept: journal::Journal::default() }
     }
 
-    /// The keeper gets a batch, and confirms it. Returns the session as the keeper has it.
-    fn tell(&mut self) -> Option<Parcel> {
+    /// The standby gets a batch, and confirms it. Returns the session as the standby has it.
+    fn tell(&mut self) -> Option<SessionSnapshot> {
         let (batch, marks) = self.journal.batch(&BTreeMap::new(), None);
-        self.kept.fold(batch);
+        self.kept.apply(batch);
         marks.into_iter().for_each(Mark::confirm);
-        self.kept.parcel(self.handle.session.id)
+        self.kept.snapshot(self.handle.session.id)
     }
 
-    /// How many stanzas the client gets now, and how many of its own are acknowledged.
+    /// Returns how many stanzas the client receives now, and how many of the client's own stanzas are acknowledged.
     fn told(&self) -> (usize, u64) {
         let written = std::iter::from_fn(|| {
             self.handle.outbound().with(|backlog| backlog.write_next(LIMITS).map(|next| next.into_owned()))
         });
-        (written.count(), self.tally.acknowledged())
+        (written.count(), self.acks.acknowledged())
     }
 
-    /// The client asks something, and is answered.
+    /// Simulates one request of the client and its answer.
     fn exchange(&self) {
-        let _unhandled = self.tally.begin(None);
+        let _unhandled = self.acks.begin(None);
         self.handle.push(Some(0), Outgoing::Whole("<iq/>".into()));
     }
 }
 
 #[test]
-fn a_client_is_told_only_what_the_keeper_has() {
+fn a_client_is_told_only_what_the_standby_has() {
     let mut bench = Bench::new();
     bench.exchange();
     assert_eq!(bench.told(), (0, 0));
-    let parcel = bench.tell().unwrap();
-    assert_eq!((parcel.backlog.end, parcel.handled.count), (1, 1));
+    let snapshot = bench.tell().unwrap();
+    assert_eq!((snapshot.backlog.end, snapshot.handled.count), (1, 1));
     bench.exchange();
     assert_eq!(bench.told(), (1, 1));
     bench.handle.unkeep();
@@ -77,7 +78,7 @@ fn a_client_is_told_only_what_the_keeper_has() {
 }
 
 #[test]
-fn a_late_keeper_holds_up_acknowledgements_only_and_a_node_alone_nothing() {
+fn a_late_standby_holds_up_acknowledgements_only_and_a_node_alone_nothing() {
     let bench = Bench::new();
     bench.exchange();
     bench.journal.set_mode(Mode::Late, &bench.table);
@@ -91,9 +92,9 @@ fn a_late_keeper_holds_up_acknowledgements_only_and_a_node_alone_nothing() {
 }
 
 #[test]
-fn a_shard_forgets_only_what_the_keeper_knows_to_be_handled() {
+fn a_shard_forgets_only_what_the_standby_knows_to_be_handled() {
     let mut bench = Bench::new();
-    let floor = |bench: &Bench| bench.tally.begin(None).unwrap().numbered().unwrap().floor;
+    let floor = |bench: &Bench| bench.acks.begin(None).unwrap().numbered().unwrap().floor;
     bench.exchange();
     assert_eq!(floor(&bench), numbers::floor(0));
     bench.tell();
@@ -101,27 +102,27 @@ fn a_shard_forgets_only_what_the_keeper_knows_to_be_handled() {
 }
 
 #[test]
-fn the_keeper_has_the_presences_that_are_held_back() {
+fn the_standby_has_the_presences_that_are_held_back() {
     let mut bench = Bench::new();
     let presence: Encoded = StanzaWriter::new(StanzaName::Presence).attribute("from", "r@c/A").finish();
     bench.handle.outbound().with(|backlog| backlog.set_active(false));
     bench.handle.push_at(Some(0), Outgoing::Stanza(presence.clone()), Timestamp(5));
     bench.journal.set_position(0, 7);
-    let parcel = bench.tell().unwrap();
-    assert_eq!((parcel.backlog.held, parcel.cover.shards), (vec![(presence, Timestamp(5))], [(0, Some(7))].into()));
+    let snapshot = bench.tell().unwrap();
+    assert_eq!((snapshot.backlog.held, snapshot.header.shards), (vec![(presence, Timestamp(5))], [(0, Some(7))].into()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_alarm_needs_a_long_wait_a_session_and_another_node() {
     let bench = Bench::new();
     let is_raised_after = async |seconds| {
-        *bench.journal.waits_since() = Some(Instant::now());
+        *bench.journal.waits_since.locked() = Some(Instant::now());
         tokio::time::advance(Duration::from_secs(seconds)).await;
-        alarm::text(&bench.journal).is_some()
+        standby::alarm_text(&bench.journal).is_some()
     };
     assert_eq!([is_raised_after(2).await, is_raised_after(3).await], [false, true]);
     bench.journal.set_mode(Mode::Alone, &bench.table);
-    assert_eq!(alarm::text(&bench.journal), None);
+    assert_eq!(standby::alarm_text(&bench.journal), None);
     bench.journal.set_mode(Mode::Late, &bench.table);
     bench.handle.unkeep();
     assert!(!is_raised_after(3).await);

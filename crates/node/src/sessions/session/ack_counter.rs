@@ -1,7 +1,7 @@
-//! How many stanzas of a client are handled (XEP-0198). A stanza is handled when each request that it led to has its answer.
+//! Counts the handled stanzas of a client (XEP-0198). A stanza is handled when all requests that it caused are answered.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use conclave_cluster::journal::{Handled, numbers};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
@@ -10,58 +10,59 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::Instant;
 
 use super::handle::SessionHandle;
+use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
-/// Stanzas that a client may be ahead of the keeper. It may send them all again, so a shard has to remember them all, besides some
-/// requests of the node.
+/// How many stanzas a client may send beyond the count that the standby has confirmed. The client may resend them all, so they
+/// must fit into a shard's memory of request numbers. The margin is for the node's own requests.
 const UNCONFIRMED_MAX: u64 = UNANSWERED_MAX as u64 - 8;
 
-/// The stanzas of one session.
 #[derive(Debug, Default)]
-pub struct Tally {
+pub struct AckCounter {
     counts: Mutex<Counts>,
     changed: Notify,
-    /// Only if the session is in the journal of this node.
+    /// The session; set only if it is in this node's journal.
     pub(super) kept: OnceLock<Weak<SessionHandle>>,
 }
 
 #[derive(Debug, Default)]
 struct Counts {
     begun: u64,
-    /// For each stanza that is not handled, how many came before it.
+    /// The position of each unhandled stanza, counted from 0.
     open: BTreeSet<u64>,
-    /// The same for a stanza that never will be.
+    /// The position of a stanza that will never be handled, because the session ended before it was routed.
     given_up: Option<u64>,
-    /// The numbers of stanzas that were handled before an earlier one.
+    /// The request numbers of stanzas that were handled while an earlier stanza was still unhandled.
     early: BTreeSet<u64>,
-    /// How many the keeper knows to be handled; `None` if no keeper has to.
+    /// The count of handled stanzas that the standby has confirmed; `None` if acknowledgements wait for no standby.
     confirmed: Option<u64>,
 }
 
-/// A stanza is not handled for as long as this exists.
+/// A guard for one stanza of the client. The stanza counts as handled when the guard is dropped.
 #[derive(Debug)]
 pub struct Unhandled {
-    tally: Arc<Tally>,
+    acks: Arc<AckCounter>,
     before: u64,
-    /// Only if the session is in the journal of this node.
+    /// The request number derived from the stanza; `None` unless the session is in this node's journal.
     numbered: Option<Numbered>,
-    /// Only for a query to an archive: the session in whose queue it has reserved room, and since when.
+    /// For an archive query: the session in whose queue it has reserved space, and since when.
     reserved: OnceLock<(Arc<SessionHandle>, Instant)>,
 }
 
-/// The number and the floor of a request, if its client may send it again at another node.
+/// A request number that derives from the stanza's position, so that a home detects a resend through any node. No request with a
+/// number below `floor` will be retried.
 #[derive(Clone, Copy, Debug)]
 pub struct Numbered {
     pub number: u64,
     pub floor: u64,
 }
 
-/// A request holds this until it is answered.
+/// The permits and guards that a request holds until it is answered.
 #[derive(Debug, Default)]
 pub struct Turn {
-    /// A session may leave only so many requests unanswered.
+    /// One of the session's permits for unanswered requests.
     pub permit: Option<OwnedSemaphorePermit>,
-    /// An account may have only so many long replies under way.
+    /// A share of the account's budget for long replies in flight.
     pub reply: Option<OwnedSemaphorePermit>,
     /// The stanza that led to the request, if stanzas are counted.
     pub stanza: Option<Arc<Unhandled>>,
@@ -69,16 +70,17 @@ pub struct Turn {
     pub numbered: Option<Numbered>,
 }
 
-impl Tally {
-    /// The tally that the session had at another node.
-    pub(super) fn of(handled: Handled) -> Tally {
+impl AckCounter {
+    /// Restores the counter that the session had at another node.
+    pub(super) fn of(handled: Handled) -> AckCounter {
         let counts = Counts { begun: handled.count, early: handled.early.into_iter().collect(), ..Counts::default() };
-        Tally { counts: Mutex::new(counts), ..Tally::default() }
+        AckCounter { counts: Mutex::new(counts), ..AckCounter::default() }
     }
 
-    /// Counts the next stanza; `None` stands for a faulty one. Returns nothing if another node has handled the stanza already.
-    pub fn begin(self: &Arc<Tally>, stanza: Option<&Stanza>) -> Option<Arc<Unhandled>> {
-        let mut counts = self.counts();
+    /// Counts the client's next stanza, and returns its guard. `stanza` is `None` for a malformed one. Returns `None` if another
+    /// node has already handled the stanza.
+    pub fn begin(self: &Arc<AckCounter>, stanza: Option<&Stanza>) -> Option<Arc<Unhandled>> {
+        let mut counts = self.counts.locked();
         let before = counts.begun;
         let numbered = self.kept.get().map(|_| Numbered {
             number: stanza.map_or(numbers::floor(before), |stanza| numbers::of_stanza(before, stanza)),
@@ -88,34 +90,33 @@ impl Tally {
         counts.begun += 1;
         counts.open.insert(before);
         drop(counts);
-        Some(Arc::new(Unhandled { tally: self.clone(), before, numbered, reserved: OnceLock::new() })).filter(|_| is_new)
+        Some(Arc::new(Unhandled { acks: self.clone(), before, numbered, reserved: OnceLock::new() })).filter(|_| is_new)
     }
 
-    /// How many stanzas have come.
     pub fn begun(&self) -> u64 {
-        self.counts().begun
+        self.counts.locked().begun
     }
 
     /// How many stanzas come before the first one that is not handled.
     pub fn handled(&self) -> u64 {
-        self.counts().handled()
+        self.counts.locked().handled()
     }
 
-    /// How many of them the client may be told of. Any node that resumes the session says as many.
+    /// The count that the server may acknowledge to the client. Any node that resumes the session reports at least this count.
     pub fn acknowledged(&self) -> u64 {
-        let counts = self.counts();
+        let counts = self.counts.locked();
         if planted::is(Bug::AcknowledgedUnkept) { counts.handled() } else { counts.acknowledged() }
     }
 
-    /// Waits until the client may be told of so many. Cancel-safe.
+    /// Waits until `count` may be acknowledged. Cancel-safe.
     pub async fn reaches(&self, count: u64) {
         self.until(|| self.acknowledged() >= count).await;
     }
 
-    /// Waits until the next stanza may begin. Cancel-safe.
+    /// Waits until the client is fewer than `UNCONFIRMED_MAX` stanzas ahead of the standby. Cancel-safe.
     pub async fn has_room(&self) {
         let has_room = |counts: &Counts| counts.confirmed.is_none_or(|confirmed| counts.begun - confirmed < UNCONFIRMED_MAX);
-        self.until(|| has_room(&self.counts())).await;
+        self.until(|| has_room(&self.counts.locked())).await;
     }
 
     /// Waits until all stanzas so far are handled.
@@ -124,22 +125,22 @@ impl Tally {
         self.until(|| self.handled() >= begun).await;
     }
 
-    /// The tally for a journal.
+    /// The counter as the journal records it.
     pub(super) fn page(&self) -> Handled {
-        let counts = self.counts();
+        let counts = self.counts.locked();
         Handled { count: counts.handled(), early: counts.early.iter().copied().collect() }
     }
 
-    /// Whether the client is told only of stanzas that the keeper has confirmed.
-    pub(super) fn await_keeper(&self, awaits: bool) {
-        let mut counts = self.counts();
+    /// Sets whether acknowledgements wait for the standby's confirmation.
+    pub(super) fn await_standby(&self, awaits: bool) {
+        let mut counts = self.counts.locked();
         counts.confirmed = awaits.then(|| counts.acknowledged());
         self.changed.notify_waiters();
     }
 
-    /// The keeper knows that so many are handled.
+    /// The standby has confirmed that `count` stanzas are handled.
     pub(super) fn confirm(&self, count: u64) {
-        let mut counts = self.counts();
+        let mut counts = self.counts.locked();
         if counts.confirmed.is_some_and(|confirmed| confirmed < count) {
             counts.confirmed = Some(count);
             self.changed.notify_waiters();
@@ -155,10 +156,6 @@ impl Tally {
             changed.await;
         }
     }
-
-    fn counts(&self) -> MutexGuard<'_, Counts> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Counts {
@@ -172,26 +169,26 @@ impl Counts {
 }
 
 impl Unhandled {
-    /// The number and the floor of the stanza's request, if they are not the session's next.
+    /// The number and the floor for the stanza's request; `None` if the request is to get the session's next number.
     pub fn numbered(&self) -> Option<Numbered> {
         self.numbered
     }
 
-    /// Reserves room for a page of an archive in the session's queue, until the stanza is handled.
+    /// Reserves space for an archive page in the session's queue, until the stanza is handled.
     pub fn reserve_page(&self, handle: &Arc<SessionHandle>) {
         self.reserved.get_or_init(|| (handle.clone(), handle.outbound().reserve()));
     }
 
-    /// The session ends before its last stanza is on its way. The client must not be told that it is handled.
+    /// Marks the last stanza as never handled, because the session ends before it is routed. It must not be acknowledged.
     pub fn give_up(&self) {
-        self.tally.counts().given_up = Some(self.before);
+        self.acks.counts.locked().given_up = Some(self.before);
     }
 }
 
 impl Drop for Unhandled {
     fn drop(&mut self) {
         self.reserved.get().inspect(|(handle, since)| handle.outbound().release(*since));
-        let mut counts = self.tally.counts();
+        let mut counts = self.acks.counts.locked();
         counts.open.remove(&self.before);
         let handled = counts.handled();
         if handled < self.before {
@@ -199,8 +196,8 @@ impl Drop for Unhandled {
         }
         counts.early.retain(|number| *number >= numbers::floor(handled));
         drop(counts);
-        self.tally.changed.notify_waiters();
-        self.tally.kept.get().and_then(Weak::upgrade).inspect(|handle| handle.touch());
+        self.acks.changed.notify_waiters();
+        self.acks.kept.get().and_then(Weak::upgrade).inspect(|handle| handle.touch());
     }
 }
 
@@ -208,10 +205,10 @@ impl Drop for Unhandled {
 mod tests {
     use super::*;
 
-    fn kept(tally: Tally) -> Arc<Tally> {
-        tally.kept.set(Weak::new()).unwrap();
-        tally.await_keeper(true);
-        Arc::new(tally)
+    fn kept(acks: AckCounter) -> Arc<AckCounter> {
+        acks.kept.set(Weak::new()).unwrap();
+        acks.await_standby(true);
+        Arc::new(acks)
     }
 
     fn message(id: u8) -> Stanza {
@@ -220,12 +217,12 @@ mod tests {
 
     #[test]
     fn the_next_node_judges_only_the_stanzas_that_had_no_answer() {
-        let tally = kept(Tally::default());
-        let [first, open, early] = [0, 1, 2].map(|id| tally.begin(Some(&message(id))).unwrap());
+        let acks = kept(AckCounter::default());
+        let [first, open, early] = [0, 1, 2].map(|id| acks.begin(Some(&message(id))).unwrap());
         let number = open.numbered().unwrap().number;
         drop((first, early));
-        assert_eq!((tally.handled(), tally.acknowledged()), (1, 0));
-        let next = kept(Tally::of(tally.page()));
+        assert_eq!((acks.handled(), acks.acknowledged()), (1, 0));
+        let next = kept(AckCounter::of(acks.page()));
         let again = [1, 2, 3].map(|id| next.begin(Some(&message(id))));
         assert_eq!(again.each_ref().map(Option::is_some), [true, false, true]);
         let numbered = again[0].as_ref().unwrap().numbered().unwrap();

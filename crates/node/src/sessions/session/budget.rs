@@ -1,10 +1,10 @@
-//! What the sessions of one account share on this node: the bytes that they send, and the memory of their queues and replies.
+//! The budgets that the sessions of one account share on this node: a byte rate for sending, and memory for queues and replies.
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use conclave_accounts::byte_rate::{self, ByteRate, Excess};
 use conclave_cluster::ledger::Ledger;
@@ -12,28 +12,30 @@ use conclave_muc::Budgets;
 use conclave_xmpp::{BareJid, Stanza};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
-use super::handle::{End, SessionHandle};
-use crate::home_terms::HomeTerms;
-use crate::metrics::{Metrics, Refused};
+use super::handle::{EndCause, SessionHandle};
+use crate::locks::Locked;
+use crate::shards::home_terms::HomeTerms;
+use crate::telemetry::metrics::{Metrics, Refused};
 use crate::ticks;
 
-/// Up to this many accounts are kept without a sweep.
+/// Unused budgets are not swept while the table has fewer accounts than this.
 const SWEEP_MIN: usize = 64;
 
-/// The bytes that a long reply of a room may have: the occupants and the history for a newcomer, or a list of affiliations.
+/// The bytes assumed for a long reply of a room: the occupants and the history for a newcomer, or a list of affiliations.
 const REPLY_BYTES: u64 = 4 * 1024 * 1024;
 
-/// The permits that stand for the whole memory of an account.
+/// The number of semaphore permits that represent the whole memory limit of an account.
 const PERMITS: u64 = 1 << 20;
 
-/// So many long replies may be under way with any limit.
+/// An account may always have this many long replies in flight, however low its memory limit is.
 const REPLIES_MIN: u64 = 4;
 
-/// The budgets of all accounts. One outlasts the account's sessions until its bytes are paid for, so reconnecting gains nothing.
+/// The budgets of all accounts. A budget outlives the account's sessions until its rate limit has recovered, so reconnecting
+/// gains nothing.
 #[derive(Debug)]
 pub(crate) struct BudgetTable {
     node: Arc<OfNode>,
-    /// With the number of accounts at which the next sweep takes place.
+    /// The budgets by account, and the table size that triggers the next sweep of unused budgets.
     accounts: Mutex<(HashMap<BareJid, Arc<Budget>>, usize)>,
 }
 
@@ -43,13 +45,12 @@ struct OfNode {
     metrics: Arc<Metrics>,
 }
 
-/// The budget of one account.
 #[derive(Debug)]
 pub(crate) struct Budget {
     account: BareJid,
     node: Arc<OfNode>,
     rate: Mutex<ByteRate>,
-    /// A session that has left the table of sessions still counts, until its queue is freed.
+    /// The account's sessions. One that has left the session table still counts until its queue is freed.
     sessions: Mutex<Vec<Weak<SessionHandle>>>,
     replies: Arc<Semaphore>,
 }
@@ -59,15 +60,14 @@ impl BudgetTable {
         BudgetTable { node: Arc::new(OfNode { terms: OnceLock::new(), metrics }), accounts: Mutex::default() }
     }
 
-    /// Takes the limits from these settings. Until then there are none.
+    /// Makes the budgets take their limits from `terms`. Before this call there are no limits.
     pub fn follow(&self, terms: watch::Receiver<HomeTerms>, ledger: Arc<Ledger>) {
-        // A node has one hub.
+        // `set` cannot fail, because only the node's one hub calls this.
         let _ = self.node.terms.set((terms, ledger));
     }
 
-    /// Has a new session share the budget of its account.
     pub fn add(&self, handle: &Arc<SessionHandle>) {
-        let (accounts, sweep_at) = &mut *lock(&self.accounts);
+        let (accounts, sweep_at) = &mut *self.accounts.locked();
         if accounts.len() >= *sweep_at {
             accounts.retain(|_, budget| Arc::strong_count(budget) > 1 || !budget.is_rested());
             *sweep_at = (accounts.len() * 2).max(SWEEP_MIN);
@@ -76,7 +76,7 @@ impl BudgetTable {
             let (account, node, replies) = (account.clone(), self.node.clone(), Arc::new(Semaphore::new(PERMITS as usize)));
             Arc::new(Budget { account, node, rate: Mutex::default(), sessions: Mutex::default(), replies })
         });
-        let mut sessions = lock(&budget.sessions);
+        let mut sessions = budget.sessions.locked();
         sessions.retain(|session| session.strong_count() > 0);
         sessions.push(Arc::downgrade(handle));
         handle.budget.get_or_init(|| budget.clone());
@@ -84,34 +84,35 @@ impl BudgetTable {
 }
 
 impl Budget {
-    /// Counts a stanza of a client. Returns it if it is within the limit.
+    /// Counts a client's stanza against the account's byte rate. Returns the stanza if it is within the limit.
     pub fn count(&self, stanza: Stanza) -> Result<Stanza, Excess> {
         let per_minute = self.limits().bytes_per_minute;
         if per_minute == 0 {
             return Ok(stanza);
         }
         let size = byte_rate::size(&stanza);
-        let Err(wait_ms) = lock(&self.rate).count(&stanza, size, per_minute, ticks::now()) else { return Ok(stanza) };
+        let Err(wait_ms) = self.rate.locked().count(&stanza, size, per_minute, ticks::now()) else { return Ok(stanza) };
         self.node.metrics.refused.count(Refused::Budget);
         Err(Excess::of(stanza, per_minute, wait_ms))
     }
 
-    /// Waits until the account may ask for one more long reply. A reply takes memory at its home long before it is in a queue.
+    /// Waits until the account may ask for one more long reply; `None` if it has no memory limit. The reservation comes first,
+    /// because a reply takes memory at its home long before it reaches a queue.
     pub async fn reserve_reply(&self) -> Option<OwnedSemaphorePermit> {
         let permits = (PERMITS * REPLY_BYTES).checked_div(self.limits().memory_bytes_max)?.clamp(1, PERMITS / REPLIES_MIN);
         // The semaphore is never closed.
         self.replies.clone().acquire_many_owned(permits as u32).await.ok()
     }
 
-    /// Ends the session with the longest queue if all queues together are too long.
+    /// Ends the session with the longest queue if the account's queues together exceed the limit.
     ///
-    /// The queue of such a session takes seconds to be freed, and its client may log in again meanwhile. If it counted in full, it
-    /// would end the other sessions, too. So closed queues may take half the limit on top.
+    /// The closed queue of an ended session takes seconds to be freed, and its client may log in again meanwhile. If that queue
+    /// counted in full, the other sessions would be ended too. So with closed queues the total may reach 1.5 times the limit.
     pub fn limit_queues(&self) {
         let Some((_, ledger)) = self.node.terms.get() else { return };
         let Some(max) = self.limits().queue_bytes_max(ledger.of(&self.account)) else { return };
-        // The lock is held to the end, so that two edges do not end two sessions for one excess.
-        let sessions = lock(&self.sessions);
+        // The lock is held until the function returns, so that two edges do not each end a session for the same excess.
+        let sessions = self.sessions.locked();
         let (mut open, mut all, mut longest) = (0, 0, (0, None));
         for handle in sessions.iter().filter_map(Weak::upgrade) {
             let (bytes, is_open) = handle.outbound().memory();
@@ -125,20 +126,16 @@ impl Budget {
             && (open > max || all > max + max / 2)
         {
             self.node.metrics.refused.count(Refused::Budget);
-            handle.end(End::SlowReader);
+            handle.end(EndCause::SlowReader);
             handle.outbound().shut();
         }
     }
 
     fn is_rested(&self) -> bool {
-        lock(&self.rate).is_rested(self.limits().bytes_per_minute, ticks::now())
+        self.rate.locked().is_rested(self.limits().bytes_per_minute, ticks::now())
     }
 
     fn limits(&self) -> Budgets {
         self.node.terms.get().map(|(terms, _)| terms.borrow().service.budgets_of(&self.account)).unwrap_or_default()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,10 +1,10 @@
-//! A session as others see it: where it is reached, and that it is to end.
+//! The shared side of a session: other tasks send stanzas to it, and tell it to end.
 
-mod awaited;
-mod offering;
+mod offers;
+mod open_iqs;
 
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use bytes::Bytes;
 use conclave_accounts::rooms::RoomsOfSession;
@@ -16,71 +16,65 @@ use conclave_xmpp::{Session, Timestamp};
 use tokio::sync::{Notify, Semaphore};
 
 use super::budget::Budget;
-use super::kept::Kept;
-use crate::outbound::{Full, Outbound};
+use super::mirror::Kept;
+use crate::locks::Locked;
+use crate::sessions::outbound::{Full, Outbound};
+use crate::telemetry::metrics::SessionEnd;
 use crate::ticks;
-use awaited::Awaited;
-pub(crate) use offering::Taken;
+pub(crate) use offers::Taken;
+use open_iqs::Awaited;
 
-/// A bound session, for everybody who sends to it.
 #[derive(Debug)]
 pub struct SessionHandle {
-    /// Its full JID and its id.
     pub session: Session,
-    /// The generation of its account.
     pub generation: u64,
-    /// Its JID as it stands in `to`.
+    /// The JID, escaped for the `to` attribute.
     pub to: Bytes,
-    /// The number of its next request, unless that has the number of a stanza.
+    /// The number of the next request, unless that request takes its number from a stanza.
     pub next_number: AtomicU64,
-    /// Requests that it may still leave unanswered.
+    /// The session's request permits. Each unanswered request holds one.
     pub unanswered: Arc<Semaphore>,
-    standing: Mutex<Standing>,
+    standing: Mutex<BindingState>,
     rooms: Mutex<RoomsOfSession>,
-    /// Noted for every session, because its client may enable resumption while one is open.
+    /// The session's unanswered IQs to other occupants. They are recorded even without resumption, because the client may enable
+    /// it while an IQ is open.
     questions: Mutex<Questions>,
     awaited: Mutex<Awaited>,
     outbound: Outbound,
-    /// Only if the session is in the journal of this node.
+    /// The session's journal state; set when the session enters this node's journal.
     pub(super) kept: OnceLock<Box<Kept>>,
-    /// That of its account, if the table of this node has made the session.
+    /// The budget of the account; set when the node's table creates the session.
     pub(super) budget: OnceLock<Arc<Budget>>,
-    end: OnceLock<End>,
+    end: OnceLock<EndCause>,
     ended: Notify,
 }
 
-/// What the session is to its account's home, by the last request.
+/// The session's state at its account's home, as of the last request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Standing {
+pub struct BindingState {
     /// Whether the home was ever asked to bind it.
     pub asked: bool,
-    /// Whether it is bound: from the home's consent to the session's end.
+    /// True from when the home confirms the binding until the session ends.
     pub bound: bool,
-    /// The priority of its presence; nothing if it is unavailable.
+    /// The priority of its presence; `None` if it is unavailable.
     pub priority: Option<i8>,
 }
 
-/// Why the server ends a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum End {
+pub enum EndCause {
     /// Another session has bound its full JID (RFC 6120 §7.7.2.2).
     Replaced,
     /// Another connection has tried to resume it with a count that is too high (XEP-0198 §4).
     Miscounted,
-    /// Its client does not read.
     SlowReader,
-    /// Its account is deleted.
     AccountDeleted,
-    /// An administrator wants it to end.
     ByAdministrator,
-    /// The node stops.
     Stopped,
-    /// It goes on at another node.
+    /// The session continues on another node.
     Moved,
 }
 
 impl SessionHandle {
-    /// Nobody has asked its account's home about it yet.
     pub fn new(session: Session, generation: u64, limits: Amount) -> SessionHandle {
         let mut to = String::new();
         escape_attribute(&mut to, session.jid.as_str());
@@ -103,64 +97,74 @@ impl SessionHandle {
         }
     }
 
-    /// Queues a stanza of a shard, or of this node. A session that lets its queue fill up is ended.
+    /// Queues a stanza. `shard` is `None` for a stanza from this node. If the queue overflows, the session is ended.
     pub fn push(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing) {
         self.push_at(shard, outgoing, ticks::wall_clock());
     }
 
-    /// The same for a stanza that was sent at this time.
+    /// Like `push`, for a stanza that was sent at `time`.
     pub(crate) fn push_at(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) {
         match (self.outbound.push_in_steps(shard, outgoing, time), self.budget.get()) {
-            (Err(Full), _) => self.end(End::SlowReader),
+            (Err(Full), _) => self.end(EndCause::SlowReader),
             (Ok(true), Some(budget)) => budget.limit_queues(),
             (Ok(_), _) => {}
         }
         self.touch();
     }
 
-    /// Its standing. Requests about the binding are made while this is held, so that they reach the home in order.
-    pub fn standing(&self) -> MutexGuard<'_, Standing> {
-        self.standing.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Locks the binding state. Requests about the binding are sent under this lock, so that they reach the home in order.
+    pub fn standing(&self) -> MutexGuard<'_, BindingState> {
+        self.standing.locked()
     }
 
-    /// The rooms in which it sits, as the edges of all shards have heard.
+    /// The rooms in which the session has a seat, as far as the edges know.
     pub(super) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
-        self.rooms.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rooms.locked()
     }
 
-    /// Its IQs to other occupants that wait for their answers.
+    /// The session's unanswered IQs to other occupants.
     pub(super) fn questions(&self) -> MutexGuard<'_, Questions> {
-        self.questions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.questions.locked()
     }
 
     fn awaited(&self) -> MutexGuard<'_, Awaited> {
-        self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
+        self.awaited.locked()
     }
 
-    /// The queue's own end.
     pub fn outbound(&self) -> &Outbound {
         &self.outbound
     }
 
-    /// Asks the connection to end the session; the first reason counts.
-    pub fn end(&self, end: End) {
+    /// Asks the session's owner to end it. Only the first cause is recorded.
+    pub fn end(&self, end: EndCause) {
         if self.end.set(end).is_ok() {
             self.ended.notify_waiters();
         }
     }
 
-    /// Why the session is to be ended, or was.
-    pub fn why_ended(&self) -> Option<End> {
+    /// `None` until the server ends the session.
+    pub fn why_ended(&self) -> Option<EndCause> {
         self.end.get().copied()
     }
 
-    /// Whether the session is to be ended, or was.
+    /// The metric label for the cause of the end; `None` unless the server has ended the session.
+    pub fn end_label(&self) -> Option<SessionEnd> {
+        self.why_ended().map(|cause| match cause {
+            EndCause::Replaced | EndCause::Miscounted => SessionEnd::Replaced,
+            EndCause::SlowReader => SessionEnd::SlowReader,
+            EndCause::AccountDeleted => SessionEnd::AccountDeleted,
+            EndCause::ByAdministrator => SessionEnd::Ended,
+            EndCause::Stopped => SessionEnd::Stopped,
+            EndCause::Moved => SessionEnd::Moved,
+        })
+    }
+
     pub fn is_ended(&self) -> bool {
         self.end.get().is_some()
     }
 
-    /// Waits until the session is to be ended. Cancel-safe.
-    pub async fn ended(&self) -> End {
+    /// Waits until `end` is called, and returns the cause. Cancel-safe.
+    pub async fn ended(&self) -> EndCause {
         loop {
             let ended = self.ended.notified();
             if let Some(end) = self.end.get() {

@@ -1,4 +1,4 @@
-//! The sessions of this node by account: edges find here the sessions that they send to.
+//! The sessions of this node by account. Edges look up their receivers here.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,14 +9,13 @@ use bytes::Bytes;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza, Timestamp};
 
-use crate::metrics::{Metrics, Refused};
-use crate::session::budget::BudgetTable;
-use crate::session::handle::{End, SessionHandle, Taken};
+use crate::sessions::session::budget::BudgetTable;
+use crate::sessions::session::handle::{EndCause, SessionHandle, Taken};
+use crate::telemetry::metrics::{Metrics, Refused};
 
-/// The ids of sessions are unique if the numbers of all nodes are below this.
+/// Session ids are unique across nodes as long as all node numbers are below this.
 const NODES_MAX: u64 = 4096;
 
-/// All sessions of this node.
 #[derive(Debug)]
 pub struct SessionTable {
     accounts: RwLock<HashMap<BareJid, Vec<Arc<SessionHandle>>>>,
@@ -28,35 +27,36 @@ pub struct SessionTable {
 }
 
 impl SessionTable {
-    /// An empty table of a node. Its ids are above those of every earlier process of the node, and no other node gives the same.
+    /// The table's ids are above those of every earlier process of the node, and differ from those of all other nodes.
     pub fn new(limits: Amount, node: u32, metrics: Arc<Metrics>) -> SessionTable {
         let next_id = AtomicU64::new(id_at_this_moment(node));
         SessionTable { accounts: RwLock::default(), node, next_id, limits, budgets: BudgetTable::new(metrics.clone()), metrics }
     }
 
-    /// A new id: above all that this node has given, and by the clock also above those of other nodes.
+    /// A new session id, above all that this node has assigned. Ids follow the wall clock, so it is also above the earlier ids of
+    /// other nodes if the clocks agree.
     pub fn next_id(&self) -> u64 {
         let now = id_at_this_moment(self.node);
-        // The lowest id from here on.
+        // `next_id` stores the lowest id that a later call may return.
         let take = |next: u64| Some(next.max(now) + NODES_MAX);
         let next = self.next_id.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
         next.unwrap_or_else(|next| next).max(now)
     }
 
-    /// Ids from here on are above this one, which another node gave.
-    pub fn begin_behind(&self, id: u64) {
+    /// Makes all further ids higher than `id`, which another node assigned.
+    pub fn begin_after(&self, id: u64) {
         let above = (id / NODES_MAX + 1) * NODES_MAX + u64::from(self.node) % NODES_MAX;
         self.next_id.fetch_max(above, Ordering::Relaxed);
     }
 
-    /// Makes a session. The home of its account has yet to decide whether it holds its full JID.
+    /// Creates a session and adds it to the table. It is not bound yet: the home of its account decides that.
     pub fn begin(&self, account: &BareJid, generation: u64, resource: &str) -> Result<Arc<SessionHandle>, JidError> {
         let handle = self.make(Session { jid: account.with_resource(resource)?, id: self.next_id() }, generation);
         self.put(&handle);
         Ok(handle)
     }
 
-    /// A session that no edge finds yet.
+    /// Creates a session that edges do not find until `put`.
     pub(super) fn make(&self, session: Session, generation: u64) -> Arc<SessionHandle> {
         let handle = Arc::new(SessionHandle::new(session, generation, self.limits));
         self.budgets.add(&handle);
@@ -69,13 +69,11 @@ impl SessionTable {
         self.metrics.sessions.inc();
     }
 
-    /// The handle of a session that is here.
     pub fn find(&self, session: &Session) -> Option<Arc<SessionHandle>> {
         let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
         accounts.get(&session.jid.to_bare())?.iter().find(|handle| handle.session.id == session.id).cloned()
     }
 
-    /// Forgets a session.
     pub fn forget(&self, handle: &SessionHandle) {
         let account = handle.session.jid.to_bare();
         let mut accounts = self.accounts.write().unwrap_or_else(PoisonError::into_inner);
@@ -89,46 +87,41 @@ impl SessionTable {
         }
     }
 
-    /// All sessions of an account.
     pub fn of(&self, account: &BareJid) -> Vec<Arc<SessionHandle>> {
         let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
         accounts.get(account).cloned().unwrap_or_default()
     }
 
-    /// All sessions.
     pub fn all(&self) -> Vec<Arc<SessionHandle>> {
         let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
         accounts.values().flatten().cloned().collect()
     }
 
-    /// Accounts that have sessions.
     pub fn accounts(&self) -> Vec<BareJid> {
         self.accounts.read().unwrap_or_else(PoisonError::into_inner).keys().cloned().collect()
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.accounts.read().unwrap_or_else(PoisonError::into_inner).values().map(Vec::len).sum()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Ends all sessions. Each connection waits for the end of its own session, so that no message takes a lock that all share.
-    pub fn end_all(&self, end: End) {
+    /// Ends all sessions, one by one. A signal shared by all connections would make each message take a node-wide lock.
+    pub fn end_all(&self, end: EndCause) {
         let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
         accounts.values().flatten().for_each(|handle| handle.end(end));
     }
 }
 
-/// The sessions of this node, as the edge of one shard sends to them.
+/// The session table as one shard's edge uses it to deliver stanzas.
 #[derive(Debug)]
 pub struct ShardSessions {
     pub table: Arc<SessionTable>,
     pub shard: u16,
-    /// When the stanzas that the edge delivers at the moment were sent. So no delivery has to read a clock.
+    /// When the stanzas that the edge is now delivering were sent. It is stored here so that no delivery has to read the clock.
     pub time: Timestamp,
 }
 
@@ -181,7 +174,7 @@ impl conclave_cluster::Sessions for ShardSessions {
 
     fn moved(&self, session: &Arc<SessionHandle>, moves: u32) {
         if session.moves().is_some_and(|own| own < moves) {
-            session.end(End::Moved);
+            session.end(EndCause::Moved);
         }
     }
 
@@ -206,15 +199,15 @@ impl conclave_cluster::Sessions for ShardSessions {
     }
 
     fn replaced(&self, session: &Arc<SessionHandle>) {
-        session.end(End::Replaced);
+        session.end(EndCause::Replaced);
     }
 
     fn ended(&self, session: &Arc<SessionHandle>) {
-        session.end(End::ByAdministrator);
+        session.end(EndCause::ByAdministrator);
     }
 }
 
-/// Microseconds since 1970, and the node; this fits until the year 2112.
+/// A session id made of the microseconds since 1970 and the node's number. It fits into 64 bits until the year 2112.
 fn id_at_this_moment(node: u32) -> u64 {
     let micros = SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_micros());
     u64::try_from(micros).unwrap_or(1).wrapping_mul(NODES_MAX) + u64::from(node) % NODES_MAX
@@ -241,7 +234,7 @@ mod tests {
         table.forget(&one);
         assert_eq!((metrics.sessions.get(), table.len()), (1, 1));
         let ahead = other.session.id + 1_000_000_007 * NODES_MAX + 5;
-        table.begin_behind(ahead);
+        table.begin_after(ahead);
         let later = table.next_id();
         assert!(later > ahead && table.next_id() > later, "{later}");
         assert_eq!(later % NODES_MAX, 3);

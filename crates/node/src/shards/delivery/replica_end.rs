@@ -1,4 +1,4 @@
-//! The replica's end of gRPC. It hands each stream of an edge to the shard's task.
+//! The replica's end of the gRPC streams from edges. It hands each stream to the shard's task.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -19,16 +19,15 @@ use tracing::debug;
 
 use super::bytes_codec::BytesCodec;
 use super::{SUBSCRIBED_MAX, caller};
-use crate::metrics::Metrics;
-use crate::shard_task::{EdgeStream, Replicas, ToShard};
+use crate::shards::shard_task::{EdgeStream, Replicas, ToShard};
+use crate::telemetry::metrics::Metrics;
 
-/// The path of the only call.
-pub const ATTEND: &str = "/conclave.delivery.v1.Delivery/Attend";
+pub const SUBSCRIBE: &str = "/conclave.delivery.v1.Delivery/Attend";
 
 /// The largest message: a frame of the longest history, or of a long list of rooms.
 pub const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// `conclave.delivery.v1.Delivery`, for the shards that have a replica here.
+/// The gRPC service `conclave.delivery.v1.Delivery`, for the shards that have a replica on this node.
 #[derive(Clone)]
 pub struct DeliveryService {
     replicas: Arc<Replicas>,
@@ -40,22 +39,22 @@ impl DeliveryService {
         DeliveryService { replicas, metrics }
     }
 
-    async fn attend(self, request: Request<Streaming<Bytes>>) -> Result<Response<ToEdges>, Status> {
+    async fn subscribe(self, request: Request<Streaming<Bytes>>) -> Result<Response<ToEdges>, Status> {
         let node = caller(&request)?;
         let mut words = request.into_inner();
-        let Some(ToHome::Attend(attend)) = next_word(&mut words).await? else {
+        let Some(ToHome::Subscribe(subscribe)) = next_word(&mut words).await? else {
             return Err(Status::invalid_argument("the first message from an edge must be Attend"));
         };
-        let Some(shard) = self.replicas.get(attend.shard) else {
+        let Some(shard) = self.replicas.get(subscribe.shard) else {
             let gone = ToEdge::NotHome { home: None };
             let only = tokio_stream::iter([Ok(Bytes::from(gone.encode_for(node)))]);
             return Ok(Response::new(Box::pin(only)));
         };
-        let edge = Incarnation { node, number: attend.incarnation };
+        let edge = Incarnation { node, number: subscribe.incarnation };
         let (stream, said) = EdgeStream::new(SUBSCRIBED_MAX);
         let stream_id = stream.stream_id;
         let _ = shard.send(ToShard::Opened(stream));
-        let _ = shard.send(ToShard::Word { stream_id, edge, word: ToHome::Attend(attend) });
+        let _ = shard.send(ToShard::Word { stream_id, edge, word: ToHome::Subscribe(subscribe) });
         tokio::spawn(hear(words, shard, edge, stream_id));
         let said = ReceiverStream::new(said).map(move |said| {
             let bytes = said.encode_for(node);
@@ -75,7 +74,7 @@ type ToEdges = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 async fn hear(mut words: Streaming<Bytes>, shard: mpsc::UnboundedSender<ToShard>, edge: Incarnation, stream_id: u64) {
     loop {
         let word = match next_word(&mut words).await {
-            Ok(Some(ToHome::Attend(_)) | None) => break,
+            Ok(Some(ToHome::Subscribe(_)) | None) => break,
             Ok(Some(word)) => word,
             Err(status) => {
                 debug!(%edge, %status, "the stream from an edge failed");
@@ -110,23 +109,23 @@ impl tower::Service<http::Request<Body>> for DeliveryService {
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let service = self.clone();
         Box::pin(async move {
-            if request.uri().path() != ATTEND {
+            if request.uri().path() != SUBSCRIBE {
                 return Ok(Status::unimplemented("unknown method").into_http());
             }
             let mut grpc = Grpc::new(BytesCodec).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            Ok(grpc.streaming(AttendCall(service), request).await)
+            Ok(grpc.streaming(SubscribeCall(service), request).await)
         })
     }
 }
 
-struct AttendCall(DeliveryService);
+struct SubscribeCall(DeliveryService);
 
-impl StreamingService<Bytes> for AttendCall {
+impl StreamingService<Bytes> for SubscribeCall {
     type Response = Bytes;
     type ResponseStream = ToEdges;
     type Future = Pin<Box<dyn Future<Output = Result<Response<ToEdges>, Status>> + Send>>;
 
     fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
-        Box::pin(self.0.clone().attend(request))
+        Box::pin(self.0.clone().subscribe(request))
     }
 }

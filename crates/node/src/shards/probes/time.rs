@@ -1,20 +1,21 @@
 //! Runs the rules of [`conclave_cluster::clocks`] on this machine's clocks, and saves the time for the next start.
 
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use conclave_cluster::clocks::{self, Clocks};
 use conclave_xmpp::Timestamp;
 use tracing::debug;
 
+use crate::locks::Locked;
 use crate::ticks;
 
-/// The file in the data directory with the last time that the node used, as text. Without it, a node believes its wall clock.
+/// The file in the data directory with the last time that the node used, as text. Without it, a node trusts its system clock.
 pub const FILE: &str = "time";
 
-/// Milliseconds between two saves. A node that does not believe its wall clock after a restart is behind by up to this much more
-/// than its downtime.
+/// Milliseconds between two saves. If a restarted node distrusts its system clock, it continues from the saved time, and so lags
+/// by its downtime plus at most this interval.
 const SAVE_EVERY_MS: u64 = 60_000;
 
 pub(super) struct Time {
@@ -33,20 +34,21 @@ impl Time {
         Time { clocks: Mutex::new(clocks), file, saved_ms: AtomicI64::new(0) }
     }
 
-    /// The time that this node tells the others, in milliseconds since 1970.
+    /// The time that this node reports to the others, in milliseconds since 1970.
     pub fn opinion_ms(&self) -> i64 {
-        self.clocks().opinion().saturating_add(ticks::monotonic_ms())
+        self.clocks.locked().opinion().saturating_add(ticks::monotonic_ms())
     }
 
-    /// Whether this node's opinion has a majority.
+    /// Whether a majority of the `members`, including this node, agrees with the time that this node reports.
     pub fn is_confirmed(&self, others: &[i64], members: usize) -> bool {
-        let own = self.clocks().opinion();
+        let own = self.clocks.locked().opinion();
         2 * (1 + others.iter().filter(|other| clocks::agree(own, **other)).count()) > members
     }
 
-    /// Chooses the time. Returns the text of the alarm if that is not the wall clock's.
+    /// Chooses the node's time, given the clock offsets of the other nodes. Returns an alarm text if the chosen time disagrees
+    /// with the system clock.
     pub fn compare(&self, others: &[i64], members: usize) -> Option<String> {
-        let (mut clocks, wall) = (self.clocks(), ticks::system_offset());
+        let (mut clocks, wall) = (self.clocks.locked(), ticks::system_offset());
         clocks.compare(wall, others, members);
         ticks::choose_offset(clocks.used());
         let (off, side) = (in_words(wall.abs_diff(clocks.used())), if wall > clocks.used() { "ahead" } else { "behind" });
@@ -59,9 +61,9 @@ impl Time {
             .then(|| format!("the system clock is {off} {side}, so the node ignores it. {advice}"))
     }
 
-    /// Believes the wall clock from now on if `accepts`. Returns whether it had jumped.
+    /// Returns whether the system clock has jumped. If `accepts`, the node trusts that clock from now on.
     pub fn review(&self, accepts: bool) -> bool {
-        let mut clocks = self.clocks();
+        let mut clocks = self.clocks.locked();
         let has_jumped = clocks.has_jumped();
         if accepts {
             clocks.accept(ticks::system_offset());
@@ -69,7 +71,8 @@ impl Time {
         has_jumped
     }
 
-    /// A failure, as on a full disk, leaves the older time. That only makes the next start look like a longer downtime.
+    /// Saves the time every `SAVE_EVERY_MS`. A failure, as on a full disk, is harmless: the older time stays in the file, so the
+    /// next start only assumes a longer downtime.
     pub async fn save_if_due(&self) {
         let now = ticks::wall_clock();
         let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX);
@@ -82,10 +85,6 @@ impl Time {
         if let Ok(Err(cause)) = tokio::task::spawn_blocking(save).await {
             debug!("cannot save the time in {}: {cause}", self.file.display());
         }
-    }
-
-    fn clocks(&self) -> MutexGuard<'_, Clocks> {
-        self.clocks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,8 +6,8 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_cluster::replica::gathering::Gathering;
-use conclave_raft::{Group, Leadership, NotCommitted, Proposed, Refusal};
+use conclave_cluster::replica::batch_delay::BatchDelay;
+use conclave_raft::{Group, GroupRefusal, Leadership, NotCommitted, Proposed};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Sleep, sleep_until};
@@ -15,29 +15,29 @@ use tracing::debug;
 
 use crate::ticks;
 
-/// The pause after a barrier that was not passed.
+/// The pause before a failed barrier is reported, so that the driver does not retry in a busy loop.
 const BARRIER_PAUSE: Duration = Duration::from_millis(50);
 
-/// The way into a shard's log. Proposals go there in the order in which they are made. The shard's own task carries them, because
-/// another task would have to be woken for each message.
+/// The queue of proposals for a shard's log, in order. The shard's own task submits them, because another task would have to be
+/// woken for each message.
 pub(super) struct Proposals {
     group: Group,
     waiting: VecDeque<(Leadership, Bytes)>,
-    /// So many of them may go. The others are being gathered, until the alarm at most.
+    /// How many entries of `waiting` may be submitted now. The rest are held back to form a batch, at most until `alarm` fires.
     released: usize,
-    gathering: Gathering,
+    gathering: BatchDelay,
     alarm: Pin<Box<Sleep>>,
-    /// The proposal that the log is about to take.
+    /// The proposal that is being submitted and that the log has not accepted yet.
     submitting: Option<Submitting>,
     under_way: FuturesUnordered<Outcome>,
 }
 
-type Submitting = Pin<Box<dyn Future<Output = (Leadership, Result<Proposed, Refusal>)> + Send>>;
+type Submitting = Pin<Box<dyn Future<Output = (Leadership, Result<Proposed, GroupRefusal>)> + Send>>;
 type Outcome = Pin<Box<dyn Future<Output = (Leadership, Result<u64, NotCommitted>)> + Send>>;
 
 impl Proposals {
     pub fn of(group: Group) -> Proposals {
-        let (gathering, alarm) = (Gathering::default(), Box::pin(sleep_until(ticks::at(0))));
+        let (gathering, alarm) = (BatchDelay::default(), Box::pin(sleep_until(ticks::at(0))));
         Proposals {
             group,
             waiting: VecDeque::new(),
@@ -55,10 +55,12 @@ impl Proposals {
         self.waiting.push_back((leadership, entry));
     }
 
-    /// Carries the proposals while it is polled. If the log refuses one, it returns the office of that proposal. The refusal ends
-    /// the office, because the later entries were decided as if the refused one were there. The same node may still lead: a
-    /// leader also refuses when it has not heard from a majority for a while, or is about to hand over. Dropping the future
-    /// before it returns loses nothing.
+    /// Submits the queued proposals for as long as it is polled. When the log refuses one, returns the leadership under which it
+    /// was proposed. Cancel-safe.
+    ///
+    /// A refusal ends the activation, because the later entries were decided on a state that includes the refused one. The node
+    /// may still be the leader: a leader also refuses when it has lost contact with the majority, or is about to transfer
+    /// leadership.
     pub async fn submit_until_refused(&mut self) -> Leadership {
         loop {
             if self.gathering.due().is_some() {
@@ -98,16 +100,17 @@ fn submit(group: Group, leadership: Leadership, entry: Bytes) -> Submitting {
     Box::pin(async move { (leadership, group.submit(leadership, entry).await) })
 }
 
-async fn submitted(submitting: &mut Option<Submitting>) -> (Leadership, Result<Proposed, Refusal>) {
+async fn submitted(submitting: &mut Option<Submitting>) -> (Leadership, Result<Proposed, GroupRefusal>) {
     let Some(under_way) = submitting else { return pending().await };
     let submitted = under_way.await;
     *submitting = None;
     submitted
 }
 
-/// Whether this node is proven to have been the home at some moment after the call.
+/// Runs Raft's ReadIndex. Returns true if a majority confirms that this node still led the shard at some moment after the call.
 pub(super) async fn barrier(group: Group) -> bool {
-    // The returned index does not matter: a home has applied its own `Activate`, and counts itself what it has proposed since.
+    // The home need not wait for the returned index: it has applied its own `Activate` entry, and tracks its later proposals
+    // itself.
     let passed = group.read_barrier().await.is_ok();
     if !passed {
         tokio::time::sleep(BARRIER_PAUSE).await;

@@ -1,5 +1,3 @@
-//! The replicas of this node, with their figures.
-
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -7,51 +5,48 @@ use conclave_cluster::ledger::Ledger;
 use tokio::sync::mpsc;
 
 use super::ToShard;
+use crate::locks::Locked;
 
-/// The replicas of this node, for the edges that attend them.
+/// The shard replicas on this node: their inboxes, through which edges subscribe, and their latest figures.
 #[derive(Debug, Default)]
 pub struct Replicas {
     inboxes: RwLock<BTreeMap<u16, mpsc::UnboundedSender<ToShard>>>,
-    figures: Mutex<BTreeMap<u16, Figures>>,
-    /// What their rooms hold for each account.
+    figures: Mutex<BTreeMap<u16, ReplicaFigures>>,
+    /// What each account uses in the rooms of these replicas, for the account's budgets.
     pub(crate) ledger: Arc<Ledger>,
 }
 
-/// The figures of a replica, for metrics.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Figures {
-    /// The epoch in force.
+pub struct ReplicaFigures {
     pub epoch: u64,
-    /// The last entry that is folded in.
+    /// The index of the last applied entry.
     pub applied: u64,
-    /// The time of that entry.
+    /// The timestamp of the last applied entry.
     pub time: conclave_xmpp::Timestamp,
-    /// Whether this node is the home, and serves.
+    /// Whether this replica is the home and serves requests.
     pub serves: bool,
     pub rooms: usize,
-    /// Nicks that are taken in the rooms.
+    /// The number of occupied nicks in all rooms of the shard.
     pub occupants: usize,
 }
 
 impl Replicas {
-    /// The inbox of a shard that has a replica here.
     pub fn get(&self, shard: u16) -> Option<mpsc::UnboundedSender<ToShard>> {
         let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);
         inboxes.get(&shard).filter(|inbox| !inbox.is_closed()).cloned()
     }
 
-    /// The figures of all replicas.
-    pub fn figures(&self) -> BTreeMap<u16, Figures> {
-        self.figures.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn figures(&self) -> BTreeMap<u16, ReplicaFigures> {
+        self.figures.locked().clone()
     }
 
     pub(super) fn put(&self, shard: u16, inbox: mpsc::UnboundedSender<ToShard>) {
         self.inboxes.write().unwrap_or_else(PoisonError::into_inner).insert(shard, inbox);
     }
 
-    /// Returns the former figures.
-    pub(super) fn note(&self, shard: u16, figures: Option<Figures>) -> Option<Figures> {
-        let mut all = self.figures.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Stores the figures of a replica, or removes them if `None`. Returns the previous figures.
+    pub(super) fn note(&self, shard: u16, figures: Option<ReplicaFigures>) -> Option<ReplicaFigures> {
+        let mut all = self.figures.locked();
         match figures {
             Some(figures) => all.insert(shard, figures),
             None => all.remove(&shard),

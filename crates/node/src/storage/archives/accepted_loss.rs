@@ -6,12 +6,13 @@ use std::path::Path;
 use conclave_archive::{Archive, Damage};
 use conclave_raft::Stopped;
 
-use super::wiping::repeat_wipes;
+use super::wipe::repeat_wipes;
 use super::{DIR, archive_dir};
-use crate::backup::group_of;
+use crate::membership::group_of;
 
-/// Gives up what cannot be read of the archives in the directory of a node that does not run, and keeps every message that is whole. Call it only if no other
-/// node has what is damaged here. `log` is that of a node that is alone. What it has lost goes, too: it will use the places again.
+/// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Call it only if no other node has an
+/// intact copy. Pass `log` for a single-node cluster: messages beyond the log's end are then dropped too, because the log will
+/// reuse their indexes.
 pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>> {
     let mut lost = Vec::new();
     let all = match std::fs::read_dir(node.join(DIR)) {
@@ -22,11 +23,11 @@ pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>
         let Some(shard) = entry?.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
         let mut archive = Archive::open(&archive_dir(node, shard))?;
         for segment in archive.segments() {
-            // What it finds is among the damage of the archive then.
+            // The archive records the damage that this finds.
             let _ = archive.verify(&segment.name);
         }
         lost.extend(archive.accept_loss()?);
-        // Messages that could not be read were not wiped either.
+        // Earlier wipes skipped the messages that were unreadable then.
         repeat_wipes(&mut archive)?;
         if let Some(log) = log {
             let last = log.replicas().get(&group_of(shard)).map_or(0, |replica| replica.index);

@@ -1,46 +1,44 @@
-//! A whole archive for a backup. Each segment comes from the first replica that can read it.
+//! Copies a shard's archive for a backup. Each segment comes from the first replica that can read it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use conclave_archive::{Record, records_in};
-use conclave_raft::{Channel, Node, NodeId};
+use conclave_raft::{Channel, NodeId, RaftNode};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::fetching::{ANSWER_MAX, PIECE_BYTES, Unreceived, list, receive, wire};
+use super::fetch::{ANSWER_MAX, PIECE_BYTES, Unreceived, list, receive, wire};
 use super::{Archives, Found, Job};
+use crate::membership::Cluster;
 use crate::membership::LAG_MAX;
 use wire::archives_client::ArchivesClient;
 
-/// How often all replicas are asked before the backup goes without something, or fails. They may be behind, or start again.
+/// How many times all replicas are asked before the backup accepts a gap or fails. A replica may be lagging or restarting.
 const ATTEMPTS: usize = 10;
 
-/// Between two attempts.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// The archive of a shard on its way into a backup.
+/// A cursor over the segments of a shard's archive, for a backup.
 pub struct Copying<'a> {
     archives: &'a Archives,
     shard: u16,
-    /// Records behind this entry are not wanted.
+    /// The highest log index to copy.
     upto: u64,
     replicas: Vec<Replica>,
-    /// The names of the segments that are still to come.
+    /// The names of the segments that are not copied yet.
     names: BTreeSet<String>,
-    /// The last record that has come.
+    /// The index and part of the last copied record.
     last: Option<(u64, u32)>,
 }
 
-/// The result of copying one segment.
 pub struct Copied {
-    /// In their order.
+    /// In log order.
     pub records: Vec<Record>,
     /// A description of what no replica could read.
     pub lacks: Option<String>,
 }
 
-/// A replica, and the segments that it has.
 struct Replica {
     node: NodeId,
     way: Way,
@@ -51,19 +49,19 @@ struct Replica {
 }
 
 enum Way {
-    Here(conclave_archive::Reader),
+    Here(conclave_archive::ArchiveReader),
     There(ArchivesClient<Channel>),
 }
 
 impl Archives {
-    /// Begins to copy the archive of a shard. The first of these nodes has applied everything up to the entry `upto`, and the newest message for the archive
-    /// was in the entry `archived`.
+    /// Begins to copy the archive of a shard. The first of `nodes` has applied the log up to the index `upto`. `archived` is the
+    /// log index of the newest archived message.
     ///
     /// # Errors
     /// None of the nodes answers.
     pub async fn copy<'a>(
         &'a self,
-        raft: &Node,
+        raft: &RaftNode,
         shard: u16,
         nodes: &[NodeId],
         (upto, archived): (u64, u64),
@@ -80,7 +78,7 @@ impl Archives {
             }
             let has_all = |replica: &Replica| replica.missing.is_none() && replica.last >= archived;
             if replicas.iter().any(has_all) {
-                // The segments of a replica that began in the middle may begin elsewhere.
+                // Use only complete replicas: a replica with a gap may have other segment boundaries.
                 replicas.retain(has_all);
             } else if attempts < ATTEMPTS {
                 sleep(ROUND).await;
@@ -92,8 +90,18 @@ impl Archives {
         }
     }
 
-    /// Whether an old replica may go. It has to stay while none of the others has all that it has, even if a part of that is damaged.
-    pub async fn may_go(&self, raft: &Node, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+    /// From now on, a replica is removed from its shard only when another one has its archive.
+    pub fn guard_removals(&self, cluster: &Cluster) {
+        let archives = self.clone();
+        cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
+            let archives = archives.clone();
+            Box::pin(async move { archives.may_go(raft, shard, old, staying).await })
+        }));
+    }
+
+    /// Whether the replica `old` may be removed: one of `staying` must have an archive at least as complete as that of `old`.
+    /// This applies even if the archive of `old` is partly damaged.
+    pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let Ok(old) = self.replica(raft, shard, old).await else { return true };
         for node in staying {
             if self.replica(raft, shard, *node).await.is_ok_and(|other| other.can_replace(&old)) {
@@ -103,7 +111,7 @@ impl Archives {
         false
     }
 
-    async fn replica(&self, raft: &Node, shard: u16, node: NodeId) -> Result<Replica, String> {
+    async fn replica(&self, raft: &RaftNode, shard: u16, node: NodeId) -> Result<Replica, String> {
         if node == raft.id() {
             let found =
                 self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
@@ -144,7 +152,7 @@ impl<'a> Copying<'a> {
     /// The contents of the next segment; `None` after the last one.
     ///
     /// # Errors
-    /// No replica gives it, and one of them may give it later.
+    /// No replica supplied the segment, and at least one failure may be temporary.
     pub async fn next(&mut self) -> Result<Option<Copied>, String> {
         let Some(name) = self.names.pop_first() else { return Ok(None) };
         let mut attempts = 0;
@@ -175,7 +183,7 @@ impl<'a> Copying<'a> {
         });
         let last = self.replicas.iter().find_map(|replica| Some(replica.segments.get(&name)?.last));
         if here.as_ref().zip(last).is_some_and(|(reader, last)| last <= reader.forgotten()) {
-            // It has expired or was evicted since the backup began.
+            // The segment has expired or was evicted since the backup began.
             return Ok(Some(Copied { records: Vec::new(), lacks: None }));
         }
         let segment = name.clone();
@@ -206,7 +214,7 @@ impl<'a> Copying<'a> {
                 let name = name.to_owned();
                 spawn_blocking(move || {
                     let records = records_in(&file, &name);
-                    // If it stays, the next copy replaces it.
+                    // If the deletion fails, the next copy overwrites the file.
                     let _ = std::fs::remove_file(&file);
                     records
                 })
@@ -216,7 +224,7 @@ impl<'a> Copying<'a> {
         read.map_err(|cause| damaged(cause.to_string()))?.map_err(|damage| damaged(damage.to_string()))
     }
 
-    /// Those that are wanted and have not come before.
+    /// Keeps the records that are within `upto` and were not copied before.
     fn unseen(&mut self, mut records: Vec<Record>) -> Vec<Record> {
         records.retain(|record| record.index <= self.upto && self.last.is_none_or(|last| (record.index, record.part) > last));
         self.last = records.last().map(|last| (last.index, last.part)).or(self.last);
@@ -237,7 +245,7 @@ mod tests {
         (1..=6).map(|index| Record { index, body: vec![b'a'; 30], ..Record::default() }).collect()
     }
 
-    /// An archive with some of these records.
+    /// A replica whose archive has these records.
     fn replica(dir: &Path, node: u64, records: &[Record], is_damaged: bool) -> Replica {
         let dir = dir.join(node.to_string());
         let mut archive = Archive::open(&dir).unwrap();

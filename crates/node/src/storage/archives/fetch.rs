@@ -1,5 +1,5 @@
-//! A replica that began with the state of another one lacks the archive from before. It fetches that from the other replicas. A damaged segment is
-//! fetched in the same way. Meanwhile the node serves.
+//! Repairs archives from other replicas, while the node keeps serving. A replica that started from a snapshot fetches the
+//! messages from before that snapshot. Damaged segments are fetched in the same way.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -15,10 +15,9 @@ use tonic::{Code, Request, Response, Status};
 use tracing::{debug, info, warn};
 
 use super::{Archives, Found, Job, Lack};
-use crate::alarms::{Alarm, Alarms};
 use crate::membership::Cluster;
+use crate::telemetry::alarms::{Alarm, Alarms};
 
-/// The generated messages and calls.
 #[allow(missing_docs, clippy::all)]
 pub(super) mod wire {
     tonic::include_proto!("conclave.archives.v1");
@@ -27,23 +26,21 @@ pub(super) mod wire {
 use wire::archives_client::ArchivesClient;
 pub use wire::archives_server::ArchivesServer;
 
-/// How often a node looks whether it lacks something.
+/// How often the node checks its archives for gaps and damage.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// How long a node waits, at most, before it looks for help again. A peer may have got what it lacked.
+/// The maximum backoff between fetch attempts. The node keeps retrying, because a peer may have repaired its own copy.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The backoff from which damage raises the alarm: by then three attempts have failed. A gap has until [`PAUSE_MAX`], because new
-/// replicas have one, and their peers may still be fetching too.
+/// Damage raises the alarm when the backoff reaches this value, after three failed attempts. A gap raises it only at
+/// [`PAUSE_MAX`], because every new replica has a gap, and its peers may still be fetching too.
 const PAUSE_OF_ALARM: Duration = Duration::from_secs(8);
 
-/// Bytes of a piece.
 pub(super) const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The pause after each piece. So an archive takes no more than 20 MB/s of the network and of the disks.
+/// The pause after each piece. It limits a fetch to 20 MB/s of network and disk bandwidth.
 const PIECE_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long a peer may take for an answer.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(10);
 
 #[tonic::async_trait]
@@ -62,7 +59,6 @@ impl wire::archives_server::Archives for Archives {
     }
 }
 
-/// The contents of a local archive.
 pub(super) fn list(Found { reader, last }: &Found) -> wire::ListReply {
     let segments = reader.segments().into_iter();
     let segments = segments.map(|info| wire::Segment { name: info.name, first: info.first, last: info.last, bytes: info.bytes });
@@ -77,7 +73,7 @@ impl Archives {
         found.ok_or_else(|| Status::not_found("this node has no replica of the shard"))
     }
 
-    /// Fetches what this node lacks, for as long as the node runs.
+    /// Fetches missing and damaged segments, for as long as the node runs.
     pub async fn fetch_missing(self, cluster: Cluster, alarms: Alarms) {
         // When to retry a shard, and the backoff if that attempt fails too.
         let mut pauses: BTreeMap<u16, (Instant, Duration)> = BTreeMap::new();
@@ -110,7 +106,7 @@ impl Archives {
 
     async fn fetch_from_any(&self, cluster: &Cluster, shard: u16, lack: &Lack) -> bool {
         let voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
-        // The segments that are whole here now. Each peer may have others of them.
+        // The segments that are now intact here, collected over all peers. Each peer may supply different ones.
         let mut whole = BTreeSet::new();
         for node in voters.into_iter().filter(|node| *node != cluster.me().borrow().node) {
             let Some(channel) = cluster.raft().channel(NodeId(node.into())) else { continue };
@@ -125,9 +121,10 @@ impl Archives {
         false
     }
 
-    /// Fetches segments from one peer, the newest first. Those that are here are passed over, so that a second attempt goes on where the first one failed.
+    /// Fetches segments from one peer, the newest first. Skips those that are here, so that a retry continues where the last
+    /// attempt failed.
     async fn fetch(&self, shard: u16, lack: &Lack, channel: Channel, whole: &mut BTreeSet<String>) -> Result<(), String> {
-        // A piece is smaller than what the connection takes.
+        // Leave room for a whole piece and its encoding.
         let mut peer = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
         let asked = timeout(ANSWER_MAX, peer.list(wire::ListRequest { shard: shard.into() })).await;
         let has = asked.map_err(|_| "request timed out".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
@@ -137,10 +134,10 @@ impl Archives {
         let here: BTreeMap<String, u64> = found.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
-        // Each segment that comes may evict older ones.
+        // Check each segment just before fetching it: installing one may evict older ones.
         let is_deleted = |segment: &wire::Segment| segment.last <= found.reader.forgotten();
         for segment in has.segments.iter().rev().filter(wanted).filter(|segment| !is_deleted(segment)) {
-            // On the same file system, and outside of the directories of archives.
+            // The temporary file is on the archives' file system, but outside any shard's directory.
             let file = self.dir.join(format!("{shard}.fetched"));
             let keep_free = self.disk_reserve.load(Ordering::Relaxed) / 2;
             receive(&mut peer, shard, segment, &file, keep_free).await.map_err(|unreceived| unreceived.why)?;
@@ -155,7 +152,7 @@ impl Archives {
     }
 }
 
-/// The text of the alarm, if some archive lacks a part that no attempt has brought.
+/// The text of the alarm; `None` unless repeated attempts have failed to repair some archive.
 fn alarm(lacks: &[(u16, Lack)], pauses: &BTreeMap<u16, (Instant, Duration)>) -> Option<String> {
     let is_unhealed = |(shard, lack): &&(u16, Lack)| {
         let pause_min = if lack.damaged.is_empty() { PAUSE_MAX } else { PAUSE_OF_ALARM };
@@ -176,7 +173,7 @@ fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
     lack.upto.is_some_and(|upto| first <= upto) || lack.damaged.contains(name)
 }
 
-/// Whether the segments of a peer begin and end where they do on whole replicas, and reach far enough.
+/// Checks that the peer's archive has no gap, so that its segments have the usual boundaries, and that it covers the local gap.
 fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
     if has.missing.is_some() {
         return Err("the peer's archive is incomplete too".to_owned());
@@ -198,10 +195,9 @@ fn check_all_came(has: &wire::ListReply, lack: &Lack, whole: &BTreeSet<String>) 
     }
 }
 
-/// Why a segment did not come.
 pub(super) struct Unreceived {
     pub why: String,
-    /// The peer cannot read it either.
+    /// Whether the peer's copy is damaged or missing too, so that a retry is useless.
     pub is_damaged: bool,
 }
 
@@ -211,7 +207,7 @@ impl Unreceived {
     }
 }
 
-/// Copies a segment into a file, as long as that leaves `keep_free` bytes of the disk. After a failure the file is gone.
+/// Copies a peer's segment into a file. Fails if that would leave less than `keep_free` bytes free. Deletes the file on failure.
 pub(super) async fn receive(
     peer: &mut ArchivesClient<Channel>,
     shard: u16,
@@ -219,7 +215,7 @@ pub(super) async fn receive(
     path: &Path,
     keep_free: u64,
 ) -> Result<(), Unreceived> {
-    // If it stays, the next copy replaces it.
+    // If the deletion fails, the next copy overwrites the file.
     receive_pieces(peer, shard, segment, path, keep_free).await.inspect_err(|_| drop(std::fs::remove_file(path)))
 }
 
@@ -240,7 +236,7 @@ async fn receive_pieces(
         let refused =
             |status: Status| Unreceived { why: status.message().to_owned(), is_damaged: status.code() == Code::NotFound };
         let mut bytes = piece.map_err(refused)?.into_inner().bytes;
-        // The newest segment has grown since.
+        // The newest segment may have grown since the peer listed it.
         bytes.truncate(usize::try_from(segment.bytes - offset).unwrap_or(usize::MAX));
         if bytes.is_empty() {
             let why = format!("{} is truncated at byte {offset}; expected {} bytes", segment.name, segment.bytes);

@@ -1,29 +1,27 @@
-//! The thread that writes: the files of all shards.
+//! The state of the writer thread: the open archives of all shards.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use conclave_archive::{Archive, Damage, Reader, Record};
+use conclave_archive::{Archive, ArchiveReader, Damage, Record};
 use conclave_raft::fatal::stop;
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
-use super::freeing::{Freeing, Pending};
+use super::cleanup::{Freeing, Pending};
 use super::names::{Named, RoomNames};
 use super::records::Wipe;
-use super::wiping::{repeat_wipes, wipe};
+use super::wipe::{repeat_wipes, wipe};
 use super::{Found, Lack};
 
-/// How the names of segments end.
 const SEGMENT: &str = ".seg";
 
-/// The archives, by shard.
 pub(super) struct Files {
     pub dir: PathBuf,
     pub shards: BTreeMap<u16, Archive>,
     pub freeing: Freeing,
     names: BTreeMap<u16, RoomNames>,
-    /// Each wipe waits for the disk, so they are collected and done together.
+    /// Wipes are batched, because each batch waits for the disk.
     wipes: BTreeMap<u16, Vec<Wipe>>,
 }
 
@@ -32,7 +30,8 @@ impl Files {
         Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
     }
 
-    /// If the log has brought messages to the archive that are not there, the replica began with the state of another one.
+    /// Records a gap if the replica's state includes messages up to the index `archived` that the archive lacks. That happens
+    /// when the replica started from another replica's snapshot.
     pub fn begin(&mut self, shard: u16, archived: u64) {
         let (dir, archive) = self.of(shard);
         let has = archive.last().map_or(0, |(index, _)| index);
@@ -57,8 +56,8 @@ impl Files {
         self.names.values_mut().for_each(RoomNames::save);
     }
 
-    /// Wipes what the records have asked for since the last call. After a start, the log asks for some again. Nobody can ask
-    /// for the messages of a room that has ended, so those are left to [`Files::free_some`].
+    /// Executes the wipes collected since the last call; after a restart, the log repeats some. The messages of an ended room can
+    /// no longer be queried, so wiping them is left to [`Files::free_some`].
     pub fn finish_wiping(&mut self) {
         for (shard, wipes) in std::mem::take(&mut self.wipes) {
             let (dir, archive) = self.of(shard);
@@ -72,7 +71,7 @@ impl Files {
             self.forget_before(shard, before);
         }
         let archive = self.of(shard).1;
-        // Damage is fetched again from another node.
+        // Only log the damage: `fetch_missing` repairs it from another node.
         match archive.next_to_verify().map(|name| archive.verify(&name)) {
             Some(Err(damage)) if archive.damaged().iter().any(|known| known.file == damage.file) => {
                 error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
@@ -100,7 +99,7 @@ impl Files {
         self.measure(shard);
     }
 
-    pub fn reader(&mut self, shard: u16) -> Reader {
+    pub fn reader(&mut self, shard: u16) -> ArchiveReader {
         self.of(shard).1.reader()
     }
 
@@ -109,7 +108,7 @@ impl Files {
         Some(Found { reader: archive.reader(), last: archive.last().map_or(0, |(index, _)| index) })
     }
 
-    /// Files that cannot be deleted are left to the operator: nobody reads them any more.
+    /// Deletes a shard's archive. A failure is only logged, because nothing reads these files any more.
     pub fn forget(&mut self, shard: u16) {
         self.shards.remove(&shard);
         self.names.remove(&shard);
@@ -134,7 +133,8 @@ impl Files {
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         let (dir, archive) = self.of(shard);
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-        // The peer may have been behind with its wipes. While there is a gap, nobody reads the segment before `complete`.
+        // The peer may not have executed all wipes yet. While there is a gap, nothing reads the segment, and `complete` repeats
+        // the wipes.
         if archive.missing().is_none() {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         }
@@ -142,8 +142,8 @@ impl Files {
         Ok(())
     }
 
-    /// The segments that have come close the gap, if none has opened since. All wipes are repeated first: those in the new segments
-    /// may concern old ones.
+    /// Closes the gap that ends at `upto`, unless a newer gap has opened since. Repeats all wipes first, because wipe records in
+    /// the fetched segments may apply to other segments.
     pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
         let (dir, archive) = self.of(shard);
         if upto.is_some() && archive.missing() == upto {

@@ -1,14 +1,14 @@
-//! The changes of archives as records; `proto/archive.proto` has the heads of each kind.
+//! Converts archive changes to records. `proto/archive.proto` describes the record header of each kind.
 
 use conclave_archive::{NOBODY, Record};
 use conclave_cluster::wire::archive::{decode, encode};
-use conclave_muc::archive::{Archived, Kept, Tombstone};
+use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
 use conclave_xmpp::BareJid;
 
-/// Records with an owner from here on wipe others. No log comes near such an index, so no room has such an archive.
+/// Owners from this value up mark wipe records. A room's owner number is a log index, which never gets this high.
 pub(super) const WIPES: u64 = 1 << 63;
 
-/// Each retracted message is an owner of its own, so that the index of a segment leads to its tombstone.
+/// The owner of the tombstones for the message at `index`. One owner per message lets a segment's index find the tombstone.
 pub(super) fn tombstones_of(index: u64) -> u64 {
     WIPES | index
 }
@@ -16,7 +16,7 @@ pub(super) fn tombstones_of(index: u64) -> u64 {
 /// The owner of the records that say that a room has ended.
 const ENDINGS: u64 = u64::MAX;
 
-/// The records for changes in the order of the log. A message is the first change of its entry, and so has part 0.
+/// Converts changes, given in log order, to records. A message is the first change of its entry, and so has part 0.
 pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
     let entries = archived.chunk_by(|one, next| one.index() == next.index());
     entries.flat_map(|entry| entry.iter().zip(0..)).map(|(change, part)| Record { part, ..record_of(change) }).collect()
@@ -39,7 +39,7 @@ fn record_of(change: &Archived) -> Record {
             }
         }
         Archived::Retracted(Tombstone { archive, of, message, .. }) => {
-            let body = encode(&Kept { archive: *archive, index: *of, message: message.clone(), sender: None });
+            let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });
             Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }
         }
         Archived::Ended { time, .. } => Record { time_ms: time.0, owner: ENDINGS, ..wipe },
@@ -50,7 +50,7 @@ pub(crate) fn is_message(record: &Record) -> bool {
     record.owner != NOBODY && record.owner < WIPES
 }
 
-/// The stanza id of a message, from the head of its record, which is never wiped.
+/// Rebuilds a message's stanza id from its record header, which is never wiped.
 pub(super) fn stanza_id(record: &Record) -> String {
     match usize::from(record.kind) {
         0 => format!("{:016x}", record.index),
@@ -58,20 +58,20 @@ pub(super) fn stanza_id(record: &Record) -> String {
     }
 }
 
-/// The order of one record to wipe others.
+/// The instruction in a wipe record: which other records to wipe.
 pub(crate) enum Wipe {
-    /// A message was retracted. This has its place, and its tombstone as the message.
-    Message(Kept),
+    /// A message was retracted. Holds the archive and index of that message, with the tombstone as the content.
+    Message(ArchivedMessage),
     /// A room has ended with the entry `index`.
     Room { archive: u64, index: u64 },
 }
 
 impl Wipe {
-    /// `None` for a message, and for a tombstone that was wiped with its room.
+    /// Decodes a wipe record. `None` for a message, and for a tombstone that was wiped with its room.
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),
-            // The address of the room is not stored, and nobody reads it here.
+            // The room's JID is not stored, and a wipe does not need it.
             WIPES.. => {
                 decode(&record.body, &BareJid::from_stored(""), record.id_hash, record.owner - WIPES).ok().map(Wipe::Message)
             }
@@ -79,7 +79,7 @@ impl Wipe {
         }
     }
 
-    /// Whether the body of this record has to go.
+    /// Whether the body of this record must be wiped.
     pub fn concerns(&self, record: &Record) -> bool {
         match self {
             Wipe::Message(kept) => {

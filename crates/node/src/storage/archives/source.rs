@@ -1,53 +1,44 @@
 //! The archive of one room, as `conclave_muc` reads it.
 
-use std::fmt;
-
-use conclave_archive::{Damage, Query, Reader, Record};
+use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery};
 use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::decode;
-use conclave_muc::archive::{Extent, Kept, Page, Retention, Source, Wanted};
-use conclave_muc::effect::Message;
+use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
+use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
 use super::records::{Wipe, stanza_id, tombstones_of};
 
-/// Tombstones for one place that are read, at most. The first one is right, unless a moderator has named a wrong id of an old form.
+/// The most tombstones read for one message. The first normally matches; it does not if a moderator named a wrong stanza id of
+/// the old format.
 const TOMBSTONES_MAX: usize = 4;
 
-/// The messages of one room.
 pub(super) struct Room<'a> {
-    pub reader: Reader,
+    pub reader: ArchiveReader,
     pub room: &'a BareJid,
     pub archive: u64,
 }
 
-/// Why a message cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum Unreadable {
+    #[error("{0}")]
     File(Damage),
+    #[error("{0}")]
     Record(Undecodable),
 }
 
-impl fmt::Display for Unreadable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Unreadable::File(damage) => damage.fmt(f),
-            Unreadable::Record(cause) => cause.fmt(f),
-        }
-    }
-}
-
 impl Room<'_> {
-    fn read(&self, record: &Record) -> Result<Kept, Unreadable> {
+    fn read(&self, record: &Record) -> Result<ArchivedMessage, Unreadable> {
         if record.body.is_empty() {
             return Ok(self.wiped(record));
         }
         decode(&record.body, self.room, self.archive, record.index).map_err(Unreadable::Record)
     }
 
-    /// The tombstone of a message that was retracted. If that cannot be read, the place, the time and the id are left.
-    fn wiped(&self, record: &Record) -> Kept {
-        let message = Message {
+    /// The tombstone of a retracted message. If the tombstone is unreadable, returns only the message's index, time and stanza
+    /// id.
+    fn wiped(&self, record: &Record) -> ArchivedMessage {
+        let message = GroupchatMessage {
             room: self.room.clone(),
             nick: None,
             occupant_id: None,
@@ -58,9 +49,10 @@ impl Room<'_> {
             time: Timestamp(record.time_ms),
             dated: false,
         };
-        let empty = Kept { archive: self.archive, index: record.index, message: message.into(), sender: None };
+        let empty = ArchivedMessage { archive: self.archive, index: record.index, message: message.into(), sender: None };
         let (owner, after) = (tombstones_of(record.index), Some((record.index, u32::MAX)));
-        let found = self.reader.page(&Query { owner, after, max: TOMBSTONES_MAX, ..Query::default() }).unwrap_or_default();
+        let found =
+            self.reader.page(&RecordQuery { owner, after, max: TOMBSTONES_MAX, ..RecordQuery::default() }).unwrap_or_default();
         match found.records.iter().filter_map(Wipe::of).find(|wipe| wipe.concerns(record)) {
             Some(Wipe::Message(tombstone)) => empty.replaced_by(&tombstone.message),
             _ => empty,
@@ -68,11 +60,11 @@ impl Room<'_> {
     }
 }
 
-impl Source for Room<'_> {
+impl MessageSource for Room<'_> {
     type Damage = Unreadable;
 
-    fn page(&self, wanted: &Wanted) -> Result<Page, Unreadable> {
-        let query = Query {
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Unreadable> {
+        let query = RecordQuery {
             owner: self.archive,
             after: wanted.after.map(|index| (index, u32::MAX)),
             before: wanted.before.map(|index| (index, 0)),
@@ -83,10 +75,10 @@ impl Source for Room<'_> {
         };
         let page = self.reader.page(&query).map_err(Unreadable::File)?;
         let messages = page.records.iter().map(|record| self.read(record)).collect::<Result<_, _>>()?;
-        Ok(Page { messages, complete: page.complete })
+        Ok(MessagePage { messages, complete: page.complete })
     }
 
-    fn at(&self, index: u64) -> Result<Option<Kept>, Unreadable> {
+    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Unreadable> {
         let record = self.reader.get(self.archive, index, 0).map_err(Unreadable::File)?;
         record.map(|record| self.read(&record)).transpose()
     }

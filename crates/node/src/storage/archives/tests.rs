@@ -1,16 +1,16 @@
 use std::sync::Arc;
 
-use conclave_muc::archive::{Asked, Kept, Retention, Selection, Tombstone};
-use conclave_muc::effect::Message;
+use conclave_muc::archive::{ArchiveRequest, ArchivedMessage, Retention, Selection, Tombstone};
+use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::{BareJid, Fragment, Head, Iq, IqKind, Timestamp};
 
 use super::*;
 
-/// The time of each entry is a day after that of the one before, so each has a segment of its own.
+/// Consecutive entries are a day apart, so each gets a segment of its own.
 const DAY_MS: u64 = 86_400_000;
 
-fn message(index: u64, text: &str) -> Message {
-    Message {
+fn message(index: u64, text: &str) -> GroupchatMessage {
+    GroupchatMessage {
         room: room(),
         nick: None,
         occupant_id: None,
@@ -24,12 +24,12 @@ fn message(index: u64, text: &str) -> Message {
 }
 
 pub(crate) fn kept(index: u64, text: &str) -> Archived {
-    Archived::Kept(Kept { archive: 3, index, message: Arc::new(message(index, text)), sender: None })
+    Archived::Kept(ArchivedMessage { archive: 3, index, message: Arc::new(message(index, text)), sender: None })
 }
 
-/// The tombstone reads `+`.
+/// A tombstone with the text `+`.
 fn tombstone(index: u64, of: u64, id: &str) -> Tombstone {
-    Tombstone { archive: 3, index, of, message: Arc::new(Message { stanza_id: id.into(), ..message(index, "+") }) }
+    Tombstone { archive: 3, index, of, message: Arc::new(GroupchatMessage { stanza_id: id.into(), ..message(index, "+") }) }
 }
 
 pub(crate) fn retracted(index: u64, of: u64) -> Archived {
@@ -60,7 +60,7 @@ async fn said(archives: &Archives) -> Result<String, StanzaError> {
         is_non_anonymous: false,
         sees_jids: false,
         retention: Retention::default(),
-        asked: Asked::Messages(Box::new(Selection { max: 10, ..Selection::default() })),
+        asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..Selection::default() })),
     };
     let stanzas = archives.answer(7, query).await?;
     let text = stanzas.iter().map(|stanza| format!("{stanza:?}")).collect::<String>();
@@ -90,7 +90,7 @@ async fn an_archive_with_a_gap_says_so_until_it_has_the_rest() {
     let (archives, whole) = (Archives::start(dir.path().to_owned()).unwrap(), Archives::start(peer.path().to_owned()).unwrap());
     whole.begin(7, 0);
     whole.keep(7, &[kept(4, "a"), kept(5, "b"), kept(9, "c")]);
-    // The replica begins with a state that the entry 5 has changed.
+    // The replica starts from a state whose last archived message is in entry 5.
     archives.begin(7, 5);
     archives.keep(7, &[kept(9, "c")]);
     assert!(said(&archives).await.unwrap_err().text.unwrap().contains("is missing here"));

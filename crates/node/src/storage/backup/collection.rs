@@ -4,20 +4,20 @@ use std::io::{self, Write};
 
 use conclave_cluster::meta::{Meta, archived_in, is_account};
 use conclave_muc::archive;
-use conclave_raft::{GroupId, GroupState, Node, NodeId};
+use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
 
-use super::{Head, META, Writer, group_of, name_of};
-use crate::archives::{Archives, Copied, Copying};
+use super::{BackupHeader, META, Writer, group_of, name_of};
+use crate::storage::archives::{Archives, Copied, Copying};
 
-/// Writes a backup of the cluster to which this node belongs. Everything that was acknowledged before this call is in it. The states of
-/// groups are taken one after the other, so they may be seconds apart. Returns when the backup was begun, in seconds since 1970.
+/// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
+/// one after the other, so their states may be seconds apart. Returns the backup's start time, in seconds since 1970.
 ///
-/// Meta comes first: if a state of meta were younger than that of a shard, it could have forgotten that the shard still has to take an
-/// affiliation from an account that was deleted.
+/// Meta is copied first. If its state were newer than a shard's, it might no longer list a deleted account whose affiliations
+/// that shard still has to remove.
 ///
 /// # Errors
 /// A group has no leader, or writing to the output failed. The backup ends with the same error message.
-pub async fn collect<W: Write + Send + 'static>(raft: &Node, archives: &Archives, to: W) -> Result<u64, String> {
+pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Archives, to: W) -> Result<u64, String> {
     let time = crate::ticks::wall_clock().0 / 1000;
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
     let begun = blocking(move || begin(to, &state, time)).await;
@@ -33,7 +33,7 @@ pub async fn collect<W: Write + Send + 'static>(raft: &Node, archives: &Archives
             }
             Err(why) => {
                 let told = why.clone();
-                // If the output is closed, there is no reader left to tell.
+                // Ignore a failure: if the output is closed, it has no reader to inform.
                 let _ = blocking(move || writer.fail(told)).await;
                 return Err(why);
             }
@@ -43,19 +43,19 @@ pub async fn collect<W: Write + Send + 'static>(raft: &Node, archives: &Archives
     Ok(time)
 }
 
-/// Writes the head and the state of meta. Also returns that state, without accounts, because there may be many.
+/// Writes the header and the state of meta. Also returns that state, but without the accounts, because there may be many.
 fn begin<W: Write>(to: W, state: &GroupState, time: u64) -> io::Result<(Writer<W>, Meta)> {
     let records = state.pairs().filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| is_account(key)));
     let records = records.collect::<io::Result<Vec<_>>>()?;
     let meta = Meta::read(&records).map_err(|cause| io::Error::other(cause.to_string()))?;
-    let mut writer = Writer::begin(to, &Head::of(&meta, time, false))?;
+    let mut writer = Writer::begin(to, &BackupHeader::of(&meta, time, false))?;
     writer.group(META, state.index(), state.pairs())?;
     Ok((writer, meta))
 }
 
-/// The state of a shard, and the way to its archive if there are voters who have one.
+/// Gets the state of a shard, and a cursor over its archive. `voters` is empty if the cluster has no archives.
 async fn obtain<'a>(
-    raft: &Node,
+    raft: &RaftNode,
     archives: &'a Archives,
     shard: u16,
     mut voters: Vec<NodeId>,
@@ -65,7 +65,7 @@ async fn obtain<'a>(
     if voters.is_empty() {
         return Ok((state, None));
     }
-    // The node that gave the state has wiped all that was retracted before.
+    // Prefer the node that supplied the state: it has wiped every message that was retracted up to that state.
     voters.sort_by_key(|voter| *voter != state.from());
     if !voters.contains(&state.from()) {
         voters.insert(0, state.from());

@@ -1,4 +1,4 @@
-//! What is in a backup.
+//! The header of a backup, and a summary of its contents.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -7,51 +7,46 @@ use conclave_cluster::meta::{Meta, is_account, is_room};
 use conclave_muc::archive;
 use conclave_raft::GroupId;
 
-use super::{Archived, BackupError, FORMAT, FORMAT_WITHOUT_ARCHIVES, META, Reader, Section, wire};
+use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, META, wire};
 
-/// What a backup is of, and who made it.
+/// Describes the cluster that was backed up, and the program that wrote the backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Head {
+pub struct BackupHeader {
     /// The version of the program that made it.
     pub version: String,
-    /// The feature level of the cluster.
     pub feature_level: u32,
-    /// When it was begun, in seconds since 1970.
+    /// When the backup started, in seconds since 1970.
     pub time: u64,
-    /// The name of the cluster.
     pub cluster: String,
     /// The domain of the accounts.
     pub domain: String,
     /// The domain of the rooms.
     pub service_domain: String,
-    /// How many shards the cluster has.
     pub shards: u16,
-    /// Whether it was made of the directories of nodes that did not run.
+    /// Whether the backup was salvaged from the directories of stopped nodes.
     pub salvaged: bool,
 }
 
-/// What is in a backup, in numbers.
+/// A summary of a backup's contents.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Contents {
-    /// The groups whose states are in it.
+    /// The groups whose states the backup contains.
     pub groups: BTreeSet<GroupId>,
-    /// Rooms.
     pub rooms: u64,
-    /// Accounts.
     pub accounts: u64,
     /// Bytes of all states.
     pub bytes: u64,
     /// Messages in the archives of rooms.
     pub archived: u64,
-    /// What could not be read of archives, for people.
+    /// Descriptions of the archive parts that could not be read.
     pub lacks: Vec<String>,
 }
 
-impl Head {
-    /// For a backup of the cluster that this state of meta describes, begun at this time.
-    pub fn of(meta: &Meta, time: u64, salvaged: bool) -> Head {
+impl BackupHeader {
+    /// The header for a backup of the cluster that `meta` describes. `time` is the start time in seconds since 1970.
+    pub fn of(meta: &Meta, time: u64, salvaged: bool) -> BackupHeader {
         let said = |key: &str| meta.service().get(key).cloned().unwrap_or_default();
-        Head {
+        BackupHeader {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: meta.feature_level(),
             time,
@@ -64,33 +59,33 @@ impl Head {
     }
 
     pub(super) fn to_wire(&self) -> wire::Head {
-        let Head { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
+        let BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
         let shards = shards.into();
         let format = if feature_level < archive::SINCE_LEVEL { FORMAT_WITHOUT_ARCHIVES } else { FORMAT };
         wire::Head { format, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
     }
 
-    pub(super) fn from_wire(head: wire::Head) -> Option<Head> {
+    pub(super) fn from_wire(head: wire::Head) -> Option<BackupHeader> {
         let wire::Head { version, feature_level, time, cluster, domain, service_domain, shards, salvaged, .. } = head;
         let shards = u16::try_from(shards).ok()?;
-        Some(Head { version, feature_level, time, cluster, domain, service_domain, shards, salvaged })
+        Some(BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged })
     }
 }
 
 impl Contents {
-    /// Reads a backup to its end, and counts what is in it.
+    /// Reads a backup to its end, and counts its contents.
     ///
     /// # Errors
-    /// It is not whole.
-    pub fn read<R: Read>(reader: &mut Reader<R>) -> Result<Contents, BackupError> {
+    /// The backup is damaged or incomplete.
+    pub fn read<R: Read>(reader: &mut BackupReader<R>) -> Result<Contents, BackupError> {
         let mut contents = Contents::default();
         while let Some(section) = reader.next_section()? {
             let group = match section {
-                Section::Archive(archived) => {
+                BackupSection::Archive(archived) => {
                     contents.count_archived(&archived);
                     continue;
                 }
-                Section::Group(group) => group,
+                BackupSection::Group(group) => group,
             };
             contents.groups.insert(group.group);
             for pair in reader.pairs() {
@@ -101,9 +96,8 @@ impl Contents {
         Ok(contents)
     }
 
-    /// Counts some of an archive.
-    pub fn count_archived(&mut self, archived: &Archived) {
-        self.archived += archived.records.iter().filter(|record| crate::archives::is_message(record)).count() as u64;
+    pub fn count_archived(&mut self, archived: &ArchiveChunk) {
+        self.archived += archived.records.iter().filter(|record| crate::storage::archives::is_message(record)).count() as u64;
         self.lacks.extend(archived.lacks.clone());
     }
 
@@ -115,7 +109,7 @@ impl Contents {
     }
 
     /// The shards of the cluster whose states are not in the backup.
-    pub fn missing(&self, head: &Head) -> Vec<u16> {
+    pub fn missing(&self, head: &BackupHeader) -> Vec<u16> {
         (0..head.shards).filter(|shard| !self.groups.contains(&GroupId(u32::from(*shard) + 1))).collect()
     }
 }

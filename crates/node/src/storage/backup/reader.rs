@@ -1,4 +1,4 @@
-//! Reads a backup, part by part, in flat memory.
+//! Reads a backup, part by part, in constant memory.
 
 use std::io::Read;
 
@@ -9,12 +9,11 @@ use conclave_raft::{GroupId, Pair};
 use prost::Message;
 use sha2::{Digest, Sha256};
 
-use super::contents::Head;
+use super::contents::BackupHeader;
 use super::{BackupError, DIGEST_BYTES, FORMAT, MAGIC, META, PART_BYTES_MAX, name_of, wire};
 use wire::part::Part;
 
-/// A backup that is being read.
-pub struct Reader<R> {
+pub struct BackupReader<R> {
     from: R,
     digest: Sha256,
     /// The reader's position, for error messages.
@@ -22,41 +21,37 @@ pub struct Reader<R> {
     groups: u32,
 }
 
-/// What comes next in a backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Section {
-    /// Some of a shard's archive. Its state comes behind all of it.
-    Archive(Archived),
+pub enum BackupSection {
+    /// A part of a shard's archive. The shard's state follows the last part.
+    Archive(ArchiveChunk),
     /// The state of a group follows. Its pairs must be read before anything else.
-    Group(Group),
+    Group(GroupHeader),
 }
 
-/// Some records of a shard's archive, in their order.
+/// Consecutive records of a shard's archive.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Archived {
-    /// The group of the shard.
+pub struct ArchiveChunk {
     pub group: GroupId,
     pub records: Vec<Record>,
     /// A description of what could not be read when the backup was created.
     pub lacks: Option<String>,
 }
 
-/// The state of a group follows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Group {
-    /// The group.
+pub struct GroupHeader {
     pub group: GroupId,
-    /// The last entry that the state holds.
+    /// The index of the last log entry that the state includes.
     pub index: u64,
 }
 
-impl<R: Read> Reader<R> {
+impl<R: Read> BackupReader<R> {
     /// Reads the beginning of a backup.
     ///
     /// # Errors
     /// The input is not a backup, or this version cannot read it.
-    pub fn open(from: R) -> Result<(Head, Reader<R>), BackupError> {
-        let mut reader = Reader { from, digest: Sha256::new(), place: "its header".to_owned(), groups: 0 };
+    pub fn open(from: R) -> Result<(BackupHeader, BackupReader<R>), BackupError> {
+        let mut reader = BackupReader { from, digest: Sha256::new(), place: "its header".to_owned(), groups: 0 };
         let magic = reader.read(MAGIC.len()).map_err(|error| match error {
             BackupError::Cut { .. } => BackupError::Strange,
             other => other,
@@ -68,23 +63,23 @@ impl<R: Read> Reader<R> {
         if head.format > FORMAT || head.feature_level > FEATURE_LEVEL {
             return Err(BackupError::Newer { version: head.version });
         }
-        let head = Head::from_wire(head).ok_or_else(|| reader.damaged("it has too many shards"))?;
+        let head = BackupHeader::from_wire(head).ok_or_else(|| reader.damaged("it has too many shards"))?;
         Ok((head, reader))
     }
 
-    /// `None`: the backup is complete.
-    pub fn next_section(&mut self) -> Result<Option<Section>, BackupError> {
+    /// Reads the next section; `None` at the end of a complete backup.
+    pub fn next_section(&mut self) -> Result<Option<BackupSection>, BackupError> {
         match self.part()? {
             Part::Records(wire::Records { group, records, lacks }) if group > META.0 => {
                 self.place = name_of(GroupId(group));
                 let records = records.into_iter().map(|record| self.record(record)).collect::<Result<_, _>>()?;
                 let lacks = Some(lacks).filter(|lacks| !lacks.is_empty());
-                Ok(Some(Section::Archive(Archived { group: GroupId(group), records, lacks })))
+                Ok(Some(BackupSection::Archive(ArchiveChunk { group: GroupId(group), records, lacks })))
             }
             Part::Group(wire::Group { group, index }) => {
                 self.groups += 1;
                 self.place = name_of(GroupId(group));
-                Ok(Some(Section::Group(Group { group: GroupId(group), index })))
+                Ok(Some(BackupSection::Group(GroupHeader { group: GroupId(group), index })))
             }
             Part::End(wire::End { groups }) if groups == self.groups => Ok(None),
             Part::End(_) => Err(self.damaged("the next group is missing")),
@@ -98,7 +93,7 @@ impl<R: Read> Reader<R> {
         Ok(Record { index, part, time_ms, owner, kind, id_hash, body: body.into() })
     }
 
-    /// The pairs of the group that was begun. The last item is an error unless all of them came. After an error nothing comes.
+    /// The pairs of the group whose header was just read. If any are missing or damaged, the iterator ends with one error.
     pub fn pairs(&mut self) -> impl Iterator<Item = Result<Pair, BackupError>> {
         let (mut end, mut is_over) = (wire::GroupEnd::default(), false);
         let parts = std::iter::from_fn(move || {
@@ -122,7 +117,7 @@ impl<R: Read> Reader<R> {
         parts.flatten()
     }
 
-    /// Checks that nothing follows a whole backup in its file.
+    /// Checks that no data follows the backup's end marker.
     pub fn close(mut self) -> Result<(), BackupError> {
         let mut more = [0];
         match self.from.read(&mut more) {
@@ -154,7 +149,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Nothing is allocated for bytes that do not come.
+    /// Reads exactly `bytes` bytes. The buffer grows as data arrives, so that a damaged length causes no large allocation.
     fn read(&mut self, bytes: usize) -> Result<Vec<u8>, BackupError> {
         let mut read = Vec::new();
         self.from.by_ref().take(bytes as u64).read_to_end(&mut read).map_err(BackupError::Read)?;

@@ -1,4 +1,4 @@
-//! The state of a replica that does not run: its last checkpoint, and the entries after it.
+//! Rebuilds the state of a stopped replica from its last checkpoint and the entries after it.
 
 use conclave_cluster::Shard;
 use conclave_cluster::meta::{Meta, last_change};
@@ -7,15 +7,14 @@ use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, Pair, Stopped};
 use conclave_xmpp::Timestamp;
 
-/// A folded replica.
-pub(super) struct Folded<S> {
+/// A replica's state with all its entries applied.
+pub(super) struct Replayed<S> {
     pub state: S,
-    /// The last entry that is folded in.
+    /// The index of the last applied entry.
     pub index: u64,
 }
 
-/// Folds a replica of meta.
-pub(super) fn meta(stopped: &Stopped, group: GroupId) -> Result<Folded<Meta>, String> {
+pub(super) fn meta(stopped: &Stopped, group: GroupId) -> Result<Replayed<Meta>, String> {
     let (checkpoint, pairs) = stopped.checkpoint(group).map_err(|error| error.to_string())?;
     let mut state = Meta::read(&pairs).map_err(|cause| cause.to_string())?;
     let mut index = checkpoint.unwrap_or(0);
@@ -27,20 +26,18 @@ pub(super) fn meta(stopped: &Stopped, group: GroupId) -> Result<Folded<Meta>, St
             changes.iter().for_each(|change| state.apply(change));
         }
     }
-    Ok(Folded { state, index })
+    Ok(Replayed { state, index })
 }
 
-/// A folded replica of a shard.
-pub(super) struct FoldedShard {
-    pub folded: Folded<Shard>,
+pub(super) struct ReplayedShard {
+    pub applied: Replayed<Shard>,
     /// When the shard last changed.
     pub time: Timestamp,
-    /// What the entries after the checkpoint brought to the archive. The disk may lack it.
+    /// The archive changes of the entries after the checkpoint. The archive files may lack them.
     pub archived: Vec<Archived>,
 }
 
-/// Folds a replica of a shard.
-pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<FoldedShard, String> {
+pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<ReplayedShard, String> {
     let (checkpoint, pairs) = stopped.checkpoint(group).map_err(|error| error.to_string())?;
     let mut state = Shard::read(checkpoint, &pairs).map_err(|cause| cause.to_string())?;
     drop(pairs);
@@ -50,16 +47,16 @@ pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<FoldedShard, St
         match entry.proposal {
             Some(bytes) => {
                 let change = log::decode(&bytes).map_err(|cause| format!("entry {}: {cause}", entry.index))?;
-                archived.extend(state.fold(entry.index, &change).archived);
+                archived.extend(state.apply(entry.index, &change).archived);
             }
             None => state.pass(entry.index),
         }
     }
     let (index, time) = (state.applied(), last_change(&state));
-    Ok(FoldedShard { folded: Folded { state, index }, time, archived })
+    Ok(ReplayedShard { applied: Replayed { state, index }, time, archived })
 }
 
-/// Records, as a backup takes them.
+/// Converts state records to the pairs that the backup writer takes.
 pub(super) fn pairs(records: impl Iterator<Item = (Vec<u8>, Vec<u8>)>) -> impl Iterator<Item = std::io::Result<Pair>> {
     records.map(|(key, value)| Ok((key.into(), value.into())))
 }

@@ -1,4 +1,4 @@
-//! A backup out of the directories of nodes that do not run, after a majority of the cluster is lost.
+//! Builds a backup from the directories of stopped nodes, after a majority of the cluster is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -10,30 +10,27 @@ use conclave_cluster::meta::Meta;
 use conclave_muc::archive::{self, Archived};
 use conclave_raft::{GroupId, OpenError, Stopped};
 
-use super::folding::{self, Folded, FoldedShard};
-use super::{Head, META, Writer, group_of, name_of};
-use crate::archives::{Wipe, archive_dir, records_of};
+use super::replay::{self, Replayed, ReplayedShard};
+use super::{BackupHeader, META, Writer, group_of, name_of};
 use crate::membership::raft_dir;
+use crate::storage::archives::{Wipe, archive_dir, records_of};
 
-/// Why nothing is salvaged.
 #[derive(Debug, thiserror::Error)]
 pub enum SalvageError {
-    /// A node runs. It may have more than its directory shows.
+    /// A node is still running, so it may have newer data than its directory shows.
     #[error("a running node is using the directory {}: stop it first", .0.display())]
     Runs(PathBuf),
     /// A directory cannot be read. It may be the most up-to-date one.
     #[error("{} cannot be read: {}. Is its disk mounted? To continue without it, leave it out", .0.display(), .1)]
     Unreadable(PathBuf, String),
-    /// The directories do not belong together.
     #[error(
         "{} belongs to the cluster {}, and {} to {}: all directories must be from the same cluster",
         .0.display(), .1, .2.display(), .3
     )]
     Mixed(PathBuf, String, PathBuf, String),
-    /// No directory can tell which accounts and shards there were.
     #[error("none of these directories has the accounts and settings")]
     NoMeta,
-    /// Rooms would be lost.
+    /// No directory has these shards, so their rooms would be lost. Maps each shard to the nodes that had it.
     #[error(
         "missing from all of these directories: {}. Add the directories of those nodes; to continue without the rooms of these \
          shards, add --without-shards {}",
@@ -41,12 +38,11 @@ pub enum SalvageError {
         .0.keys().map(u16::to_string).collect::<Vec<_>>().join(",")
     )]
     Missing(BTreeMap<u16, String>),
-    /// The backup cannot be written.
     #[error(transparent)]
     Output(#[from] io::Error),
 }
 
-/// Records of an archive that are in memory before they are written.
+/// How many archive records are buffered before they are written.
 const RECORDS_AT_ONCE: usize = 1024;
 
 /// A directory that could be opened.
@@ -55,24 +51,25 @@ struct Found {
     stopped: Stopped,
 }
 
-/// Writes a backup with the best replica of each group. `say` gets a line for each of them, and for everything that cannot be read.
+/// Writes a backup from the most up-to-date replica of each group. `say` gets a line for each group, and for everything that
+/// cannot be read.
 ///
 /// # Errors
 /// [`SalvageError`]. The backup is then incomplete.
 pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn FnMut(String)) -> Result<(), SalvageError> {
     let found = open(dirs, say)?;
-    let Folded { state: meta, index } = best(&found, META, say, folding::meta).ok_or(SalvageError::NoMeta)?;
+    let Replayed { state: meta, index } = best(&found, META, say, replay::meta).ok_or(SalvageError::NoMeta)?;
     say(format!("{}: recovered up to entry {index}", name_of(META)));
     let shards = shards(&meta, &found);
     let is_lost = |shard: &u16| !found.iter().any(|found| found.stopped.replicas().contains_key(&group_of(*shard)));
     check_missing(&meta, without, shards.iter().copied().filter(is_lost))?;
     let time = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    let mut writer = Writer::begin(to, &Head::of(&meta, time, true))?;
-    writer.group(META, index, folding::pairs(meta.records().into_iter()))?;
+    let mut writer = Writer::begin(to, &BackupHeader::of(&meta, time, true))?;
+    writer.group(META, index, replay::pairs(meta.records().into_iter()))?;
     for shard in shards {
         let group = group_of(shard);
-        match best(&found, group, say, folding::shard) {
-            Some(FoldedShard { folded: Folded { state, index }, time, archived }) => {
+        match best(&found, group, say, replay::shard) {
+            Some(ReplayedShard { applied: Replayed { state, index }, time, archived }) => {
                 say(format!("{}: recovered up to entry {index}, written at {time}", name_of(group)));
                 if meta.feature_level() >= archive::SINCE_LEVEL {
                     let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
@@ -82,7 +79,7 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
                         say(format!("{} is damaged; another directory may have the lost records", file.display()))
                     });
                 }
-                writer.group(group, index, folding::pairs(state.freeze()))?;
+                writer.group(group, index, replay::pairs(state.freeze()))?;
             }
             None => check_missing(&meta, without, [shard].into_iter())?,
         }
@@ -91,8 +88,8 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
     Ok(())
 }
 
-/// Writes what all these nodes have of an archive, and what the log still has of it. Messages that the log retracts are wiped. `archived` is the entry of the
-/// newest message. Returns the files that are damaged.
+/// Writes a shard's archive, merged from the nodes' files (`remains`) and from the log (`logged`). Wipes the messages that the
+/// log retracts. `archived` is the log index of the newest message. Returns the damaged files.
 fn write_archive(
     writer: &mut Writer<impl Write>,
     group: GroupId,
@@ -150,13 +147,13 @@ fn best<S>(
     found: &[Found],
     group: GroupId,
     say: &mut dyn FnMut(String),
-    fold: impl Fn(&Stopped, GroupId) -> Result<S, String>,
+    apply: impl Fn(&Stopped, GroupId) -> Result<S, String>,
 ) -> Option<S> {
     let with_it = found.iter().filter_map(|found| Some((*found.stopped.replicas().get(&group)?, found)));
     let mut with_it: Vec<_> = with_it.collect();
     with_it.sort_by_key(|(position, _)| std::cmp::Reverse(*position));
-    with_it.into_iter().find_map(|(_, Found { dir, stopped })| match fold(stopped, group) {
-        Ok(folded) => Some(folded),
+    with_it.into_iter().find_map(|(_, Found { dir, stopped })| match apply(stopped, group) {
+        Ok(applied) => Some(applied),
         Err(why) => {
             say(format!("{}: {} cannot be read: {why}", dir.display(), name_of(group)));
             None
@@ -194,9 +191,9 @@ mod tests {
     use conclave_cluster::meta::{Authority, FEATURE_LEVEL, MetaRequest, NewNode};
     use conclave_raft::{NodeId, Restoring};
 
-    use super::super::{Contents, Reader, Section};
+    use super::super::{BackupReader, BackupSection, Contents};
     use super::*;
-    use crate::archives::tests::{kept, retracted};
+    use crate::storage::archives::tests::{kept, retracted};
 
     /// Meta of a cluster with one node and two shards.
     fn meta() -> Meta {
@@ -242,7 +239,7 @@ mod tests {
     fn salvaged(dirs: &[PathBuf], without: &[u16]) -> Result<(Contents, Vec<String>), String> {
         let (mut backup, mut said) = (Vec::new(), Vec::new());
         salvage(dirs, without, &mut backup, &mut |line| said.push(line)).map_err(|error| error.to_string())?;
-        let (_, mut reader) = Reader::open(&backup[..]).unwrap();
+        let (_, mut reader) = BackupReader::open(&backup[..]).unwrap();
         Ok((Contents::read(&mut reader).unwrap(), said))
     }
 
@@ -279,13 +276,13 @@ mod tests {
         );
         let mut archive = Archive::open(root.path()).unwrap();
         records_of(&early).iter().for_each(|record| archive.append(record).unwrap());
-        let mut writer = Writer::begin(Vec::new(), &Head::of(&meta(), 0, true)).unwrap();
+        let mut writer = Writer::begin(Vec::new(), &BackupHeader::of(&meta(), 0, true)).unwrap();
         let remains = Remains::of([root.path().to_owned()]).unwrap();
         write_archive(&mut writer, group_of(0), remains, (9, 9), &late).unwrap();
         let backup = writer.end().unwrap();
-        let (_, mut reader) = Reader::open(&backup[..]).unwrap();
+        let (_, mut reader) = BackupReader::open(&backup[..]).unwrap();
         let mut found = Vec::new();
-        while let Some(Section::Archive(archived)) = reader.next_section().unwrap() {
+        while let Some(BackupSection::Archive(archived)) = reader.next_section().unwrap() {
             found.extend(archived.records.into_iter().map(|record| (record.index, !record.body.is_empty())));
         }
         assert_eq!(found, [(4, true), (5, false), (6, true), (7, false), (8, true), (9, true)]);

@@ -1,4 +1,4 @@
-//! A backup as a file: what is written is read, and every fault is named with its place.
+//! The backup file format: round trips, and errors that name the position of each fault.
 
 use std::io;
 
@@ -7,8 +7,8 @@ use conclave_raft::{GroupId, Pair};
 
 use super::*;
 
-fn head() -> Head {
-    Head {
+fn head() -> BackupHeader {
+    BackupHeader {
         version: "9.8.7".to_owned(),
         feature_level: 1,
         time: 5,
@@ -28,7 +28,7 @@ fn records() -> Vec<Record> {
     (0..3).map(|index| Record { index, part: 1, time_ms: 2, owner: 3, kind: 4, id_hash: 5, body: vec![6; 40_000] }).collect()
 }
 
-fn written(head: &Head) -> Vec<u8> {
+fn written(head: &BackupHeader) -> Vec<u8> {
     let mut writer = Writer::begin(Vec::new(), head).unwrap();
     writer.group(META, 3, pairs("account/", 2).into_iter().map(Ok)).unwrap();
     writer.archive(GroupId(2), records(), Some("shard 1 lacks something".to_owned())).unwrap();
@@ -37,8 +37,8 @@ fn written(head: &Head) -> Vec<u8> {
     writer.end().unwrap()
 }
 
-fn read(bytes: &[u8]) -> Result<(Head, Contents), BackupError> {
-    let (head, mut reader) = Reader::open(bytes)?;
+fn read(bytes: &[u8]) -> Result<(BackupHeader, Contents), BackupError> {
+    let (head, mut reader) = BackupReader::open(bytes)?;
     let contents = Contents::read(&mut reader)?;
     reader.close().map(|()| (head, contents))
 }
@@ -49,11 +49,11 @@ fn what_is_written_is_read() {
     assert_eq!(found, head());
     assert_eq!((contents.accounts, contents.rooms, contents.archived, contents.missing(&found)), (2, 400, 3, vec![0]));
     let bytes = written(&head());
-    let (_, mut reader) = Reader::open(&bytes[..]).unwrap();
-    assert_eq!(reader.next_section().unwrap(), Some(Section::Group(Group { group: META, index: 3 })));
+    let (_, mut reader) = BackupReader::open(&bytes[..]).unwrap();
+    assert_eq!(reader.next_section().unwrap(), Some(BackupSection::Group(GroupHeader { group: META, index: 3 })));
     assert_eq!(reader.pairs().collect::<Result<Vec<_>, _>>().unwrap(), pairs("account/", 2));
     let (mut found, mut lacks) = (Vec::new(), Vec::new());
-    while let Some(Section::Archive(archived)) = reader.next_section().unwrap() {
+    while let Some(BackupSection::Archive(archived)) = reader.next_section().unwrap() {
         assert_eq!(archived.group, GroupId(2));
         found.extend(archived.records);
         lacks.extend(archived.lacks);
@@ -89,7 +89,7 @@ fn faults_are_named_with_their_place() {
     assert_eq!(said(&whole[..whole.len() - 5000]), "is truncated: it ends in shard 1. Check that it was copied completely");
     assert_eq!(said(b"PK"), "is not a Conclave backup");
     assert_eq!(said(&[b'x'; 100]), "is not a Conclave backup");
-    let newer = written(&Head { feature_level: 1000, ..head() });
+    let newer = written(&BackupHeader { feature_level: 1000, ..head() });
     assert!(said(&newer).starts_with("was created by Conclave 9.8.7, but this is Conclave "), "{}", said(&newer));
     let mut told = Vec::new();
     Writer::begin(&mut told, &head()).unwrap().fail("nobody leads shard 1".to_owned()).unwrap();

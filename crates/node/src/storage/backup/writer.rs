@@ -7,17 +7,17 @@ use conclave_raft::{GroupId, Pair};
 use prost::Message;
 use sha2::{Digest, Sha256};
 
-use super::contents::Head;
+use super::contents::BackupHeader;
 use super::{MAGIC, META, wire};
 use wire::part::Part;
 
-/// A part ends with the pair that makes it as long as this, so that damage is found near its place.
+/// A part ends once it reaches this size, so that a checksum locates damage closely.
 const PAIRS_BYTES: usize = 64 * 1024;
 
-/// What a record has besides its body, at most.
+/// The maximum overhead of a record, besides its body.
 const RECORD_BYTES: usize = 64;
 
-/// A backup that is being written. Without [`Writer::end`] it is not whole, and its readers say so.
+/// Writes one backup. Until [`Writer::end`] is called, readers reject the backup as truncated.
 pub struct Writer<W> {
     to: W,
     digest: Sha256,
@@ -25,8 +25,7 @@ pub struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Begins a backup.
-    pub fn begin(to: W, head: &Head) -> io::Result<Writer<W>> {
+    pub fn begin(to: W, head: &BackupHeader) -> io::Result<Writer<W>> {
         let mut writer = Writer { to, digest: Sha256::new(), groups: 0 };
         writer.digest.update(MAGIC);
         writer.to.write_all(&MAGIC)?;
@@ -34,10 +33,10 @@ impl<W: Write> Writer<W> {
         Ok(writer)
     }
 
-    /// Writes the state of a group, whose last entry has this index. Keeps one part in memory.
+    /// Writes the state of a group. `index` is the last log entry that the state includes. Keeps one part in memory.
     ///
     /// # Errors
-    /// The first error among the pairs, or one of the output.
+    /// The first error in `pairs`, or a write error.
     pub fn group(&mut self, group: GroupId, index: u64, pairs: impl Iterator<Item = io::Result<Pair>>) -> io::Result<()> {
         self.put(Part::Group(wire::Group { group: group.0, index }))?;
         let mut end = wire::GroupEnd::default();
@@ -61,7 +60,8 @@ impl<W: Write> Writer<W> {
         self.put(Part::GroupEnd(end))
     }
 
-    /// Writes some of a shard's archive, before the shard's state. Without records, the shard has an archive all the same. `lacks` says what could not be read.
+    /// Writes records of a shard's archive. Call it before writing the shard's state. A call without records still marks the
+    /// shard as having an archive. `lacks` describes what could not be read.
     pub fn archive(&mut self, group: GroupId, records: Vec<Record>, lacks: Option<String>) -> io::Result<()> {
         let mut part = wire::Records { group: group.0, records: Vec::new(), lacks: lacks.unwrap_or_default() };
         let mut bytes = 0;
@@ -85,20 +85,19 @@ impl<W: Write> Writer<W> {
         self.put(Part::Records(part))
     }
 
-    /// Completes the backup.
     pub fn end(mut self) -> io::Result<W> {
         self.put(Part::End(wire::End { groups: self.groups }))?;
         self.to.flush()?;
         Ok(self.to)
     }
 
-    /// Ends the backup before it is whole, and says why.
+    /// Ends the backup as incomplete, and stores the reason in it.
     pub fn fail(mut self, why: String) -> io::Result<()> {
         self.put(Part::Failed(why))?;
         self.to.flush()
     }
 
-    /// Each part is one write.
+    /// Writes a part with its length and checksum, in a single write.
     fn put(&mut self, part: Part) -> io::Result<()> {
         let part = wire::Part { part: Some(part) }.encode_to_vec();
         let length = u32::try_from(part.len()).map_err(io::Error::other)?.to_be_bytes();

@@ -1,4 +1,4 @@
-//! What uses the disk. Only files are read, and none is locked, so it makes no difference whether the node runs.
+//! Measures what uses the disk. It only reads files and takes no lock, so it works whether or not the node runs.
 
 use std::cmp::Reverse;
 use std::os::unix::fs::MetadataExt as _;
@@ -10,21 +10,19 @@ use conclave_raft::directory::Volume;
 use serde::Serialize;
 
 use super::reserve::{Reserve, noted_setting};
-use crate::archives::{self, RoomNames};
 use crate::membership::raft_dir;
+use crate::storage::archives::{self, RoomNames};
 
-/// The disk of a data directory.
 #[derive(Serialize, Debug)]
-pub struct Usage {
+pub struct DiskUsage {
     /// The size of the file system.
     pub size_bytes: u64,
-    /// What the node can still use of it.
+    /// The free bytes available to the node.
     pub free_bytes: u64,
     /// With fewer free bytes, the alarm is raised.
     pub reserve_bytes: u64,
-    /// The Raft log.
     pub log_bytes: u64,
-    /// The state database, and snapshots on their way.
+    /// The state database, and snapshots in transfer.
     pub state_bytes: u64,
     /// The archives of all shards that have a replica here.
     pub archive_bytes: u64,
@@ -34,21 +32,19 @@ pub struct Usage {
     pub rooms: Vec<RoomUsage>,
 }
 
-/// The archive of one room.
 #[derive(Serialize, Debug)]
 pub struct RoomUsage {
-    /// Bare JID.
     pub room: String,
     pub messages: u64,
     pub bytes: u64,
 }
 
-impl Usage {
+impl DiskUsage {
     /// Measures a data directory, and lists at most `rooms_max` rooms.
     ///
     /// # Errors
     /// The directory is not that of a node, or cannot be read.
-    pub fn of(dir: &Path, rooms_max: usize) -> io::Result<Usage> {
+    pub fn of(dir: &Path, rooms_max: usize) -> io::Result<DiskUsage> {
         fs::read_dir(raft_dir(dir))?;
         let volume = Volume::of(dir)?;
         let (log_bytes, state_bytes) = (bytes_below(&raft_dir(dir).join("log")), state_bytes(dir));
@@ -56,7 +52,7 @@ impl Usage {
         let mut rooms = if rooms_max == 0 { Vec::new() } else { rooms(dir)? };
         rooms.sort_by_key(|room| Reverse(room.bytes));
         rooms.truncate(rooms_max);
-        Ok(Usage {
+        Ok(DiskUsage {
             size_bytes: volume.size,
             free_bytes: volume.free,
             reserve_bytes: Reserve::of(noted_setting(dir), volume.size).bytes,

@@ -1,4 +1,4 @@
-//! The form of each line: the node and its cluster stand in it, the name of the event, and how often the same was left out.
+//! Adds to each log line the node, its cluster, the event name, and the number of suppressed repeats.
 
 use std::fmt::{self, Write};
 use std::sync::OnceLock;
@@ -11,7 +11,6 @@ use tracing_subscriber::registry::LookupSpan;
 
 use super::repeats::Repeats;
 
-/// The node that this process is.
 struct Named {
     node: u32,
     cluster: String,
@@ -19,12 +18,12 @@ struct Named {
 
 static NAMED: OnceLock<Named> = OnceLock::new();
 
-/// Makes each line from here on say which node it comes from. If one process runs several nodes, as tests do, the first name stays.
+/// Labels all further log lines with this node and cluster. If one process runs several nodes, as tests do, the first call wins.
 pub fn name_node(node: u32, cluster: &str) {
     let _ = NAMED.set(Named { node, cluster: cluster.to_owned() });
 }
 
-/// Lets another format write the line, and adds to it.
+/// Wraps the event format `F`, and appends fields to each line that it writes.
 pub(super) struct Lines<F> {
     format: F,
     is_json: bool,
@@ -32,12 +31,10 @@ pub(super) struct Lines<F> {
 }
 
 impl<F> Lines<F> {
-    /// `format` writes text.
     pub(super) fn for_people(format: F) -> Lines<F> {
         Lines { format, is_json: false, repeats: Repeats::default() }
     }
 
-    /// `format` writes a JSON object.
     pub(super) fn for_machines(format: F) -> Lines<F> {
         Lines { format, is_json: true, repeats: Repeats::default() }
     }
@@ -53,7 +50,7 @@ where
         let Some(left_out) = self.repeats.judge(event, Instant::now()) else { return Ok(()) };
         let mut line = String::new();
         self.format.format_event(context, Writer::new(&mut line), event)?;
-        // An event without a name of its own is called after its place in the source, with a blank.
+        // tracing names an unnamed event after its source location, and that name has a space.
         let name = Some(event.metadata().name()).filter(|name| !name.contains(' '));
         let add = if self.is_json { add_to_object } else { add_to_text };
         add(&mut line, name, NAMED.get(), left_out)?;
@@ -61,7 +58,7 @@ where
     }
 }
 
-/// Adds words at the end of a line, so that people find first what has happened.
+/// Appends the fields to a text line, so that the message comes first.
 fn add_to_text(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     line.truncate(line.trim_end().len());
     if left_out > 0 {
@@ -76,7 +73,7 @@ fn add_to_text(line: &mut String, name: Option<&str>, named: Option<&Named>, lef
     writeln!(line)
 }
 
-/// Adds members at the end of a JSON object, so that those who read older versions of the log find all that they know.
+/// Appends the fields to a JSON object. The existing members stay unchanged, so that older log parsers keep working.
 fn add_to_object(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     let Some(object) = line.trim_end().strip_suffix('}') else { return Ok(()) };
     line.truncate(object.len());
@@ -102,7 +99,7 @@ mod tests {
     use tracing_subscriber::layer::SubscriberExt;
 
     use super::*;
-    use crate::logging::{EscapedFields, LogFormat};
+    use crate::telemetry::logging::{EscapedFields, LogFormat};
 
     #[derive(Clone, Default)]
     struct Written(Arc<Mutex<Vec<u8>>>);
@@ -148,7 +145,7 @@ mod tests {
             }
         };
         name_node(2, "conclave-3f");
-        // Another test of this process may have been first.
+        // Another test in this process may have named the node first.
         let Named { node, cluster } = NAMED.get().unwrap();
         let human = logged(LogFormat::Human, say);
         assert_eq!(human.lines().count(), 5, "{human}");

@@ -1,18 +1,20 @@
-//! Warnings and errors that say the same again and again: one line a minute has the number of all the others.
+//! Suppresses repeated warnings and errors: each is logged at most once a minute, with the number of suppressed repeats.
 
 use std::collections::HashMap;
 use std::fmt::{Debug, Write};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level};
 
-/// How often the same warning is logged.
+use crate::locks::Locked;
+
+/// The minimum interval between two identical warnings.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Different warnings that are remembered. With more in one minute, all are forgotten, and may be logged again.
+/// How many distinct warnings are remembered. If more occur in one minute, all are forgotten, and may be logged again.
 const KNOWN_MAX: usize = 256;
 
 /// The warnings of the last minute, each by a hash of its text.
@@ -25,8 +27,8 @@ struct Said {
 }
 
 impl Repeats {
-    /// How many equal events were left out before this one; `None` if this one is left out, too. Only warnings and errors are:
-    /// of all else, each line counts.
+    /// How many equal events were suppressed before this one; `None` if this one is suppressed, too. Only warnings and errors are
+    /// ever suppressed.
     pub(super) fn judge(&self, event: &Event<'_>, now: Instant) -> Option<u64> {
         if *event.metadata().level() > Level::WARN {
             return Some(0);
@@ -38,7 +40,7 @@ impl Repeats {
     }
 
     fn judge_text(&self, text: u64, now: Instant) -> Option<u64> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.locked();
         if let Some(said) = known.get_mut(&text) {
             if now.duration_since(said.at) < MINUTE {
                 said.left_out += 1;
@@ -57,7 +59,6 @@ impl Repeats {
     }
 }
 
-/// Hashes the fields of an event.
 struct Text(DefaultHasher);
 
 impl Visit for Text {

@@ -1,14 +1,16 @@
-//! Events that may come in floods and differ in their details: one line a minute has the last of them and their number.
+//! Rate-limits the logging of events that come in floods but differ in detail. One line a minute shows the last event and the
+//! count.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-/// How often the log tells of them.
+use crate::locks::Locked;
+
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Collects events of one kind. The first is logged at once. Those of the next minute are logged together at its end.
+/// Collects events of one kind. The first is logged at once. Later ones are summarized at the end of each minute.
 pub struct Seldom<T>(Arc<Mutex<Collected<T>>>);
 
 struct Collected<T> {
@@ -21,7 +23,7 @@ struct Collected<T> {
 impl<T: Send + 'static> Seldom<T> {
     /// Notes an event. `log` writes the line, with the last event and the number of events.
     pub fn note(&self, event: T, log: fn(&T, u64)) {
-        let mut collected = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut collected = self.0.locked();
         if collected.is_awaited {
             collected.last = Some(event);
             collected.number += 1;
@@ -34,12 +36,12 @@ impl<T: Send + 'static> Seldom<T> {
     }
 }
 
-/// Ends with the first minute in which nothing happened.
+/// Logs a summary each minute. Returns after a minute without events.
 async fn log_each_minute<T>(events: Arc<Mutex<Collected<T>>>, log: fn(&T, u64)) {
     loop {
         sleep(MINUTE).await;
         let (last, number) = {
-            let mut collected = events.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut collected = events.locked();
             collected.is_awaited = collected.last.is_some();
             (collected.last.take(), std::mem::take(&mut collected.number))
         };

@@ -1,7 +1,7 @@
-//! The figures of the log of all groups, which is asked at each reading.
+//! The figures of the Raft log of all groups, sampled at each scrape.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use conclave_raft::LogStats;
 use prometheus_client::collector::Collector;
@@ -10,22 +10,22 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 
-/// Gives the current figures.
+use crate::locks::Locked;
+
 type Ask = Box<dyn Fn() -> LogStats + Send + Sync>;
 
-/// The log to ask, if there is one.
 #[derive(Clone, Default)]
 pub(super) struct RaftLog(Arc<Mutex<Option<Ask>>>);
 
 impl RaftLog {
     pub(super) fn ask(&self, ask: Ask) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(ask);
+        *self.0.locked() = Some(ask);
     }
 }
 
 impl Collector for RaftLog {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let stats = match self.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
+        let stats = match self.0.locked().as_ref() {
             Some(ask) => ask(),
             None => return Ok(()),
         };

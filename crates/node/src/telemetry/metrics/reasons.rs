@@ -1,4 +1,4 @@
-//! Counters by reason: the label `why` tells one from the other.
+//! Counters with the label `why`.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -9,12 +9,12 @@ use prometheus_client::metrics::MetricType;
 
 use super::Counter;
 
-/// A list of reasons that is known beforehand, so that each has a counter from the start.
-pub trait Reason: Copy + 'static {
+/// A fixed set of reasons, so that each has a counter from the start.
+pub trait ReasonLabel: Copy + 'static {
     /// The values of the label, in the order of the reasons.
     const WORDS: &'static [&'static str];
 
-    /// Which of them it is.
+    /// The index of this reason in `WORDS`.
     fn place(self) -> usize;
 }
 
@@ -26,7 +26,7 @@ macro_rules! reasons {
             $($(#[doc = $doc])+ $name,)+
         }
 
-        impl Reason for $list {
+        impl ReasonLabel for $list {
             const WORDS: &'static [&'static str] = &[$($word),+];
 
             fn place(self) -> usize {
@@ -37,15 +37,15 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// Why a stanza was refused although its sender did nothing wrong, or only too much.
+    /// Why a valid stanza was refused.
     Refused {
         /// The home of the room or of the account did not answer in time, or its answer was lost.
         NoHome = "no_home",
-        /// The room, the service or the account has as much as it may have.
+        /// The room, the service or the account has reached a limit.
         Full = "full",
         /// The room gets more messages than `room_messages_per_second`.
         Pace = "pace",
-        /// The stanza, or what would follow from it, is too large.
+        /// The stanza, or a stanza that it would cause, is too large.
         Size = "size",
         /// The receiver does not read fast enough.
         Crowded = "crowded",
@@ -54,19 +54,19 @@ reasons! {
         /// A disk is full.
         Disk = "disk",
     }
-    /// Why a connection ended before anybody had logged in on it.
+    /// Why a connection ended before the client logged in.
     TurnedAway {
         /// `connections_max` connections are open.
         ConnectionsMax = "connections_max",
         /// The address has `connections_per_address_max` connections.
         AddressMax = "connections_per_address_max",
-        /// The two sides found no TLS that both accept, or the client did not accept the certificate.
+        /// The TLS handshake failed: no common parameters, or the client rejected the certificate.
         Tls = "tls",
         /// The client did not log in within `unauthenticated_seconds_max`.
         TooSlow = "too_slow",
-        /// The connection of a balancer did not begin with the PROXY protocol.
+        /// A load balancer's connection did not begin with a PROXY protocol header.
         ProxyProtocol = "proxy_protocol",
-        /// Clients have all the file descriptors that they may have.
+        /// Clients have used up their share of the file descriptors.
         OpenFiles = "open_files",
     }
     /// Why a session ended.
@@ -75,11 +75,11 @@ reasons! {
         Left = "left",
         /// The connection broke.
         Lost = "lost",
-        /// The client broke the rules of the protocol, or sent more than it may.
+        /// The client violated the protocol, or exceeded a limit on what it may send.
         Error = "error",
         /// Another connection bound the same resource, or tried to resume the session with too high a count.
         Replaced = "replaced",
-        /// The client did not read.
+        /// The client read too slowly.
         SlowReader = "slow_reader",
         /// Its account was deleted.
         AccountDeleted = "account_deleted",
@@ -87,7 +87,7 @@ reasons! {
         Ended = "ended",
         /// This node stops or is drained.
         Stopped = "stopped",
-        /// It goes on at another node.
+        /// The session moved to another node.
         Moved = "moved",
     }
 }
@@ -95,23 +95,21 @@ reasons! {
 /// One counter for each reason. Cheap to clone; all clones share their counts.
 pub struct Reasons<R>(Arc<[Counter]>, PhantomData<fn(R)>);
 
-impl<R: Reason> Reasons<R> {
+impl<R: ReasonLabel> Reasons<R> {
     pub fn count(&self, why: R) {
         self.0[why.place()].inc();
     }
 
-    /// Counts so many at once.
     pub fn count_all(&self, why: R, number: u64) {
         self.0[why.place()].inc_by(number);
     }
 
-    /// How many there were for this reason.
     pub fn get(&self, why: R) -> u64 {
         self.0[why.place()].get()
     }
 }
 
-impl<R: Reason> Default for Reasons<R> {
+impl<R: ReasonLabel> Default for Reasons<R> {
     fn default() -> Reasons<R> {
         Reasons(R::WORDS.iter().map(|_| Counter::default()).collect(), PhantomData)
     }
@@ -123,7 +121,7 @@ impl<R> Clone for Reasons<R> {
     }
 }
 
-impl<R: Reason> EncodeMetric for Reasons<R> {
+impl<R: ReasonLabel> EncodeMetric for Reasons<R> {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         for (word, counter) in R::WORDS.iter().zip(self.0.iter()) {
             counter.encode(encoder.encode_family(&[("why", *word)])?)?;

@@ -1,9 +1,9 @@
-//! Figures that are asked for at each reading, such as the free bytes of the disk.
+//! Figures that are sampled at each scrape, such as the free bytes of the disk.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -11,23 +11,23 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 use rustix::fs::{StatVfs, statvfs};
 
-/// Gives the current value, if there is one.
+use crate::locks::Locked;
+
 type Ask = Box<dyn Fn() -> Option<u64> + Send + Sync>;
 
-/// One figure: its help, its unit, and its value.
+/// A gauge's help text, its unit, and the function that samples it.
 struct Figure(&'static str, Option<Unit>, Ask);
 
-/// The figures by name.
 #[derive(Clone, Default)]
 pub(super) struct Asked(Arc<Mutex<BTreeMap<&'static str, Figure>>>);
 
 impl Asked {
     /// Adds a figure, or replaces the one of the same name.
     pub(super) fn ask(&self, name: &'static str, help: &'static str, unit: Option<Unit>, ask: Ask) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name, Figure(help, unit, ask));
+        self.0.locked().insert(name, Figure(help, unit, ask));
     }
 
-    /// Adds the figures of the disk that has this directory.
+    /// Adds gauges for the size and the free space of the disk that holds `dir`.
     pub(super) fn ask_disk(&self, dir: PathBuf) {
         let disk = |dir: PathBuf, bytes: fn(StatVfs) -> u64| Box::new(move || statvfs(&dir).ok().map(bytes));
         let free = disk(dir.clone(), |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
@@ -39,11 +39,11 @@ impl Asked {
 
 impl Collector for Asked {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        for (name, Figure(help, unit, ask)) in self.0.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for (name, Figure(help, unit, ask)) in self.0.locked().iter() {
             let kind = ConstGauge::new(0_i64).metric_type();
             let encoder = encoder.encode_descriptor(name, &format!("{help}."), unit.as_ref(), kind)?;
             if let Some(value) = ask() {
-                // No disk has 2^63 bytes, and no year so many seconds.
+                // Neither a disk's size nor a timestamp reaches 2^63.
                 ConstGauge::new(value as i64).encode(encoder)?;
             }
         }

@@ -1,35 +1,36 @@
-//! The figures of a node's shards, which are asked for at each reading.
+//! The figures of a node's shards, sampled at each scrape.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 
+use crate::locks::Locked;
+
 /// One shard, as this node sees it at one moment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ShardFigures {
-    /// The number of the shard. None: the meta group.
+    /// The number of the shard; `None` for the meta group.
     pub shard: Option<u16>,
-    /// The node that leads the shard, as this node last heard. None: no leader is known.
+    /// The shard's leader as this node knows it; `None` if no leader is known.
     pub leader: Option<u32>,
     /// Whether this node is its home: it leads, and its epoch is committed.
     pub is_home: bool,
-    /// Index of the entry with which its home began to serve. None: no such entry, or no replica here.
+    /// The index of the entry with which the home began to serve; `None` if there is no such entry, or no local replica.
     pub epoch: Option<u64>,
-    /// Index of the last entry that was applied here. None: none, or no replica here.
+    /// The index of the last entry applied here; `None` if there is no such entry, or no local replica.
     pub applied: Option<u64>,
-    /// Index of the last entry that is known here to be on a majority. None: none, or no replica here.
+    /// The index of the last entry known here to be committed; `None` if there is no such entry, or no local replica.
     pub committed: Option<u64>,
-    /// Rooms of the replica here.
+    /// The number of rooms in the local replica.
     pub rooms: u64,
-    /// Their occupants, detached ones among them.
+    /// The number of occupants in those rooms, including detached ones.
     pub occupants: u64,
 }
 
-/// Gives the current figures of some shards.
 type Ask = Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>;
 
 /// One metric of every shard: its name after `conclave_shard_`, its help, and its value, if a shard has one.
@@ -47,20 +48,18 @@ const ROWS: [Row; 7] = [
     }),
 ];
 
-/// The functions that give the figures.
 #[derive(Clone, Default)]
 pub(super) struct Shards(Arc<Mutex<Vec<Ask>>>);
 
 impl Shards {
     pub(super) fn ask(&self, ask: Ask) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(ask);
+        self.0.locked().push(ask);
     }
 }
 
 impl Collector for Shards {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let shards: Vec<ShardFigures> =
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().flat_map(|ask| ask()).collect();
+        let shards: Vec<ShardFigures> = self.0.locked().iter().flat_map(|ask| ask()).collect();
         for (name, help, value) in ROWS {
             let name = format!("shard_{name}");
             let kind = ConstGauge::new(0_i64).metric_type();

@@ -2,14 +2,14 @@
 
 use futures_util::future::join_all;
 
+use super::super::discovery::ask;
 use super::super::secret::Secrets;
-use super::super::seeking::ask;
 use super::super::wire::{self, answer::Answer, question::Question};
 use super::*;
 use crate::membership::prepare;
 
 impl Machines {
-    /// Starts all of them, and waits until each knows where all are.
+    /// Starts all machines, and waits until each knows the addresses of all.
     async fn run(&self, change: impl Fn(&mut ClusterSettings)) -> Vec<Cluster> {
         let start = |machine| {
             let mut settings = self.settings(machine);

@@ -1,40 +1,39 @@
-//! How this node gets a session that a client resumes, or that a stopping node leaves to it: from its own holder, or from any
-//! other node.
+//! How this node gets a session that a client resumes, or that a stopping node migrates to it: from a local holder, or from
+//! another node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::journal;
-use conclave_node::journal::keeper::Bequest;
-use conclave_node::session::arriving::{Arrived, Claim, NotResumed, arrive, locate};
-use conclave_node::session::handle::{End, SessionHandle};
 use conclave_xmpp::{BareJid, Session, management};
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{Parked, Parking, Place, Ticket};
-use crate::pace::Meter;
+use super::{ClaimTicket, Parked, Parking, Ticket};
+use crate::sessions::pace::Meter;
+use crate::sessions::resumption::standby::Migration;
+use crate::sessions::session::arrival::{Arrived, Claim, NotResumed, arrive, locate};
+use crate::sessions::session::handle::{EndCause, SessionHandle};
 
-/// How long a client waits for its session. Meta notices a silent node in half of this time.
+/// How long a resuming client waits for its session. Meta declares an unresponsive node dead in half of this time.
 const CLAIM_MAX: Duration = Duration::from_secs(10);
 
-/// The pause before this node tries again to get a session.
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
 
-/// Why a client does not get its session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Unclaimed {
-    /// There is no such session. So many of its stanzas were handled, if that is known.
+pub enum Unclaimed {
+    /// The session does not exist any more. Holds the count of its handled stanzas, if that is known.
     Gone(Option<u64>),
-    /// The session may go on, but not here and now. `<failed/>` would make the client throw its state away.
+    /// The session may still exist, but cannot be resumed here now. The server must not answer `<failed/>`, because the client
+    /// would then discard its state.
     NotNow,
-    /// The client has counted more than the stanzas that another node has sent it, which are so many.
+    /// The client's count is too high: another node has sent it only this many stanzas.
     TooHigh(u64),
 }
 
-/// A session on its way to a connection. It is parked if that connection is gone.
+/// Guards a session while it is handed to a connection. If that connection is gone, dropping the guard parks the session.
 struct Claimed(Option<Box<Parked>>);
 
 impl Drop for Claimed {
@@ -44,11 +43,12 @@ impl Drop for Claimed {
 }
 
 impl Parking {
-    /// Takes the session of a token for a client that `has` so many stanzas. A session that comes after this future is dropped, or
-    /// has run out of time, is parked here.
-    pub(crate) async fn claim(self: &Arc<Self>, account: &BareJid, token: &str, has: u32) -> Result<Box<Parked>, Unclaimed> {
+    /// Claims the session that `token` names, for a client that has received `has` stanzas. If the session arrives after this
+    /// future is dropped or has timed out, it is parked on this node.
+    pub async fn claim(self: &Arc<Self>, account: &BareJid, token: &str, has: u32) -> Result<Box<Parked>, Unclaimed> {
         let session = management::session_of(&self.secret, account, token).ok_or(Unclaimed::Gone(None))?;
-        // A slow attempt of a client must not take the session from the connection that has overtaken it.
+        // A delayed, stale attempt must not take the session from a newer connection, which has already acknowledged more than
+        // `has`.
         let is_overtaken = |handle: &Arc<SessionHandle>| {
             handle.session.id == session && handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has))
         };
@@ -67,19 +67,19 @@ impl Parking {
         }
     }
 
-    /// Parks the sessions of nodes that stop, until this node stops.
-    pub async fn inherit(self: Arc<Self>, mut bequests: mpsc::Receiver<Bequest>) {
-        while let Some(Some(Bequest { from, sessions, done })) = self.shutdown.run_until_cancelled(bequests.recv()).await {
+    /// Parks the sessions that stopping nodes migrate here, until this node stops.
+    pub async fn take_migrations(self: Arc<Self>, mut migrations: mpsc::Receiver<Migration>) {
+        while let Some(Some(Migration { from, sessions, done })) = self.shutdown.run_until_cancelled(migrations.recv()).await {
             let parking = self.clone();
             tokio::spawn(async move {
                 join_all(sessions.iter().map(|session| parking.adopt(from, session))).await;
-                // The other node may wait no longer.
+                // The caller may have stopped waiting.
                 let _ = done.send(());
             });
         }
     }
 
-    /// Takes over a session of a node, unless its client has been quicker.
+    /// Takes over a session from the node `from`, unless its client has already resumed it.
     async fn adopt(self: &Arc<Self>, from: u32, session: &Session) {
         // The semaphore is never closed.
         let (at, _permit) = (locate(&self.hub, &session.jid.to_bare(), session.id).await, self.moves.acquire().await);
@@ -118,8 +118,8 @@ impl Parking {
         }
     }
 
-    /// Brings a session to this node. Returns nothing if the one that is `here` is the session: it may have gone to another node
-    /// without this one knowing.
+    /// Moves a session to this node. Returns `None` if the local copy in `here` is still current. The account's home is always
+    /// asked, because the session may have moved to another node without this one knowing.
     async fn fetch(
         &self,
         account: &BareJid,
@@ -135,7 +135,7 @@ impl Parking {
                     *here = Some(parked);
                     return Ok(None);
                 }
-                Some(_) => handle.end(End::Moved),
+                Some(_) => handle.end(EndCause::Moved),
                 None => {}
             }
             drop(parked.end());
@@ -145,15 +145,15 @@ impl Parking {
         arrive(&self.hub, at.ok_or(NotResumed::Lost)?, Some(claim), &self.shutdown).await.map(Some)
     }
 
-    fn hold(&self, Arrived { session, tally, seconds }: Arrived, place: Place) -> Box<Parked> {
-        let ticket = Ticket { handle: session.handle().clone(), seconds, tally, place };
+    fn hold(&self, Arrived { session, acks, seconds }: Arrived, place: ClaimTicket) -> Box<Parked> {
+        let ticket = Ticket { handle: session.handle().clone(), seconds, acks, place };
         Box::new(Parked { session, ticket, meter: Meter::new(self.pace) })
     }
 }
 
 impl Parked {
-    /// The session goes on with the place of its new holder.
-    fn at(mut self: Box<Self>, place: Place) -> Box<Parked> {
+    /// Replaces the session's position in the queue of claimants with that of its new owner.
+    fn at(mut self: Box<Self>, place: ClaimTicket) -> Box<Parked> {
         self.ticket.place = place;
         self
     }

@@ -1,4 +1,4 @@
-//! Node 1 reaches node 2 over a narrow line.
+//! Session resumption when node 1 reaches node 2 over a low-bandwidth link.
 
 use std::net::SocketAddr;
 
@@ -12,28 +12,28 @@ use tokio::time::{sleep, sleep_until, timeout};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::super::fetching::Peers;
-use super::super::keeper::Keeper;
+use super::super::fetch::Peers;
+use super::super::standby::Standby;
 use super::super::wire::keeper_server::{self, KeeperServer};
 use super::*;
-use crate::alarms::{Alarm, Alarms};
 use crate::loopback::{free_port, own_host};
 use crate::membership::tests::{settings_of, take};
 use crate::membership::{Cluster, ClusterSettings, ClusterTiming, prepare};
+use crate::telemetry::alarms::{Alarm, Alarms};
 
 const BYTES_PER_SECOND: f64 = 2_000_000.0;
 
-/// With so many stanzas of 100 kB, the session needs 5.5 s on the line. No fixed timeout is that long.
+/// With this many stanzas of 100 kB, transferring the session takes 5.5 s, which is longer than any fixed timeout.
 const STANZAS: u8 = 110;
 
 /// No step of this test takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Node 2. It knows nothing of chunks, and has the same session itself.
+/// The standby service of node 2. It does not track the progress of chunks, and has its own copy of the session.
 #[derive(Clone)]
 struct Other {
     kept: Arc<Mutex<journal::Journal>>,
-    parcel: Vec<u8>,
+    snapshot: Vec<u8>,
 }
 
 #[tonic::async_trait]
@@ -42,11 +42,11 @@ impl keeper_server::Keeper for Other {
 
     async fn keep(&self, request: Request<Streaming<wire::Told>>) -> Result<Response<Self::KeepStream>, Status> {
         let kept = self.kept.clone();
-        let fold = move |told: Result<wire::Told, Status>| {
-            kept.lock().unwrap().fold(decode(&told?.batch).unwrap());
+        let apply = move |told: Result<wire::Told, Status>| {
+            kept.lock().unwrap().apply(decode(&told?.batch).unwrap());
             Ok(wire::Nothing {})
         };
-        Ok(Response::new(request.into_inner().map(fold).boxed()))
+        Ok(Response::new(request.into_inner().map(apply).boxed()))
     }
 
     async fn forget(&self, _: Request<wire::Former>) -> Result<Response<wire::Nothing>, Status> {
@@ -54,12 +54,12 @@ impl keeper_server::Keeper for Other {
     }
 
     async fn give(&self, _: Request<wire::Wanted>) -> Result<Response<wire::Given>, Status> {
-        Ok(Response::new(wire::Given { parcel: Some(self.parcel.clone()), ..Default::default() }))
+        Ok(Response::new(wire::Given { parcel: Some(self.snapshot.clone()), ..Default::default() }))
     }
 
     /// Takes as long as fetching half of the session would.
     async fn inherit(&self, _: Request<wire::Bequest>) -> Result<Response<wire::Nothing>, Status> {
-        sleep(Duration::from_secs_f64(self.parcel.len() as f64 / 2.0 / BYTES_PER_SECOND)).await;
+        sleep(Duration::from_secs_f64(self.snapshot.len() as f64 / 2.0 / BYTES_PER_SECOND)).await;
         Ok(Response::new(wire::Nothing {}))
     }
 
@@ -68,7 +68,7 @@ impl keeper_server::Keeper for Other {
     }
 }
 
-/// Returns the address of a narrow line that leads to `target`.
+/// Starts a low-bandwidth proxy to `target`, and returns its address.
 fn line_to(target: SocketAddr) -> SocketAddr {
     let socket = TcpSocket::new_v4().unwrap();
     // A large buffer would take the whole journal at once.
@@ -108,8 +108,8 @@ async fn start(root: &std::path::Path, other: Other) -> [Cluster; 2] {
         let settings = ClusterSettings { peer_listen, peer_advertise, timing, ..settings_of(dir) };
         Cluster::start(settings, services, Box::new(take)).await.unwrap()
     };
-    let keeper = Routes::new(KeeperServer::new(other).max_decoding_message_size(MESSAGE_BYTES_MAX));
-    let (one, two) = tokio::join!(start(0, Routes::default()), start(1, keeper));
+    let standby = Routes::new(KeeperServer::new(other).max_decoding_message_size(MESSAGE_BYTES_MAX));
+    let (one, two) = tokio::join!(start(0, Routes::default()), start(1, standby));
     one.meta().wait_for(|meta| meta.nodes()[&2].lives).await.unwrap();
     [one, two]
 }
@@ -118,26 +118,26 @@ async fn start(root: &std::path::Path, other: Other) -> [Cluster; 2] {
 async fn a_long_session_is_mirrored_fetched_and_migrated_over_a_narrow_line() {
     let mut bench = Bench::with(Amount { stanzas: 1000, bytes: 100_000_000 });
     (0..STANZAS).for_each(|number| bench.handle.push(Some(0), Outgoing::Whole(vec![number; 100_000].into())));
-    let (parcel, session) = (bench.tell().unwrap(), bench.handle.session.clone());
-    let given = encode(&Batch { pages: vec![(session.id, Some(parcel.clone().into()))], ..Batch::default() });
-    let (root, other) = (tempfile::tempdir().unwrap(), Other { kept: Arc::default(), parcel: given });
+    let (snapshot, session) = (bench.tell().unwrap(), bench.handle.session.clone());
+    let given = encode(&Batch { pages: vec![(session.id, Some(snapshot.clone().into()))], ..Batch::default() });
+    let (root, other) = (tempfile::tempdir().unwrap(), Other { kept: Arc::default(), snapshot: given });
     let [one, two] = timeout(LIMIT, start(root.path(), other.clone())).await.unwrap();
-    let peers = Peers { raft: one.raft().clone(), meta: one.meta(), me: one.me(), keeper: Keeper::default() };
+    let peers = Peers { raft: one.raft().clone(), meta: one.meta(), me: one.me(), standby: Standby::default() };
     let (Bench { journal, table, handle, .. }, alarms) = (bench, Alarms::default());
-    tokio::spawn(alarm::watch(journal.clone(), alarms.clone()));
-    tokio::spawn(telling::run(journal.clone(), Arc::new(table), peers.clone(), 1));
+    tokio::spawn(standby::watch_alarm(journal.clone(), alarms.clone()));
+    tokio::spawn(replication::run(journal.clone(), Arc::new(table), peers.clone(), 1));
     let mirrored = async {
         for is_raised in [true, false] {
             while alarms.is_raised(Alarm::NoStandby) != is_raised {
                 sleep(Duration::from_millis(10)).await;
             }
         }
-        other.kept.lock().unwrap().parcel(session.id)
+        other.kept.lock().unwrap().snapshot(session.id)
     };
     let share = [handle];
     let (mirrored, fetched, migrated) =
-        tokio::join!(timeout(LIMIT, mirrored), peers.fetch(&session, (2, 0), None), bequeathing::offer(&peers, 2, &share));
-    let is_whole = |got: Option<Parcel>| got.is_some_and(|got| got.backlog == parcel.backlog);
+        tokio::join!(timeout(LIMIT, mirrored), peers.fetch(&session, (2, 0), None), migration::offer(&peers, 2, &share));
+    let is_whole = |got: Option<SessionSnapshot>| got.is_some_and(|got| got.backlog == snapshot.backlog);
     let arrived = (mirrored.is_ok_and(is_whole), fetched.is_ok_and(is_whole), migrated.is_some());
     assert_eq!(arrived, (true, true, true), "mirrored, fetched, migrated");
     tokio::join!(one.end(), two.end());

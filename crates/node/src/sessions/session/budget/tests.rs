@@ -4,7 +4,7 @@ use conclave_xmpp::backlog::{Amount, Backlog, Outgoing};
 use futures_util::FutureExt;
 
 use super::*;
-use crate::session::table::SessionTable;
+use crate::sessions::session::table::SessionTable;
 
 const KIB: usize = 1024;
 
@@ -33,7 +33,7 @@ async fn only_the_session_with_the_longest_queue_ends_when_its_account_has_queue
     all.iter().zip([600, 300, 0, 900, 3000]).for_each(|(handle, kib)| fill(handle, kib));
     assert!(!all.iter().any(|handle| handle.is_ended()));
     fill(&all[2], 400);
-    assert_eq!(all.each_ref().map(|handle| handle.why_ended()), [Some(End::SlowReader), None, None, None, None]);
+    assert_eq!(all.each_ref().map(|handle| handle.why_ended()), [Some(EndCause::SlowReader), None, None, None, None]);
 }
 
 #[tokio::test]
@@ -81,6 +81,6 @@ async fn an_account_without_sessions_is_forgotten_only_when_its_bytes_are_paid_f
     };
     assert!(passes());
     (0..1000).for_each(|number| table.forget(&session(&table, &format!("u{number}"))));
-    assert!(lock(&table.budgets.accounts).0.len() <= SWEEP_MIN);
+    assert!(table.budgets.accounts.locked().0.len() <= SWEEP_MIN);
     assert!(!passes());
 }

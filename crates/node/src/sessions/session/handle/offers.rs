@@ -1,25 +1,25 @@
-//! Stanzas of other users to a session. They must not fill its queue, or any user could end the session of another.
+//! Decides whether a session accepts a stanza from another user. Such stanzas must not overflow its queue, or any user could end
+//! another's session.
 
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{Iq, IqKind, Stanza, StanzaName};
 
 use super::SessionHandle;
-use super::awaited::Answer;
+use super::open_iqs::Answer;
 
-/// What a session gets of a stanza.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Taken {
     AsItIs,
-    /// It answers an IQ of the session, and is too long. The session gets this error.
+    /// The stanza answers an IQ of the session, but is too long for the queue. The session gets this error instead.
     Instead(Outgoing),
-    /// It answers an IQ for which the session has got an error.
+    /// The stanza is dropped: it answers an IQ for which the session has already received a timeout error.
     Already,
     Nothing,
 }
 
 impl SessionHandle {
-    /// Notes a stanza of the client, if another session of this service is to answer it.
+    /// Records the client's stanza if it is an IQ request to another session of this service.
     pub fn await_answer(&self, stanza: &Stanza) {
         if let Stanza::Iq(iq) = stanza
             && iq.is_request()
@@ -29,14 +29,14 @@ impl SessionHandle {
         }
     }
 
-    /// Notes that the edge has answered a stanza of the client by a timeout.
+    /// Records that the edge has answered a stanza of the client with a timeout error.
     pub(crate) fn give_up_answer(&self, stanza: &Stanza) {
         if let Stanza::Iq(iq) = stanza {
             self.awaited().give_up(iq);
         }
     }
 
-    /// Decides what the session gets of a stanza that has its `to`.
+    /// Decides whether the session accepts a serialized stanza from another user. The stanza already has its `to` attribute.
     pub(crate) fn takes(&self, bytes: &[u8]) -> Taken {
         let is_crowded = self.outbound.is_crowded();
         let may_be_awaited = StanzaName::of(bytes) == Some(StanzaName::Iq) && !self.awaited().is_empty();
@@ -64,7 +64,7 @@ impl SessionHandle {
     }
 }
 
-/// Whether the sender would hear of a refusal. No error answers an error, and a room has no session that could get one.
+/// Whether a refused stanza can bounce. An error never answers an error, and a room has no session that could receive one.
 fn can_go_back(stanza: &Stanza) -> bool {
     let is_of_session = stanza.head().from.as_ref().is_some_and(|from| from.resource().is_some());
     is_of_session && stanza.may_be_answered() && !matches!(stanza, Stanza::Presence(_))
@@ -78,7 +78,7 @@ mod tests {
 
     use super::*;
 
-    /// A session that has asked Bob twice, and has `bytes` unread in its queue of 100,000 bytes.
+    /// A session that has sent two IQs to Bob, and has `bytes` unread in its queue of 100,000 bytes.
     fn with_unread(bytes: usize) -> Arc<SessionHandle> {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id: 1 };
         let handle = Arc::new(SessionHandle::new(session, 0, Amount { stanzas: 100, bytes: 100_000 }));

@@ -1,4 +1,5 @@
-//! A parked session tells the homes of its rooms that it has no connection, so that they send IQs to another session of its nick.
+//! Tells the homes of a parked session's rooms that it has no connection, so that they route IQs to another session with the same
+//! nick.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -12,30 +13,29 @@ use conclave_xmpp::BareJid;
 use tokio::time::sleep;
 
 use super::Requests;
-use crate::hub::{Answer, Hub};
-use crate::session::handle::SessionHandle;
-use crate::session::tally::Turn;
+use crate::sessions::hub::{HomeDecision, Hub};
+use crate::sessions::session::ack_counter::Turn;
+use crate::sessions::session::handle::SessionHandle;
 
-/// How often a parked session that shares a nick looks for new homes. A failover takes about as long.
+/// How often a parked session that shares a nick checks whether a home has moved. A failover takes about as long.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// The homes take the session for parked until this is dropped.
+/// A guard: the notified homes consider the session parked until it is dropped.
 pub struct ParkingNotices {
     hub: Arc<Hub>,
     handle: Arc<SessionHandle>,
-    /// One room of each shard that may need to know.
+    /// For each shard that may need a notice, one of the session's rooms there, to which the notice is addressed.
     rooms: BTreeMap<u16, BareJid>,
 }
 
 impl ParkingNotices {
-    /// The notices of a session that has just lost its connection.
     pub fn of(requests: &Requests) -> ParkingNotices {
         let (hub, handle) = (requests.hub.clone(), requests.handle.clone());
         let rooms = handle.rooms().iter().map(|room| (hub.shard_of(room), room.clone())).collect();
         ParkingNotices { hub, handle, rooms }
     }
 
-    /// Tells the present homes, and each of their successors.
+    /// Notifies the current homes, and then the new home whenever one moves. Never returns.
     pub async fn send(&mut self) -> Infallible {
         let mut told = BTreeMap::new();
         while !self.rooms.is_empty() {
@@ -56,14 +56,14 @@ impl ParkingNotices {
         pending().await
     }
 
-    fn tell(&self, shard: u16, room: &BareJid, is_parked: bool) -> Answer {
+    fn tell(&self, shard: u16, room: &BareJid, is_parked: bool) -> HomeDecision {
         self.hub.ask(&self.handle, shard, parking_notice(room, is_parked), Turn::default())
     }
 }
 
 impl Drop for ParkingNotices {
     fn drop(&mut self) {
-        // The homes learn of an end or a move from its own requests.
+        // A session that has ended or moved needs no notice, because the homes learn that from its leave or resume requests.
         if !self.handle.is_ended() {
             self.rooms.iter().for_each(|(shard, room)| drop(self.tell(*shard, room, false)));
         }

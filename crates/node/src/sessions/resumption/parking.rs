@@ -1,0 +1,215 @@
+//! Sessions that outlive their connections (XEP-0198 §5). A parked session keeps its seats, and its stanzas queue up. Parking
+//! writes nothing to a Raft log.
+//!
+//! On this node a session has one owner: a connection, or a small task while it is parked. Connections that want to resume it
+//! (claimants) form a queue, and each asks its predecessor for the session. So each gets the session in turn, the last one keeps
+//! it, and no claimant waits for a later one.
+
+mod claim;
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::future::pending;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use conclave_config::Settings;
+use conclave_xmpp::management;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+use tracing::debug;
+
+use super::migration::MOVES_MAX;
+use crate::locks::Locked;
+use crate::sessions::hub::Hub;
+use crate::sessions::pace::{Meter, Pace};
+use crate::sessions::session::OpenSession;
+use crate::sessions::session::ack_counter::AckCounter;
+use crate::sessions::session::handle::{EndCause, SessionHandle};
+use crate::sessions::session::requests::ParkingNotices;
+use crate::telemetry::metrics::SessionEnd;
+pub use claim::Unclaimed;
+
+pub struct Parking {
+    /// The key for resumption tokens. It is the same on all nodes.
+    secret: [u8; 32],
+    seconds_max: u32,
+    /// Whether the operator has set `resume_seconds_max` explicitly. If not, resumption is offered only from the feature level at
+    /// which sessions can move between nodes.
+    is_asked_for: bool,
+    pace: Pace,
+    hub: Arc<Hub>,
+    shutdown: CancellationToken,
+    /// Each session that is arriving from another node holds a permit.
+    moves: Semaphore,
+    holders: Mutex<HashMap<u64, Holder>>,
+}
+
+/// The channel that asks the session's last claimant to hand it over, and since when the session is parked, if it is.
+type Holder = (oneshot::Sender<Successor>, Option<Instant>);
+
+/// The channel by which the next claimant receives the session.
+type Successor = oneshot::Sender<Box<Parked>>;
+
+/// The state that passes from one connection to the next.
+pub struct Parked {
+    pub session: OpenSession,
+    pub ticket: Ticket,
+    /// The rate limiter stays with the session, so that a client does not get a new burst by resuming at the same node.
+    pub meter: Meter,
+}
+
+/// Makes a session resumable for as long as this ticket exists.
+pub struct Ticket {
+    handle: Arc<SessionHandle>,
+    pub seconds: u32,
+    pub acks: Arc<AckCounter>,
+    place: ClaimTicket,
+}
+
+/// A position in the queue of a session's claimants. If it is dropped, the next claimant learns that the session is not here.
+struct ClaimTicket {
+    parking: Arc<Parking>,
+    session: u64,
+    claims: oneshot::Receiver<Successor>,
+    successor: Option<Successor>,
+}
+
+impl Parking {
+    pub(crate) fn new(settings: &Settings, secret: [u8; 32], hub: Arc<Hub>, shutdown: CancellationToken) -> Arc<Parking> {
+        Arc::new(Parking {
+            secret,
+            seconds_max: settings.limits.resume_seconds_max,
+            is_asked_for: settings.given.contains("resume_seconds_max"),
+            pace: Pace::of(&settings.limits),
+            hub,
+            shutdown,
+            moves: Semaphore::new(MOVES_MAX),
+            holders: Mutex::default(),
+        })
+    }
+
+    /// Makes a session resumable, and returns its token. `None` if the client or the settings allow no resumption time.
+    pub async fn issue(self: &Arc<Self>, session: &OpenSession, seconds: u32, acks: Arc<AckCounter>) -> Option<(String, Ticket)> {
+        let is_on = self.is_asked_for || session.can_be_kept();
+        let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| is_on && *seconds > 0)?;
+        let handle = session.handle().clone();
+        let place = self.first_place(handle.session.id)?;
+        session.keep(seconds, acks.clone()).await;
+        let token = management::token(&self.secret, &handle.session.jid.to_bare(), handle.session.id);
+        Some((token, Ticket { handle, seconds, acks, place }))
+    }
+
+    /// Takes whichever of `sessions` has been parked the longest; `None` if no such session is parked.
+    pub async fn take_oldest(self: &Arc<Self>, sessions: &[u64]) -> Option<Box<Parked>> {
+        let parked = sessions.iter().filter_map(|session| Some((self.holders.locked().get(session)?.1?, *session)));
+        let (_, oldest) = parked.min()?;
+        self.take(oldest).await.1
+    }
+
+    /// Starts the session's queue of claimants, and returns the first position. `None` if the queue exists already.
+    fn first_place(self: &Arc<Self>, session: u64) -> Option<ClaimTicket> {
+        let (holder, claims) = oneshot::channel();
+        match self.holders.locked().entry(session) {
+            Entry::Occupied(_) => return None,
+            Entry::Vacant(entry) => entry.insert((holder, None)),
+        };
+        Some(ClaimTicket { parking: self.clone(), session, claims, successor: None })
+    }
+
+    /// Joins the session's queue of claimants, and waits for the predecessor. Returns the position, and the session if the
+    /// predecessor had it.
+    async fn take(self: &Arc<Self>, session: u64) -> (ClaimTicket, Option<Box<Parked>>) {
+        let ((holder, claims), (successor, handed)) = (oneshot::channel(), oneshot::channel());
+        // The claim is sent under the lock, so that the former holder cannot mark the session as parked in between.
+        drop(self.holders.locked().insert(session, (holder, None)).map(move |(former, _)| former.send(successor)));
+        let place = ClaimTicket { parking: self.clone(), session, claims, successor: None };
+        (place, handed.await.ok())
+    }
+}
+
+impl Parked {
+    /// Holds the session until a connection claims it, its resumption time expires, or the server ends it.
+    pub fn park(self: Box<Self>) {
+        self.ticket.place.note_parked();
+        // Without a runtime the process is exiting.
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(self.wait());
+        }
+    }
+
+    async fn wait(mut self: Box<Self>) {
+        let (handle, time) = (self.session.handle().clone(), Duration::from_secs(self.ticket.seconds.into()));
+        debug!(session = %handle.session.jid, "parked");
+        let mut notices = ParkingNotices::of(&self.session.requests);
+        tokio::select! {
+            biased;
+            _ = handle.ended() => {}
+            () = self.ticket.is_claimed() => {}
+            () = sleep(time) => {}
+            never = notices.send() => match never {},
+        }
+        // Dropping the notices tells the homes that the session is no longer parked. That must precede the handover, because the
+        // next owner may park the session again.
+        drop(notices);
+        match self.ticket.place.successor.take() {
+            // The send fails only if the process is exiting, because a claimant never stops waiting.
+            Some(successor) => drop(successor.send(self)),
+            None => drop(self.end()),
+        }
+    }
+
+    /// Counts the end of the session in the metrics. The session ends when the result is dropped.
+    pub fn end(self) -> OpenSession {
+        let why = self.session.handle().end_label().unwrap_or(SessionEnd::Lost);
+        self.session.requests.hub().metrics.sessions_ended.count(why);
+        self.session
+    }
+}
+
+impl Ticket {
+    /// Waits until another connection wants the session. Cancel-safe.
+    pub async fn is_claimed(&mut self) {
+        let place = &mut self.place;
+        if !place.claims.is_terminated() {
+            place.successor = (&mut place.claims).await.ok();
+        }
+        if place.successor.is_none() {
+            pending().await
+        }
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        if self.handle.why_ended() == Some(EndCause::Moved) {
+            return;
+        }
+        self.place.parking.hub.ended.note(self.place.session, self.acks.handled());
+    }
+}
+
+impl ClaimTicket {
+    /// Whether no later claimant has joined the queue. The result stays valid only while `holders` is locked.
+    fn is_last(&self) -> bool {
+        !self.claims.is_terminated() && self.claims.is_empty()
+    }
+
+    fn note_parked(&self) {
+        let mut holders = self.parking.holders.locked();
+        if let Some((_, since)) = holders.get_mut(&self.session).filter(|_| self.is_last()) {
+            *since = Some(Instant::now());
+        }
+    }
+}
+
+impl Drop for ClaimTicket {
+    fn drop(&mut self) {
+        let mut holders = self.parking.holders.locked();
+        if self.is_last() {
+            holders.remove(&self.session);
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Mirrors one session into its node's journal: records its changes, and applies the standby's confirmations.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use conclave_cluster::journal::questions::Questions;
+use conclave_cluster::journal::{SessionSnapshot, SessionUpdate, SnapshotHeader};
+use conclave_xmpp::backlog::Backlog;
+use tokio::time::timeout;
+
+use super::ack_counter::AckCounter;
+use super::handle::SessionHandle;
+use crate::locks::Locked;
+use crate::planted::{self, Bug};
+use crate::sessions::resumption::{JournalWriter, Mode};
+
+/// The state that a session has only if it is in the journal.
+#[derive(Debug)]
+pub(super) struct Kept {
+    journal: Arc<JournalWriter>,
+    acks: Arc<AckCounter>,
+    /// Whether the session is already listed for the next batch.
+    is_touched: AtomicBool,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    header: SnapshotHeader,
+    is_header_sent: bool,
+    /// The session has left the journal.
+    is_over: bool,
+}
+
+/// A session's counts of sent and of handled stanzas in one batch. They take effect when the standby confirms that batch.
+#[derive(Debug)]
+pub(crate) struct Mark {
+    handle: Arc<SessionHandle>,
+    stanzas: u64,
+    handled: u64,
+}
+
+impl SessionHandle {
+    pub(crate) fn keep(self: &Arc<Self>, journal: &Arc<JournalWriter>, header: SnapshotHeader, acks: Arc<AckCounter>) {
+        let _moment = journal.moment();
+        let state = Mutex::new(State { header, is_header_sent: false, is_over: false });
+        // `set` cannot fail, because a stream enables stream management only once.
+        let _ = acks.kept.set(Arc::downgrade(self));
+        if self.kept.set(Box::new(Kept { journal: journal.clone(), acks, is_touched: AtomicBool::new(false), state })).is_ok() {
+            journal.count_session(true);
+            self.set_mode(journal.mode());
+            self.touch();
+        }
+    }
+
+    /// How many times the session has moved to another node; `None` if it has never been in the journal, and so cannot move.
+    pub fn moves(&self) -> Option<u32> {
+        Some(self.kept.get()?.state.locked().header.moves)
+    }
+
+    pub(super) fn header(&self) -> Option<SnapshotHeader> {
+        Some(self.kept.get()?.state.locked().header.clone())
+    }
+
+    pub fn is_kept(&self) -> bool {
+        self.kept.get().is_some_and(|kept| !kept.state.locked().is_over)
+    }
+
+    /// Takes the session out of the journal. Returns its header; `None` if it was not in the journal.
+    pub(crate) fn unkeep(self: &Arc<Self>) -> Option<SnapshotHeader> {
+        let kept = self.kept.get()?;
+        let header = {
+            let mut state = kept.state.locked();
+            (!std::mem::replace(&mut state.is_over, true)).then(|| state.header.clone())?
+        };
+        self.touch();
+        kept.journal.count_session(false);
+        Some(header)
+    }
+
+    pub(super) fn change_header(self: &Arc<Self>, change: impl FnOnce(&mut SnapshotHeader)) {
+        if let Some(mut state) = self.kept.get().map(|kept| kept.state.locked()) {
+            change(&mut state.header);
+            state.is_header_sent = false;
+        }
+        self.touch();
+    }
+
+    pub(super) fn change_questions<T>(self: &Arc<Self>, change: impl FnOnce(&mut Questions) -> T) -> T {
+        let changed = change(&mut self.questions());
+        self.touch_lightly();
+        changed
+    }
+
+    /// Marks the session as changed, and has the next batch sent at once, because the client waits for the standby's
+    /// confirmation.
+    pub fn touch(self: &Arc<Self>) {
+        self.touch_lightly();
+        self.kept.get().inspect(|kept| kept.journal.hurry());
+    }
+
+    /// Marks the session as changed. Unlike `touch`, it lets the next batch wait for its regular time.
+    pub fn touch_lightly(self: &Arc<Self>) {
+        let Some(kept) = self.kept.get().filter(|kept| kept.journal.mode() != Mode::Alone) else { return };
+        if !kept.is_touched.swap(true, Ordering::SeqCst) {
+            kept.journal.note(self.clone());
+        }
+    }
+
+    /// Sets whether stanzas and acknowledgements wait for the standby.
+    pub(crate) fn set_mode(&self, mode: Mode) {
+        let Some(kept) = self.kept.get() else { return };
+        match mode {
+            Mode::Withholding if !planted::is(Bug::WrittenUnkept) => self.outbound().with(Backlog::withhold),
+            _ => self.outbound().with(|backlog| backlog.release(u64::MAX)),
+        }
+        kept.acks.await_standby(mode != Mode::Alone);
+    }
+
+    /// The session's update for a batch: the changes since the last call, or its full state if `is_whole`. `None` if the session
+    /// has left the journal.
+    pub(crate) fn page(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
+        let kept = self.kept.get()?;
+        // `is_touched` stays set for a session that has left the journal, so that its removal is sent only once. A second removal
+        // could delete the session at the standby after it has returned to this node.
+        let mut state = Some(kept.state.locked()).filter(|state| !state.is_over)?;
+        kept.is_touched.store(false, Ordering::SeqCst);
+        let is_header_sent = std::mem::replace(&mut state.is_header_sent, true);
+        let header = (is_whole || !is_header_sent).then(|| state.header.clone());
+        // The count is read before the backlog. A stanza's answer is queued before the stanza counts as handled, so the backlog
+        // then has the answers to all counted stanzas.
+        let handled = kept.acks.page();
+        let mut backlog = self.outbound().with(|backlog| backlog.excerpt(is_whole));
+        if planted::is(Bug::HeldUnkept) {
+            backlog.held.clear();
+        }
+        let mark = Mark { handle: self.clone(), stanzas: backlog.end, handled: handled.count };
+        Some((SessionUpdate { header, handled, backlog, questions: self.questions().news(is_whole) }, mark))
+    }
+
+    /// Makes the session snapshot for another node, after waiting up to `settling_max` for answers in flight. The current
+    /// connection stops writing, because its client must not get ahead of the snapshot.
+    ///
+    /// `has` is the number of stanzas that the resuming client has received. Returns `None` if the backlog cannot continue from
+    /// that count, or if the session has ended or is not in the journal.
+    pub(crate) async fn give(&self, has: Option<u32>, settling_max: Duration) -> Option<SessionSnapshot> {
+        let kept = self.kept.get()?;
+        if has.is_some_and(|has| !self.outbound().with(|backlog| backlog.fits(has))) {
+            return None;
+        }
+        self.outbound().give();
+        let _ = timeout(settling_max, kept.acks.settles()).await;
+        let _still = kept.journal.standstill();
+        let header = Some(kept.state.locked()).filter(|state| !state.is_over && !self.is_ended())?.header.clone();
+        let questions = self.questions().clone();
+        let backlog = self.outbound().with(|backlog| backlog.whole());
+        let snapshot = SessionSnapshot { header, handled: kept.acks.page(), backlog, questions };
+        Some(snapshot.at(|shard| kept.journal.position(shard)))
+    }
+}
+
+impl Mark {
+    /// Call when the standby has confirmed the batch. The withheld stanzas are released first, so that the client gets them
+    /// before the acknowledgement.
+    pub fn confirm(self) {
+        self.handle.outbound().with(|backlog| backlog.release(self.stanzas));
+        self.handle.kept.get().inspect(|kept| kept.acks.confirm(self.handled));
+    }
+}

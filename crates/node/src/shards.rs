@@ -1,0 +1,7 @@
+//! The replicas of shards on this node, and the streams between them and the edges.
+
+pub mod delivery;
+pub mod home_terms;
+pub mod letters;
+pub mod probes;
+pub mod shard_task;

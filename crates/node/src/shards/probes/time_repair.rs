@@ -1,0 +1,109 @@
+//! `conclave cluster repair-time`: rewinds the time of shards that are ahead, or accepts wall clocks that have jumped.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use conclave_cluster::clocks::{self, REWINDS_SINCE_LEVEL};
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::wire::{RepairReply, RepairRequest};
+use super::{ANSWER_MAX, Probes, client, peers};
+use crate::membership::Cluster;
+use crate::shards::shard_task::ToShard;
+use crate::telemetry::alarms::Alarm;
+use crate::ticks;
+
+/// The pause before the nodes are asked again whether the repair has taken effect.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// Within this time every node compares the clocks again, even if a peer does not answer.
+const COMPARED_MAX: Duration = Duration::from_secs(5);
+
+impl Probes {
+    pub(super) fn shards_ahead(&self) -> Vec<u16> {
+        let now = ticks::wall_clock();
+        self.0.replicas.figures().into_iter().filter(|(_, of)| clocks::is_ahead(of.time, now)).map(|(shard, _)| shard).collect()
+    }
+
+    pub(super) fn repair(&self, RepairRequest { accept_clock }: RepairRequest) -> RepairReply {
+        let (has_jumped, ahead) = (self.0.time.review(accept_clock), self.shards_ahead());
+        // A node whose system clock has jumped only estimates the time, so it must not rewind shards to that time.
+        if !has_jumped && !accept_clock {
+            ahead.iter().filter_map(|shard| self.0.replicas.get(*shard)).for_each(|inbox| drop(inbox.send(ToShard::RewindTime)));
+        }
+        RepairReply {
+            shards_ahead: ahead.into_iter().map(u32::from).collect(),
+            has_jumped,
+            ignores_clock: self.0.alarms.is_raised(Alarm::ClockWrong),
+        }
+    }
+
+    /// Repairs the time on all nodes, and returns a summary for the operator. It retries until no shard is ahead, so the caller
+    /// must set a timeout.
+    ///
+    /// # Errors
+    /// The feature level is too low, or a clock has jumped.
+    pub async fn repair_time(&self, cluster: &Cluster, accept_clocks: bool) -> Result<String, String> {
+        if accept_clocks {
+            return self.accept(cluster).await;
+        }
+        let mut repaired = BTreeSet::new();
+        loop {
+            let replies = self.ask_all(cluster, RepairRequest { accept_clock: false }).await;
+            if let Some(nodes) = nodes(&replies, |reply| reply.has_jumped) {
+                return Err(format!("the system clock has jumped on {nodes}; correct it, or use --accept-clocks if it is right"));
+            }
+            let ahead: Vec<u32> = replies.into_iter().flat_map(|(_, reply)| reply.shards_ahead).collect();
+            if ahead.is_empty() {
+                return Ok(match repaired.len() {
+                    0 => "the time of no shard is ahead".to_owned(),
+                    count => format!("took the time of {} back to {}", shards(count), ticks::wall_clock()),
+                });
+            }
+            if cluster.meta().borrow().feature_level() < REWINDS_SINCE_LEVEL {
+                return Err("the cluster's feature level is too low for this; `conclave cluster upgrade` raises it".to_owned());
+            }
+            repaired.extend(ahead);
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Makes all nodes trust their system clocks. Returns when they all use them, so that a repair can follow at once.
+    async fn accept(&self, cluster: &Cluster) -> Result<String, String> {
+        let request = RepairRequest { accept_clock: true };
+        let Some(jumped) = nodes(&self.ask_all(cluster, request).await, |reply| reply.has_jumped) else {
+            return Ok("no clock of a running node has jumped".to_owned());
+        };
+        let until = Instant::now() + COMPARED_MAX;
+        while let Some(outvoted) = nodes(&self.ask_all(cluster, request).await, |reply| reply.ignores_clock) {
+            if Instant::now() >= until {
+                return Err(format!(
+                    "no majority agrees with the system clock on {outvoted}; synchronise the clocks of all nodes"
+                ));
+            }
+            sleep(RETRY).await;
+        }
+        Ok(format!("accepted the system clock on {jumped}"))
+    }
+
+    /// The replies of this node and of the others that answer.
+    async fn ask_all(&self, cluster: &Cluster, request: RepairRequest) -> Vec<(u32, RepairReply)> {
+        let ask = |peer: u32| async move {
+            let reply = timeout(ANSWER_MAX, client(cluster, peer)?.repair_time(request)).await;
+            Some((peer, reply.ok()?.ok()?.into_inner()))
+        };
+        let own = (cluster.me().borrow().node, self.repair(request));
+        [own].into_iter().chain(join_all(peers(cluster).into_iter().map(ask)).await.into_iter().flatten()).collect()
+    }
+}
+
+/// Lists the nodes whose reply satisfies `is`, such as "nodes 1, 3"; `None` if no reply does.
+fn nodes(replies: &[(u32, RepairReply)], is: fn(&RepairReply) -> bool) -> Option<String> {
+    let numbers: Vec<String> = replies.iter().filter(|(_, reply)| is(reply)).map(|(node, _)| node.to_string()).collect();
+    (!numbers.is_empty()).then(|| format!("node{} {}", if numbers.len() > 1 { "s" } else { "" }, numbers.join(", ")))
+}
+
+pub(super) fn shards(count: usize) -> String {
+    format!("{count} shard{}", if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,6 @@
+//! What a node reports about itself: its log, its metrics and its alarms.
+
+pub mod about;
+pub mod alarms;
+pub mod logging;
+pub mod metrics;

@@ -1,0 +1,244 @@
+//! What the node writes to standard error while it runs.
+//!
+//! Important events have names that do not change: `info!(name: "home_taken", …)`. Each format shows them as `event`, and
+//! `docs/events.md` lists them.
+
+mod escape;
+mod lines;
+mod repeats;
+mod seldom;
+
+use std::io::IsTerminal;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use conclave_config::{LogFormat, check_directives};
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt::format;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::registry::Registry;
+use tracing_subscriber::reload::{self, Handle};
+use tracing_subscriber::util::SubscriberInitExt;
+
+use escape::EscapedFields;
+use lines::Lines;
+
+pub use escape::{escaped, is_control};
+pub use lines::name_node;
+pub use seldom::Seldom;
+
+static LEVELS: OnceLock<Handle<Targets, Registry>> = OnceLock::new();
+
+/// Counts the changes of the log levels, so that `change_back` can detect a later change.
+static CHANGES: AtomicU64 = AtomicU64::new(0);
+
+/// Initializes logging. `directives` is a level, optionally followed by comma-separated `target=level` pairs. If
+/// [`check_directives`] refuses the text, nothing is logged.
+pub fn init(directives: &str, format: LogFormat) {
+    let (levels, handle) = reload::Layer::new(targets(directives));
+    let registry = tracing_subscriber::registry().with(levels);
+    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
+    let colours = std::io::stderr().is_terminal();
+    let started = match format {
+        LogFormat::Human => {
+            let lines = Lines::for_people(format::format().with_ansi(colours));
+            registry.with(layer.with_ansi(colours).event_format(lines).fmt_fields(EscapedFields)).try_init()
+        }
+        LogFormat::Json => {
+            let fields = format::JsonFields::new();
+            registry
+                .with(layer.with_ansi(false).event_format(Lines::for_machines(format::format().json())).fmt_fields(fields))
+                .try_init()
+        }
+    };
+    // If one process runs several nodes, as tests do, the first call configures logging for all of them.
+    if started.is_ok() {
+        let _ = LEVELS.set(handle);
+    }
+}
+
+/// Replaces the log directives. Returns the number of this change, for [`change_back`].
+pub fn change(directives: &str) -> Result<u64, String> {
+    check_directives(directives)?;
+    let number = CHANGES.fetch_add(1, Ordering::SeqCst) + 1;
+    set(directives)?;
+    Ok(number)
+}
+
+/// Undoes the change `number` by restoring `directives`, unless a later change was made. Returns whether it restored them.
+pub fn change_back(number: u64, directives: &str) -> bool {
+    let is_last = CHANGES.compare_exchange(number, number + 1, Ordering::SeqCst, Ordering::SeqCst).is_ok();
+    is_last && set(directives).is_ok()
+}
+
+fn set(directives: &str) -> Result<(), String> {
+    let levels = LEVELS.get().ok_or("logging is not initialized in this process")?;
+    levels.reload(targets(directives)).map_err(|cause| cause.to_string())?;
+    // Libraries that use the `log` crate check this level first.
+    log::set_max_level(LevelFilter::current().to_string().parse().unwrap_or(log::LevelFilter::Trace));
+    Ok(())
+}
+
+/// Builds the log filter. Unless a directive names their target, libraries are kept quiet:
+///
+/// - sled logs only from `warn` up, because it logs every page below that.
+/// - openraft is off, because it reports a stopped group as a disk failure. A group's owner logs real disk failures.
+/// - Other libraries log only from `info` up, because h2 and others log every frame below that.
+fn targets(directives: &str) -> Targets {
+    let all = with_moved_targets(&with_parts_of_the_server(directives));
+    let (named, bare): (Vec<&str>, Vec<&str>) = all.split(',').partition(|directive| directive.contains('='));
+    let level = bare.last().and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::OFF);
+    let usual = format!("{},conclave={level},sled=warn,openraft=off", level.min(LevelFilter::INFO));
+    [vec![usual.as_str()], named].concat().join(",").parse().unwrap_or_default()
+}
+
+/// Extends directives for `conclave_server` to `conclave_node` and `conclave_streams`. In version 0.1.0, their code logged under
+/// that target.
+fn with_parts_of_the_server(directives: &str) -> String {
+    let parts = |directive: &str| {
+        let rest = directive.strip_prefix("conclave_server")?;
+        Some(format!(",conclave_node{},conclave_streams{rest}", rest.replace("::cluster", "::membership")))
+    };
+    let more: String = directives.split(',').filter_map(parts).collect();
+    format!("{directives}{more}")
+}
+
+/// The modules that log and have moved since version 0.6.0: the former target, and the present one.
+const MOVED: &[(&str, &str)] = &[
+    ("conclave_node::accounts", "conclave_node::membership::accounts"),
+    ("conclave_node::alarms", "conclave_node::telemetry::alarms"),
+    ("conclave_node::archives", "conclave_node::storage::archives"),
+    ("conclave_node::archives::fetching", "conclave_node::storage::archives::fetch"),
+    ("conclave_node::archives::freeing", "conclave_node::storage::archives::cleanup"),
+    ("conclave_node::delivery", "conclave_node::shards::delivery"),
+    ("conclave_node::edge_task", "conclave_node::sessions::edge_task"),
+    ("conclave_node::home_terms", "conclave_node::shards::home_terms"),
+    ("conclave_node::journal", "conclave_node::sessions::resumption"),
+    ("conclave_node::journal::bequeathing", "conclave_node::sessions::resumption::migration"),
+    ("conclave_node::journal::telling", "conclave_node::sessions::resumption::replication"),
+    ("conclave_node::letters", "conclave_node::sessions::letters"),
+    ("conclave_node::letters", "conclave_node::shards::letters"),
+    ("conclave_node::listening", "conclave_node::listeners"),
+    ("conclave_node::logging", "conclave_node::telemetry::logging"),
+    ("conclave_node::membership::entering", "conclave_node::membership::join"),
+    ("conclave_node::membership::entering::locating", "conclave_node::membership::join::rediscovery"),
+    ("conclave_node::membership::entering::seeking", "conclave_node::membership::join::discovery"),
+    ("conclave_node::membership::governing", "conclave_node::membership::leader_duties"),
+    ("conclave_node::membership::opening", "conclave_node::membership::startup"),
+    ("conclave_node::membership::registering", "conclave_node::membership::registration"),
+    ("conclave_node::probes", "conclave_node::shards::probes"),
+    ("conclave_node::shard_task", "conclave_node::shards::shard_task"),
+    ("conclave_node::shard_task::following", "conclave_node::shards::shard_task::commits"),
+    ("conclave_node::space", "conclave_node::storage::space"),
+    ("conclave_raft::state::pending", "conclave_raft::state::leftovers"),
+    ("conclave_raft::transport::greeting", "conclave_raft::transport::handshake"),
+    ("conclave_server::admin::tokens", "conclave_server::admin::operations::tokens"),
+    ("conclave_server::admin::upkeep", "conclave_server::admin::operations::upkeep"),
+    ("conclave_server::api", "conclave_server::http::api"),
+    ("conclave_server::api", "conclave_server::http::listener"),
+    ("conclave_server::api::serving", "conclave_server::http::api::service"),
+    ("conclave_server::drain", "conclave_server::run::drain"),
+    ("conclave_server::notify", "conclave_server::run::notify"),
+    ("conclave_server::open_files", "conclave_server::run::open_files"),
+    ("conclave_streams::parking", "conclave_node::sessions::resumption::parking"),
+];
+
+/// Repeats each directive for the present targets of the moved modules that it used to cover.
+fn with_moved_targets(directives: &str) -> String {
+    let mut named: Vec<_> = directives.split(',').filter_map(|directive| directive.split_once('=')).collect();
+    // For the same target, the later directive wins. So put the more specific ones later, and the user's own last.
+    named.sort_by_key(|(target, _)| target.len());
+    let mut all = Vec::new();
+    for (target, level) in named {
+        for (former, present) in MOVED {
+            if let Some(rest) = target.strip_prefix(former) {
+                all.push(format!("{present}{rest}={level}"));
+            } else if former.starts_with(target)
+                && !present.starts_with(target)
+                && !MOVED.iter().any(|(parent, _)| target.starts_with(parent))
+            {
+                all.push(format!("{present}={level}"));
+            }
+        }
+    }
+    all.push(directives.to_owned());
+    all.join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_server_s_target_stands_for_its_parts() {
+        let all = |text| with_parts_of_the_server(text);
+        assert_eq!(all("info,sled=off"), "info,sled=off");
+        assert_eq!(all("conclave_server=debug"), "conclave_server=debug,conclave_node=debug,conclave_streams=debug");
+        assert!(all("conclave_server::cluster=trace").contains("conclave_node::membership=trace"));
+    }
+
+    #[test]
+    fn the_targets_of_released_versions_still_work() {
+        for (directives, target, is_logged) in [
+            ("info,conclave_node::shard_task=debug", "conclave_node::shards::shard_task::commits", true),
+            ("info,conclave_node::shard_task=debug", "conclave_node::shards::delivery", false),
+            ("conclave_node::journal::telling=debug", "conclave_node::sessions::resumption::replication", true),
+            ("conclave_node::archives::files=debug", "conclave_node::storage::archives::files", true),
+            ("debug,conclave_server::open_files=error", "conclave_server::run::open_files", false),
+            ("conclave_server::api=debug", "conclave_server::http::api::service", true),
+            ("conclave_server::cluster::governing=debug", "conclave_node::membership::leader_duties", true),
+            ("conclave_streams=debug", "conclave_node::sessions::resumption::parking", true),
+            ("conclave_streams::parking=off,conclave_streams=debug", "conclave_node::sessions::resumption::parking", false),
+            ("conclave_node::storage::space=off,conclave_node::space=debug", "conclave_node::storage::space", false),
+        ] {
+            assert_eq!(targets(directives).would_enable(target, &tracing::Level::DEBUG), is_logged, "{directives}: {target}");
+        }
+    }
+
+    #[test]
+    fn every_moved_target_is_a_module() {
+        for (_, present) in MOVED {
+            let module = present.trim_start_matches("conclave_").replacen("::", "/src/", 1).replace("::", "/");
+            let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(module);
+            assert!(path.is_dir() || path.with_extension("rs").is_file(), "{present} has moved again");
+        }
+    }
+
+    #[test]
+    fn libraries_log_their_details_only_if_they_are_named() {
+        use tracing::Level;
+        for (directives, target, level, is_logged) in [
+            ("debug", "conclave_raft::node", Level::DEBUG, true),
+            ("debug", "conclave_raft::node", Level::TRACE, false),
+            ("trace", "h2::codec", Level::DEBUG, false),
+            ("debug", "rustls::server", Level::WARN, true),
+            ("debug,h2=debug", "h2::codec", Level::DEBUG, true),
+            ("debug,sled=debug", "sled::pagecache", Level::DEBUG, true),
+            ("conclave=warn,debug", "conclave_node", Level::INFO, false),
+            ("error", "hyper", Level::WARN, false),
+            ("h2=debug", "conclave_node", Level::ERROR, false),
+        ] {
+            assert_eq!(targets(directives).would_enable(target, &level), is_logged, "{directives}: {target} at {level}");
+        }
+    }
+
+    #[test]
+    fn only_levels_and_targets_with_levels_pass() {
+        for (text, passes) in [
+            ("info", true),
+            ("off", true),
+            ("WARN", true),
+            ("info,conclave_server=debug", true),
+            ("conclave_server::tls=trace,sled=off", true),
+            ("inof", false),
+            ("info,", false),
+            ("", false),
+            ("=debug", false),
+            ("conclave_server=", false),
+            ("conclave_server=loud", false),
+        ] {
+            assert_eq!(check_directives(text).is_ok(), passes, "{text}");
+            assert!(!passes || text.parse::<Targets>().is_ok(), "{text}");
+        }
+    }
+}
