@@ -1,4 +1,4 @@
-//! Judges a run: a verdict for each promise, and one outcome for all. A run passes only if every promise that it aims at was
+//! Judges a run: a verdict for each invariant, and one outcome for all. A run passes only if every invariant that it aims at was
 //! tested and kept. Otherwise it fails or is inconclusive, and both are red.
 //!
 //! I22 (versions side by side) has no checker of its own: in runs with nodes of two versions, the others judge it. A plan that names
@@ -31,21 +31,25 @@ use crate::judge::checkers::*;
 use crate::judge::evidence::Evidence;
 use crate::judge::run_dir::{NoRun, Run};
 use crate::judge::sums::Sums;
-use crate::judge::verdict::{Breach, Verdict};
+use crate::judge::verdict::{Breach, InvariantVerdict};
 
-/// At most this many breaches of one promise are written to `verdicts.json`: a thousand tell no more than a hundred.
+/// At most this many breaches of one invariant are written to `verdicts.json`: a thousand tell no more than a hundred.
 const WRITTEN_MAX: usize = 100;
 
 /// One invariant of `docs/guarantees.md`, and its checker.
 pub(crate) struct Promise {
     pub number: &'static str,
     pub title: &'static str,
-    check: for<'a, 'b> fn(&'a Evidence<'b>) -> Verdict,
+    check: for<'a, 'b> fn(&'a Evidence<'b>) -> InvariantVerdict,
     /// Whether the checker can judge a run that has no journal.
     without_journal: bool,
 }
 
-const fn promise(number: &'static str, title: &'static str, check: for<'a, 'b> fn(&'a Evidence<'b>) -> Verdict) -> Promise {
+const fn promise(
+    number: &'static str,
+    title: &'static str,
+    check: for<'a, 'b> fn(&'a Evidence<'b>) -> InvariantVerdict,
+) -> Promise {
     Promise { number, title, check, without_journal: false }
 }
 
@@ -55,7 +59,7 @@ impl Promise {
     }
 }
 
-/// All promises that have a checker.
+/// All invariants that have a checker.
 pub(crate) const PROMISES: &[Promise] = &[
     promise("I1", "order", i1_order::check),
     promise("I2", "gap-free, once", i2_gap_free::check),
@@ -83,10 +87,10 @@ pub(crate) const PROMISES: &[Promise] = &[
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Outcome {
-    /// Every promise that was tested was kept, and every promise that the run aims at was tested.
+pub enum RunJudgement {
+    /// Every invariant that was tested was kept, and every invariant that the run aims at was tested.
     Pass,
-    /// A promise was broken, or the runner itself found something wrong.
+    /// An invariant was broken, or the runner itself found something wrong.
     Fail,
     /// Nothing wrong was found, but the run lacks something that a judgement needs, such as a log.
     Inconclusive,
@@ -94,13 +98,13 @@ pub enum Outcome {
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Judgement {
-    pub outcome: Outcome,
-    /// Sentences that name what the run lacks for a judgement. For a single promise, its verdict says that.
+    pub outcome: RunJudgement,
+    /// Sentences that name what the run lacks for a judgement. For a single invariant, its verdict says that.
     pub missing: Vec<String>,
     /// Problems that the runner itself found. One of them is enough to fail the run.
     pub findings: Vec<String>,
-    /// The number, the title and the verdict of each promise.
-    pub verdicts: Vec<(&'static str, &'static str, Verdict)>,
+    /// The number, the title and the verdict of each invariant.
+    pub verdicts: Vec<(&'static str, &'static str, InvariantVerdict)>,
     pub totals: Sums,
 }
 
@@ -111,33 +115,33 @@ pub fn judge(run: &Run) -> Judgement {
         let named = run.plan.promises.iter().any(|named| named == promise.number);
         let is_judged = promise.without_journal || !run.journal.is_empty();
         let verdict =
-            if is_judged { (promise.check)(&evidence) } else { Verdict::Inconclusive("there is no journal".to_owned()) };
+            if is_judged { (promise.check)(&evidence) } else { InvariantVerdict::Inconclusive("there is no journal".to_owned()) };
         let verdict = match verdict {
-            Verdict::Untested(why) if named => Verdict::Inconclusive(why),
+            InvariantVerdict::Untested(why) if named => InvariantVerdict::Inconclusive(why),
             verdict => verdict,
         };
         (promise.number, promise.title, verdict)
     };
     let verdicts: Vec<_> = PROMISES.iter().map(verdict).collect();
-    let any = |is: fn(&Verdict) -> bool| verdicts.iter().any(|(_, _, verdict)| is(verdict));
+    let any = |is: fn(&InvariantVerdict) -> bool| verdicts.iter().any(|(_, _, verdict)| is(verdict));
     let findings: Vec<String> = run.findings.iter().map(|finding| finding.what.clone()).collect();
-    let outcome = if !findings.is_empty() || any(|verdict| matches!(verdict, Verdict::Fail(_))) {
-        Outcome::Fail
-    } else if !missing.is_empty() || any(|verdict| matches!(verdict, Verdict::Inconclusive(_))) {
-        Outcome::Inconclusive
+    let outcome = if !findings.is_empty() || any(|verdict| matches!(verdict, InvariantVerdict::Fail(_))) {
+        RunJudgement::Fail
+    } else if !missing.is_empty() || any(|verdict| matches!(verdict, InvariantVerdict::Inconclusive(_))) {
+        RunJudgement::Inconclusive
     } else {
-        Outcome::Pass
+        RunJudgement::Pass
     };
     Judgement { outcome, missing, findings, verdicts, totals: Sums::of(run) }
 }
 
-impl Outcome {
+impl RunJudgement {
     /// The word that tables show.
     pub fn word(self) -> &'static str {
         match self {
-            Outcome::Pass => "pass",
-            Outcome::Fail => "FAIL",
-            Outcome::Inconclusive => "inconclusive",
+            RunJudgement::Pass => "pass",
+            RunJudgement::Fail => "FAIL",
+            RunJudgement::Inconclusive => "inconclusive",
         }
     }
 }
@@ -153,9 +157,9 @@ impl Judgement {
     pub fn to_json(&self) -> Value {
         let verdicts = self.verdicts.iter().map(|(number, title, verdict)| {
             let (checked, why, breaches): (_, Option<&str>, &[Breach]) = match verdict {
-                Verdict::Pass { checked } => (Some(*checked), None, &[]),
-                Verdict::Fail(breaches) => (None, None, breaches),
-                Verdict::Inconclusive(why) | Verdict::Untested(why) => (None, Some(why), &[]),
+                InvariantVerdict::Pass { checked } => (Some(*checked), None, &[]),
+                InvariantVerdict::Fail(breaches) => (None, None, breaches),
+                InvariantVerdict::Inconclusive(why) | InvariantVerdict::Untested(why) => (None, Some(why), &[]),
             };
             json!({
                 "promise": number, "title": title, "verdict": verdict.word().to_lowercase(), "checked": checked, "why": why,
@@ -168,8 +172,8 @@ impl Judgement {
         })
     }
 
-    /// The verdict on the promise with this number; none if it has no checker.
-    pub fn verdict(&self, number: &str) -> Option<&Verdict> {
+    /// The verdict on the invariant with this number; none if it has no checker.
+    pub fn verdict(&self, number: &str) -> Option<&InvariantVerdict> {
         self.verdicts.iter().find(|(other, _, _)| *other == number).map(|(_, _, verdict)| verdict)
     }
 }
@@ -192,8 +196,8 @@ mod tests {
         let mut run = run(WHOLE);
         run.plan.promises = ["I1", "I3"].map(str::to_owned).to_vec();
         let judgement = judge(&run);
-        assert_eq!((judgement.outcome, judgement.missing.as_slice()), (Outcome::Pass, [].as_slice()));
-        assert!(matches!(judgement.verdict("I21"), Some(Verdict::Untested(_))));
+        assert_eq!((judgement.outcome, judgement.missing.as_slice()), (RunJudgement::Pass, [].as_slice()));
+        assert!(matches!(judgement.verdict("I21"), Some(InvariantVerdict::Untested(_))));
         let totals = Sums { operations: 2, sent: 1, acknowledged: 1, delivered: 1, ..Sums::default() };
         assert_eq!(judgement.totals, Sums { lost: judgement.totals.lost, out_of_order: judgement.totals.out_of_order, ..totals });
         assert_eq!(judgement.to_json()["verdicts"][0]["verdict"], "pass");
@@ -203,7 +207,7 @@ mod tests {
     #[test]
     fn a_breach_is_a_fail_and_is_written_with_its_proof() {
         let judgement = judge(&run(&WHOLE.replace("= say 1 s1 ada A\n", "= say 2 s2 ada A\n")));
-        assert_eq!(judgement.outcome, Outcome::Fail);
+        assert_eq!(judgement.outcome, RunJudgement::Fail);
         let dir = tempfile::tempdir().expect("a directory");
         judgement.write(dir.path()).expect("written");
         let written: Value =
@@ -219,7 +223,7 @@ mod tests {
         let mut run = run(text);
         change(&mut run);
         let judgement = judge(&run);
-        assert_eq!(judgement.outcome, Outcome::Inconclusive);
+        assert_eq!(judgement.outcome, RunJudgement::Inconclusive);
         judgement.missing.join("; ")
     }
 
@@ -228,7 +232,7 @@ mod tests {
         assert_eq!(missing(&WHOLE.replace("\n- phase over", ""), |_| {}), "the run broke off before its end");
         assert_eq!(missing("- phase over", |_| {}), "there is no journal");
         let shards = missing(WHOLE, |run| {
-            let of_shard = |shard| crate::judge::journal::Replica {
+            let of_shard = |shard| crate::judge::journal::FinalReplica {
                 node: 1,
                 shard: Some(shard),
                 applied: 9,
@@ -255,7 +259,7 @@ mod tests {
     fn a_run_without_a_journal_breaks_no_promise() {
         let without: String = WHOLE.lines().filter(|line| !line.starts_with('=')).map(|line| format!("{line}\n")).collect();
         let judgement = judge(&run(&without));
-        assert_eq!(judgement.outcome, Outcome::Inconclusive, "{judgement}");
+        assert_eq!(judgement.outcome, RunJudgement::Inconclusive, "{judgement}");
     }
 
     #[test]
@@ -263,7 +267,7 @@ mod tests {
         let mut run = run(WHOLE);
         run.plan.promises.push("I14".to_owned());
         let judgement = judge(&run);
-        assert_eq!(judgement.outcome, Outcome::Inconclusive);
-        assert!(matches!(judgement.verdict("I14"), Some(Verdict::Inconclusive(_))));
+        assert_eq!(judgement.outcome, RunJudgement::Inconclusive);
+        assert!(matches!(judgement.verdict("I14"), Some(InvariantVerdict::Inconclusive(_))));
     }
 }

@@ -36,8 +36,8 @@ use std::time::Duration;
 
 use clap::Parser;
 
-use plays::{PLAYS, Play, Row};
-use site::Options;
+use plays::{PLAYS, Play, PlayResult};
+use site::SiteOptions;
 
 /// The name under which pods call the program. The player is the program, too, so it never plays an old build.
 const PROGRAM: &str = "conclave";
@@ -75,7 +75,7 @@ fn manifests_default() -> PathBuf {
 pub fn main() -> ExitCode {
     let called = std::env::args_os().next().map(PathBuf::from);
     if called.is_some_and(|called| called.file_name().is_some_and(|name| name == PROGRAM)) {
-        return conclave_server::program::main();
+        return conclave_server::cli::program::main();
     }
     let arguments = Arguments::parse();
     if arguments.list {
@@ -112,7 +112,7 @@ fn play_all(plays: &[&'static Play], outside: &str, arguments: &Arguments) -> Re
     namespace::build(outside)?;
     let image = arguments.image.clone().map_or_else(std::env::current_exe, Ok).map_err(|error| error.to_string())?;
     let manifests = arguments.manifests.clone();
-    let options = Options { image, manifests, names_lag: Duration::from_secs(arguments.names_lag) };
+    let options = SiteOptions { image, manifests, names_lag: Duration::from_secs(arguments.names_lag) };
     let dir = std::path::absolute(&arguments.dir).map_err(|error| error.to_string())?;
     let mut rows = Vec::new();
     for play in plays {
@@ -120,7 +120,7 @@ fn play_all(plays: &[&'static Play], outside: &str, arguments: &Arguments) -> Re
         rows.push(plays::run(play, &dir.join(play.name), options.clone())?);
     }
     println!("\n{}", plays::table(&rows));
-    Ok(rows.iter().all(Row::is_good))
+    Ok(rows.iter().all(PlayResult::is_good))
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
-//! Tests of whole clusters under faults. They compare what the clients did and saw with what the service promises.
+//! Tests of whole clusters under faults. They compare what the clients did and saw with what the service guarantees.
 //!
 //! A [`History`] has what the clients of a run did and saw, and the faults, line by line. The journal ([`judge::journal`]) is
-//! what the nodes' logs hold at the end. Each numbered promise has a checker ([`judge::checkers`]), which compares the two. A
+//! what the nodes' logs hold at the end. Each numbered invariant has a checker ([`judge::checkers`]), which compares the two. A
 //! checker knows no socket, no process, and no clock but that of the history. So the simulation has the same checkers as runs of
 //! real processes.
 //!
 //! These types are for real processes. An [`Arena`](arena::Arena) is a cluster in which a run can break anything, and a
-//! [`Cluster`] wraps it for tests. A test drives a [`Client`] step by step. A [`traffic::speaker::Speaker`] talks by itself, and
+//! [`ProcessCluster`] wraps it for tests. A test drives a [`Client`] step by step. A [`traffic::speaker::Speaker`] talks by itself, and
 //! writes down what it sees with a [`Recorder`].
 
 pub mod arena;
@@ -19,12 +19,12 @@ pub mod released;
 pub mod simulation;
 pub mod traffic;
 
-pub use arena::cluster::Cluster;
-pub use judge::act::{Act, Answer};
+pub use arena::cluster::ProcessCluster;
+pub use judge::act::{Act, ActResult};
 pub use judge::committed::Committed;
 pub use judge::history::{Event, History, Line};
-pub use judge::verdict::Verdict;
-pub use judge::{Judgement, Outcome, judge};
+pub use judge::verdict::InvariantVerdict;
+pub use judge::{Judgement, RunJudgement, judge};
 pub use traffic::client::Client;
 pub use traffic::recorder::Recorder;
 
@@ -37,4 +37,4 @@ pub const CHECKERS: [(&str, Checker); 4] = [
 ];
 
 /// Compares the history of a run with what a room has committed.
-pub type Checker = fn(&History, &Committed) -> Verdict;
+pub type Checker = fn(&History, &Committed) -> InvariantVerdict;

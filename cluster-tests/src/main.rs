@@ -8,5 +8,5 @@ fn main() -> ExitCode {
         eprintln!("{error}");
         return ExitCode::FAILURE;
     }
-    conclave_server::program::main()
+    conclave_server::cli::program::main()
 }

@@ -7,9 +7,11 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_server::admin::cluster::{ClusterStatus, Health};
+use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus};
+use conclave_server::admin::operations::accounts::UserList;
+use conclave_server::admin::operations::rooms::RoomShow;
 use conclave_server::admin::rooms::RoomShown;
-use conclave_server::admin::{ANSWER_BYTES_MAX, Answer, Ask, Status, socket};
+use conclave_server::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
 
 /// A healthy node answers within milliseconds, and a node that cannot reach the others says so after 2 s. If a node is silent for
 /// longer, that counts as no answer.
@@ -18,41 +20,41 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// A replica may lack this many entries while clients talk. It gets them within a moment.
 const BEHIND_MAX: u64 = 100;
 
-pub(super) fn status(dir: &Path) -> Result<Status, String> {
-    match ask(dir, &Ask::Status)? {
-        Answer::Status(status) => Ok(status),
+pub(super) fn status(dir: &Path) -> Result<NodeStatus, String> {
+    match ask(dir, &AdminRequest::Status)? {
+        AdminResponse::Status(status) => Ok(status),
         other => Err(strange(&other)),
     }
 }
 
 pub(super) fn cluster(dir: &Path) -> Result<ClusterStatus, String> {
-    match ask(dir, &Ask::ClusterStatus)? {
-        Answer::Cluster(status) => Ok(status),
+    match ask(dir, &AdminRequest::ClusterStatus)? {
+        AdminResponse::Cluster(status) => Ok(status),
         other => Err(strange(&other)),
     }
 }
 
 pub(super) fn room(dir: &Path, room: &str) -> Result<RoomShown, String> {
-    match ask(dir, &Ask::RoomShow { room: room.to_owned() })? {
-        Answer::Room(shown) => Ok(shown),
+    match ask(dir, &AdminRequest::RoomShow(RoomShow { room: room.to_owned() }))? {
+        AdminResponse::Room(shown) => Ok(shown),
         other => Err(strange(&other)),
     }
 }
 
 /// The bare JIDs of all accounts that the node knows.
 pub(super) fn accounts(dir: &Path) -> Result<Vec<String>, String> {
-    match ask(dir, &Ask::UserList { behind: None })? {
-        Answer::Accounts { accounts, .. } => Ok(accounts),
+    match ask(dir, &AdminRequest::UserList(UserList { after: None }))? {
+        AdminResponse::Accounts { accounts, .. } => Ok(accounts),
         other => Err(strange(&other)),
     }
 }
 
 /// Asks for what `conclave cluster drain --when-safe --wait` asks for. Fails until the node is drained.
 pub(super) fn drain_when_safe(dir: &Path, node: u32) -> Result<(), String> {
-    match ask(dir, &Ask::DrainWhenSafe { node })? {
-        Answer::Drains { waits, is_done: true } if waits.is_empty() => Ok(()),
-        Answer::Drains { waits, .. } if waits.is_empty() => Err(format!("node {node} still has clients")),
-        Answer::Drains { waits, .. } => Err(waits.join("; ")),
+    match ask(dir, &AdminRequest::DrainWhenSafe { node })? {
+        AdminResponse::Drains { waits, is_done: true } if waits.is_empty() => Ok(()),
+        AdminResponse::Drains { waits, .. } if waits.is_empty() => Err(format!("node {node} still has clients")),
+        AdminResponse::Drains { waits, .. } => Err(waits.join("; ")),
         other => Err(strange(&other)),
     }
 }
@@ -69,19 +71,19 @@ pub(super) fn complaint(dir: &Path) -> Option<String> {
     match status.health {
         _ if late => Some("a replica lags".to_owned()),
         _ if moving => Some("a shard has not come to the node that should lead it".to_owned()),
-        Health::Healthy => None,
+        ClusterHealth::Healthy => None,
         // Two nodes are less safe than three, so a cluster of two always gives this one reason.
-        Health::Degraded if two && status.reasons.len() == 1 => None,
+        ClusterHealth::Degraded if two && status.reasons.len() == 1 => None,
         other => Some(format!("{other:?}: {}", status.reasons.join("; "))),
     }
 }
 
-fn ask(dir: &Path, ask: &Ask) -> Result<Answer, String> {
+fn ask(dir: &Path, ask: &AdminRequest) -> Result<AdminResponse, String> {
     let path = socket(dir);
     exchange(&path, ask).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-fn exchange(path: &Path, ask: &Ask) -> std::io::Result<Answer> {
+fn exchange(path: &Path, ask: &AdminRequest) -> std::io::Result<AdminResponse> {
     let mut stream = UnixStream::connect(path)?;
     stream.set_read_timeout(Some(ANSWER_MAX))?;
     stream.set_write_timeout(Some(ANSWER_MAX))?;
@@ -91,9 +93,9 @@ fn exchange(path: &Path, ask: &Ask) -> std::io::Result<Answer> {
     Ok(serde_json::from_str(&line)?)
 }
 
-fn strange(answer: &Answer) -> String {
+fn strange(answer: &AdminResponse) -> String {
     match answer {
-        Answer::Refused { text, .. } => text.clone(),
+        AdminResponse::Refused { text, .. } => text.clone(),
         other => format!("the node gave an unexpected answer: {other:?}"),
     }
 }

@@ -16,16 +16,16 @@ use super::{Arena, Ground};
 const CUT: u32 = 1;
 
 /// The processes of a cluster. All of them end when this is dropped.
-pub struct Cluster {
+pub struct ProcessCluster {
     arena: Arena,
 }
 
-impl Cluster {
+impl ProcessCluster {
     /// Founds a cluster with this number of nodes, and waits until it is whole. `settings` are variables of the nodes'
     /// environment.
-    pub fn start(program: &str, nodes: u32, settings: &[(&str, &str)]) -> Cluster {
+    pub fn start(program: &str, nodes: u32, settings: &[(&str, &str)]) -> ProcessCluster {
         let ground = settings.iter().fold(Ground::new(program, nodes), |ground, (name, value)| ground.with(name, value));
-        Cluster { arena: must(Arena::start(ground)) }
+        ProcessCluster { arena: must(Arena::start(ground)) }
     }
 
     /// The nodes that have a process.
@@ -93,7 +93,7 @@ impl Cluster {
         must(self.arena.lose_power(node, None));
     }
 
-    /// Sends SIGTERM: the process hands over and ends by itself. Does not wait for the end; see [`Cluster::await_end`].
+    /// Sends SIGTERM: the process hands over and ends by itself. Does not wait for the end; see [`ProcessCluster::await_end`].
     pub fn tell_to_end(&self, node: u32) {
         must(self.arena.tell_to_end(node));
     }
@@ -118,7 +118,7 @@ impl Cluster {
         self.restart_all(&[node]);
     }
 
-    /// As [`Cluster::restart`], for several nodes at once: a node alone does not serve before a majority runs.
+    /// As [`ProcessCluster::restart`], for several nodes at once: a node alone does not serve before a majority runs.
     pub fn restart_all(&self, nodes: &[u32]) {
         must(self.arena.restart_all(nodes, START_LIMIT));
     }
@@ -136,7 +136,7 @@ impl Cluster {
         }))
     }
 
-    /// Lays this passage on the wires between two nodes, in both directions, until [`Cluster::mend`].
+    /// Lays this passage on the wires between two nodes, in both directions, until [`ProcessCluster::mend`].
     pub fn cut(&self, one: u32, other: u32, passage: Passage) {
         self.arena.net().lay(CUT, &between(&[one], &[other]), passage);
     }
@@ -188,7 +188,7 @@ impl Cluster {
 }
 
 /// The test also fails if a node has ended by itself.
-impl Drop for Cluster {
+impl Drop for ProcessCluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("the nodes said:\n{}", self.said());

@@ -9,7 +9,7 @@ use super::passage::Passage;
 
 /// The connections of a node's clients.
 #[derive(Default)]
-pub struct Entrance {
+pub struct ClientProxy {
     /// Passages that also apply to connections of later clients.
     layers: Mutex<BTreeMap<u32, Passage>>,
     lines: Mutex<Vec<Line>>,
@@ -30,7 +30,7 @@ pub struct Living {
     pub back: Arc<Flow>,
 }
 
-impl Entrance {
+impl ClientProxy {
     /// Registers a new connection.
     pub(super) fn enter(self: &Arc<Self>) -> Ways {
         let (there, back) = (Arc::new(Flow::default()), Arc::new(Flow::default()));

@@ -9,11 +9,11 @@ use conclave_preload::Orders;
 use super::addresses::free_address;
 use super::awaiting::{START_LIMIT, within};
 use super::doors::Doors;
-use super::entrance::Entrance;
+use super::entrance::ClientProxy;
 use super::flow::lock;
 use super::ground::Base;
 use super::net::Net;
-use super::place::Place;
+use super::place::NodeSite;
 use super::program::Program;
 use super::{Arena, Ground, Node, asking};
 use crate::traffic::ACCOUNTS;
@@ -31,7 +31,7 @@ impl Arena {
         // itself, so its first node begins alone and invites the others.
         let founders = if arena.other.is_some() { 1 } else { ground.nodes };
         let numbers: Vec<u32> = (1..=founders).collect();
-        let places: Vec<Place> = numbers.iter().map(|node| Place::new(arena.node_dir(*node), free_address())).collect();
+        let places: Vec<NodeSite> = numbers.iter().map(|node| NodeSite::new(arena.node_dir(*node), free_address())).collect();
         introduce(&places)?;
         numbers.iter().zip(places).try_for_each(|(node, place)| arena.place(*node, place))?;
         arena.restart_all(&numbers, START_LIMIT)?;
@@ -42,10 +42,10 @@ impl Arena {
     }
 
     /// Gives a node its settings and its fronts.
-    pub(super) fn place(&self, node: u32, place: Place) -> Result<(), String> {
+    pub(super) fn place(&self, node: u32, place: NodeSite) -> Result<(), String> {
         place.write_settings()?;
         self.net.stand_before(node, place.peers.found_at, place.peers.behind);
-        let entrance: Arc<Entrance> = Arc::default();
+        let entrance: Arc<ClientProxy> = Arc::default();
         let entered = entrance.clone();
         self.net.serve(place.clients, move |_| Some(entered.enter()));
         let (base, orders) = (Base::under(&place.dir)?, Orders::default());
@@ -92,11 +92,11 @@ impl Arena {
 }
 
 /// Tells the nodes of a new cluster about each other. A single node needs only its settings.
-fn introduce(places: &[Place]) -> Result<(), String> {
+fn introduce(places: &[NodeSite]) -> Result<(), String> {
     if places.len() == 1 {
         return Ok(());
     }
-    let found_at = |place: &Place| (place.dir.clone(), place.peers.found_at.to_string());
+    let found_at = |place: &NodeSite| (place.dir.clone(), place.peers.found_at.to_string());
     let nodes: Vec<(PathBuf, String)> = places.iter().map(found_at).collect();
     membership::prepare(&nodes, None).map_err(|error| error.to_string())
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use conclave_node::membership::raft_dir;
-use conclave_preload::{Clock, Disk, Lost, Orders, Volume};
+use conclave_preload::{Clock, Disk, LimitedVolume, Lost, Orders};
 
 use super::Arena;
 
@@ -47,7 +47,7 @@ impl Arena {
     }
 
     /// Puts the directory of a node on this volume, or back on the real one.
-    pub fn set_volume(&self, node: u32, volume: Option<Volume>) -> Result<(), String> {
+    pub fn set_volume(&self, node: u32, volume: Option<LimitedVolume>) -> Result<(), String> {
         self.order(node, |orders| orders.volume = volume)
     }
 

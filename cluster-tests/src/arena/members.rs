@@ -4,11 +4,11 @@ use std::fs;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use conclave_node::membership::Token;
+use conclave_node::membership::JoinToken;
 
 use super::addresses::free_address;
 use super::awaiting::within;
-use super::place::Place;
+use super::place::NodeSite;
 use super::{Arena, asking};
 
 /// How long a decision of the cluster may take: the cluster may have to elect a leader of meta first.
@@ -57,7 +57,7 @@ impl Arena {
     pub fn invite(&self, by: u32) -> Result<Invitation, String> {
         let found_at = free_address();
         let token = self.tell(by, &["cluster", "invite", &found_at.to_string()])?;
-        let node = Token::parse(&token).map_err(|error| error.to_string())?.node();
+        let node = JoinToken::parse(&token).map_err(|error| error.to_string())?.node();
         Ok(Invitation { node, found_at, token })
     }
 
@@ -66,7 +66,7 @@ impl Arena {
         let node = invitation.node;
         let token = self.node_dir(node).with_extension("token");
         fs::write(&token, &invitation.token).map_err(|error| format!("{}: {error}", token.display()))?;
-        self.place(node, Place::new(self.node_dir(node), invitation.found_at))?;
+        self.place(node, NodeSite::new(self.node_dir(node), invitation.found_at))?;
         let said = self.tell(node, &["cluster", "join", "--token-file", &token.to_string_lossy()])?;
         if said.contains(&format!("is node {node} now")) { Ok(()) } else { Err(format!("it is not node {node}: {said}")) }
     }

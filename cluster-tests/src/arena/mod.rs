@@ -1,5 +1,5 @@
 //! A cluster of real processes in which a run can break anything: every wire, every disk, every process. Tests use it through
-//! [`Cluster`](cluster::Cluster).
+//! [`ProcessCluster`](cluster::ProcessCluster).
 //!
 //! All bytes between nodes, and between a node and its clients, go through fronts in this process. Two nodes have one
 //! [`flow::Flow`] in each direction, and so has each connection of a client. A flow never alters bytes, and never drops some of
@@ -65,11 +65,11 @@ use rustix::process::Pid;
 use tempfile::TempDir;
 
 use doors::Doors;
-use entrance::Entrance;
+use entrance::ClientProxy;
 use flow::lock;
 use ground::Base;
 use net::Net;
-use place::Place;
+use place::NodeSite;
 use process::Process;
 use program::Program;
 
@@ -99,11 +99,11 @@ pub struct Arena {
 
 /// A node of the cluster, or one that has left it.
 struct Node {
-    place: Place,
+    place: NodeSite,
     process: Option<Process>,
     /// Whether the node runs the other program from its next start on.
     runs_other: bool,
-    entrance: Arc<Entrance>,
+    entrance: Arc<ClientProxy>,
     base: Base,
     orders: Orders,
     /// Whether the node ever had a process.
@@ -160,7 +160,7 @@ impl Arena {
     }
 
     /// The connections of a node's clients.
-    pub fn entrance(&self, node: u32) -> Result<Arc<Entrance>, String> {
+    pub fn entrance(&self, node: u32) -> Result<Arc<ClientProxy>, String> {
         self.with(node, |node| Ok(node.entrance.clone()))
     }
 

@@ -21,7 +21,7 @@ connections_per_address_max = 0
 
 /// A node's directory and addresses. They stay the same through all lives of the node.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct NodeSite {
     pub dir: PathBuf,
     /// Where the other nodes find it.
     pub peers: Front,
@@ -29,10 +29,10 @@ pub(super) struct Place {
     pub clients: Front,
 }
 
-impl Place {
-    pub fn new(dir: PathBuf, peers_find_it_at: SocketAddr) -> Place {
+impl NodeSite {
+    pub fn new(dir: PathBuf, peers_find_it_at: SocketAddr) -> NodeSite {
         let peers = Front { found_at: peers_find_it_at, behind: free_address() };
-        Place { dir, peers, clients: Front { found_at: free_address(), behind: free_address() } }
+        NodeSite { dir, peers, clients: Front { found_at: free_address(), behind: free_address() } }
     }
 
     /// Writes the settings of the node: its own, and those that all nodes have.

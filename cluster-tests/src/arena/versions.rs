@@ -12,7 +12,7 @@ use super::{Arena, Node};
 pub(super) const END_MAX: Duration = Duration::from_secs(30);
 
 /// A version as the status of the cluster shows it: that of the program, and the highest feature level that the program speaks.
-pub type Version = (String, u32);
+pub type ProgramVersion = (String, u32);
 
 impl Arena {
     /// The program that a node runs from its next start on.
@@ -56,7 +56,7 @@ fn no_other() -> String {
 }
 
 /// The versions of the nodes that serve.
-pub fn versions(status: &ClusterStatus) -> BTreeSet<Version> {
+pub fn versions(status: &ClusterStatus) -> BTreeSet<ProgramVersion> {
     let serve = status.nodes.iter().filter(|line| line.stands == NodeStands::Serving);
     serve.map(|line| (line.version.clone(), line.feature_level)).collect()
 }

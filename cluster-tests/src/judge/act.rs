@@ -117,7 +117,7 @@ pub enum Act {
 /// The answer to an [`Act`] that succeeded.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "answer", rename_all = "snake_case")]
-pub enum Answer {
+pub enum ActResult {
     /// To a message or a subject: the room reflected it to the sender.
     Reflected {
         /// The id that the room gave the message (XEP-0359).

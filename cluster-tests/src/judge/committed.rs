@@ -10,12 +10,12 @@ pub struct Committed {
     /// The room's bare JID.
     pub room: String,
     /// Oldest first.
-    pub messages: Vec<Message>,
+    pub messages: Vec<CommittedMessage>,
 }
 
 /// One message of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Message {
+pub struct CommittedMessage {
     /// The id that the room gave the message.
     pub stanza_id: String,
     /// The id that the sender gave the message, which is the name of the send.
@@ -29,7 +29,7 @@ impl Committed {
         let lines = history.lines.iter().filter(|line| line.session == witness && line.room == room);
         let messages = lines.filter_map(|line| match &line.event {
             Event::Received { stanza_id, send, delayed: true, .. } => {
-                Some(Message { stanza_id: stanza_id.clone(), send: send.clone() })
+                Some(CommittedMessage { stanza_id: stanza_id.clone(), send: send.clone() })
             }
             _ => None,
         });

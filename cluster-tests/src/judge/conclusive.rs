@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::PROMISES;
 use crate::judge::evidence::{Evidence, lacking};
-use crate::judge::history::{Event, Phase, Stage};
+use crate::judge::history::{Event, FaultStage, Phase};
 
 /// Sentences that name what the run lacks for a judgement.
 pub(super) fn missing(evidence: &Evidence<'_>) -> Vec<String> {
@@ -45,12 +45,12 @@ fn of_the_faults(evidence: &Evidence<'_>) -> Vec<String> {
     let (mut begun, mut felt, mut classes) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
     for (_, fault) in &evidence.faults {
         match fault.stage {
-            Stage::Begun => {
+            FaultStage::Begun => {
                 classes.insert(fault.class.as_str());
                 begun.insert(fault.fault, fault);
             }
-            Stage::Felt => drop(felt.insert(fault.fault)),
-            Stage::Ended => {}
+            FaultStage::Felt => drop(felt.insert(fault.fault)),
+            FaultStage::Ended => {}
         }
     }
     let unfelt = begun.values().filter(|fault| !felt.contains(&fault.fault));

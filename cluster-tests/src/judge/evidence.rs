@@ -17,10 +17,10 @@ mod whois;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, Answer};
-use crate::judge::committed::{Committed, Message};
+use crate::judge::act::{Act, ActResult};
+use crate::judge::committed::{Committed, CommittedMessage};
 use crate::judge::history::{Event, FaultLine, Line, Phase};
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 use crate::judge::run_dir::Run;
 use crate::judge::verdict::Findings;
 
@@ -72,7 +72,7 @@ pub(crate) struct Room<'a> {
     /// The lines of the history that are about the room.
     pub lines: Vec<&'a Line>,
     /// The entries of the room, and those of its shard that are about nodes, but no void ones.
-    pub entries: Vec<&'a Entry>,
+    pub entries: Vec<&'a LoggedEntry>,
     /// M(r): the messages with a text, of all lives.
     pub committed: Committed,
     /// The position of each message in M(r), by its stanza id.
@@ -80,7 +80,7 @@ pub(crate) struct Room<'a> {
     /// The position in M(r) at which each life begins.
     pub lives: Vec<usize>,
     /// The entry that retracted each message, by the stanza id of the message.
-    pub retracted: BTreeMap<&'a str, &'a Entry>,
+    pub retracted: BTreeMap<&'a str, &'a LoggedEntry>,
     pub seating: Seating<'a>,
     pub sessions: Vec<Session<'a>>,
 }
@@ -140,7 +140,9 @@ impl<'a> Room<'a> {
     pub fn cite(&self, mut findings: Findings) -> Findings {
         for breach in &mut findings.breaches {
             let named = breach.proof.iter().filter_map(|line| match &line.event {
-                Event::Received { stanza_id, .. } | Event::Ok { answer: Answer::Reflected { stanza_id }, .. } => Some(stanza_id),
+                Event::Received { stanza_id, .. } | Event::Ok { answer: ActResult::Reflected { stanza_id }, .. } => {
+                    Some(stanza_id)
+                }
                 _ => None,
             });
             for entry in named.filter_map(|stanza_id| self.message(stanza_id)) {
@@ -158,7 +160,7 @@ impl<'a> Room<'a> {
     }
 
     /// The committed message with this stanza id.
-    pub fn message(&self, stanza_id: &str) -> Option<&'a Entry> {
+    pub fn message(&self, stanza_id: &str) -> Option<&'a LoggedEntry> {
         let index = self.seating.spoken.get(stanza_id)?;
         Some(self.entries[*index])
     }
@@ -192,7 +194,7 @@ fn asked(run: &Run) -> BTreeMap<&str, Asked<'_>> {
 
 impl Asked<'_> {
     /// The answer, if the request succeeded.
-    pub fn answer(&self) -> Option<&Answer> {
+    pub fn answer(&self) -> Option<&ActResult> {
         match &self.end?.event {
             Event::Ok { answer, .. } => Some(answer),
             _ => None,
@@ -242,7 +244,7 @@ fn rooms(run: &Run) -> BTreeMap<&str, Room<'_>> {
     rooms
 }
 
-fn room<'a>(jid: &'a str, lines: Vec<&'a Line>, entries: Vec<&'a Entry>, reader: &mut Reader) -> Room<'a> {
+fn room<'a>(jid: &'a str, lines: Vec<&'a Line>, entries: Vec<&'a LoggedEntry>, reader: &mut Reader) -> Room<'a> {
     let (committed, lives) = committed(jid, &entries);
     let sessions = stay::sessions(jid, &lines, reader);
     let shard = entries.first().map(|entry| entry.shard);
@@ -252,8 +254,8 @@ fn room<'a>(jid: &'a str, lines: Vec<&'a Line>, entries: Vec<&'a Entry>, reader:
 }
 
 /// The entries of each room. From its first one on, they include those of its shard that are about nodes. Void ones are left out.
-fn entries(run: &Run) -> BTreeMap<&str, Vec<&Entry>> {
-    let mut rooms: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
+fn entries(run: &Run) -> BTreeMap<&str, Vec<&LoggedEntry>> {
+    let mut rooms: BTreeMap<&str, Vec<&LoggedEntry>> = BTreeMap::new();
     let mut of_shard: BTreeMap<u16, Vec<&str>> = BTreeMap::new();
     for entry in run.journal.iter().filter(|entry| !entry.void) {
         match (&entry.room, &entry.deed) {
@@ -275,13 +277,13 @@ fn entries(run: &Run) -> BTreeMap<&str, Vec<&Entry>> {
     rooms
 }
 
-fn committed(room: &str, entries: &[&Entry]) -> (Committed, Vec<usize>) {
+fn committed(room: &str, entries: &[&LoggedEntry]) -> (Committed, Vec<usize>) {
     let (mut messages, mut lives) = (Vec::new(), Vec::new());
     for entry in entries {
         match &entry.deed {
             Deed::Join { creates: true, .. } => lives.push(messages.len()),
             Deed::Message { stanza_id, send, body: Some(_), .. } => {
-                messages.push(Message { stanza_id: stanza_id.clone(), send: send.clone() });
+                messages.push(CommittedMessage { stanza_id: stanza_id.clone(), send: send.clone() });
             }
             _ => {}
         }

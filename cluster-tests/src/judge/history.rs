@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 
 /// One thing that one session did or saw.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub enum Event {
         /// The name of the send.
         send: String,
         #[serde(flatten)]
-        answer: Answer,
+        answer: ActResult,
     },
     /// The request came back as an error.
     Refused {
@@ -113,7 +113,7 @@ pub enum Event {
         since: u64,
         /// The node of that connection.
         from: u32,
-        outcome: Resumption,
+        outcome: ResumeOutcome,
     },
     /// This machine or its disk was late. The session of the line is `machine`.
     Stalled {
@@ -133,7 +133,7 @@ pub enum Event {
 /// What came of a client's wish to go on with its session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Resumption {
+pub enum ResumeOutcome {
     /// The session goes on under its name.
     Done,
     /// A node has said that the session is gone.
@@ -154,7 +154,7 @@ pub enum Resumption {
 pub enum Phase {
     /// There are no faults. Clients make rooms and enter them.
     Setting,
-    /// Faults come and go. No promise may be broken.
+    /// Faults come and go. No invariant may be broken.
     Safety,
     /// The run takes back the last faults.
     Heal,
@@ -173,7 +173,7 @@ pub struct FaultLine {
     pub fault: u32,
     /// The class of the fault, such as `kill`, `one_way_cut` or `disk_full`.
     pub class: String,
-    pub stage: Stage,
+    pub stage: FaultStage,
     /// For people: which node has the fault, how strong it is, and what shows its effect.
     pub detail: String,
 }
@@ -181,7 +181,7 @@ pub struct FaultLine {
 /// The stages of a fault.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Stage {
+pub enum FaultStage {
     /// The fault is there from now on.
     Begun,
     /// The fault had an effect: a process is gone, bytes were held back, or a write failed. Without this line the run is
@@ -209,7 +209,7 @@ impl Event {
 
     /// The room reflects a message to its sender.
     pub fn said(send: &str, stanza_id: &str) -> Event {
-        Event::Ok { send: send.to_owned(), answer: Answer::Reflected { stanza_id: stanza_id.to_owned() } }
+        Event::Ok { send: send.to_owned(), answer: ActResult::Reflected { stanza_id: stanza_id.to_owned() } }
     }
 }
 
@@ -221,7 +221,8 @@ pub struct History {
 }
 
 /// A line that does not parse.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("line {number} is not a valid history line: {cause}")]
 pub struct HistoryError {
     /// The number of the line, from 1.
     pub number: usize,
@@ -268,14 +269,6 @@ impl fmt::Display for History {
         self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
 }
-
-impl fmt::Display for HistoryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {} is not a valid history line: {}", self.number, self.cause)
-    }
-}
-
-impl std::error::Error for HistoryError {}
 
 #[cfg(test)]
 mod tests {

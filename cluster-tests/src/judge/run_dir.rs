@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::judge::history::History;
-use crate::judge::journal::{Entry, Replica};
+use crate::judge::journal::{FinalReplica, LoggedEntry};
 
 /// The plan of a run.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -18,7 +18,7 @@ pub struct Plan {
     pub traffic: String,
     /// The classes of faults that the run is to have.
     pub faults: Vec<String>,
-    /// The numbers of the promises that the run aims at, such as `I1`. The run is inconclusive if one of them was not tested.
+    /// The numbers of the invariants that the run aims at, such as `I1`. The run is inconclusive if one of them was not tested.
     pub promises: Vec<String>,
     /// How many nodes there are at the beginning.
     pub nodes: u32,
@@ -49,7 +49,7 @@ pub struct Sample {
     pub files: u64,
 }
 
-/// Something that is wrong apart from the promises: a process ended by itself, the cluster did not become whole again, or
+/// Something that is wrong apart from the invariants: a process ended by itself, the cluster did not become whole again, or
 /// something did not work when the cluster was whole.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Finding {
@@ -65,9 +65,9 @@ pub struct Run {
     /// `history.jsonl`: what clients did and saw, and the faults.
     pub history: History,
     /// `journal.jsonl`: the committed entries of all shards, by shard and index, put together from all replicas.
-    pub journal: Vec<Entry>,
+    pub journal: Vec<LoggedEntry>,
     /// `replicas.jsonl`: the state in which every replica ended.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<FinalReplica>,
     /// `samples.jsonl`: what the processes of the nodes used, every second.
     pub samples: Vec<Sample>,
     /// `findings.jsonl`: what the runner itself found wrong.
@@ -75,7 +75,8 @@ pub struct Run {
 }
 
 /// A file in the directory of a run that cannot be read or written.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {why}", .path.display())]
 pub struct NoRun {
     pub path: PathBuf,
     pub why: String,
@@ -121,14 +122,6 @@ fn no_run(path: &Path, why: &dyn std::fmt::Display) -> NoRun {
     NoRun { path: path.to_owned(), why: why.to_string() }
 }
 
-impl std::fmt::Display for NoRun {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {}", self.path.display(), self.why)
-    }
-}
-
-impl std::error::Error for NoRun {}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,7 +134,7 @@ mod tests {
         fs::write(dir.path().join("plan.json"), plan).expect("a plan");
         fs::write(dir.path().join("history.jsonl"), crate::judge::sketch::history("A joined\nA invoke s1").to_string())
             .expect("lines");
-        let entry = Entry {
+        let entry = LoggedEntry {
             shard: 3,
             index: 9,
             epoch: 2,
@@ -166,7 +159,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("replicas.jsonl");
         fs::write(&path, "{}\n").expect("a line");
-        let why = lines::<Replica>(&path).expect_err("it is empty").to_string();
+        let why = lines::<FinalReplica>(&path).expect_err("it is empty").to_string();
         assert!(why.starts_with(&format!("{}: line 1: missing field", path.display())), "{why}");
     }
 }

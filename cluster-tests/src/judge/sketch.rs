@@ -12,10 +12,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::{Act, Answer};
-use crate::judge::committed::{Committed, Message};
+use crate::judge::act::{Act, ActResult};
+use crate::judge::committed::{Committed, CommittedMessage};
 use crate::judge::history::{Event, FaultLine, History, Line};
-use crate::judge::journal::{Deed, Entry, Standing};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 use crate::judge::run_dir::{Plan, Run};
 use crate::traffic::payload::RETRACTION;
 
@@ -31,12 +31,12 @@ pub fn history(text: &str) -> History {
 pub fn committed(words: &str) -> Committed {
     let message = |word: &str| {
         let (stanza_id, send) = word.split_once(':').expect("ID:SEND");
-        Message { stanza_id: stanza_id.to_owned(), send: Some(send.to_owned()) }
+        CommittedMessage { stanza_id: stanza_id.to_owned(), send: Some(send.to_owned()) }
     };
     Committed { room: ROOM.to_owned(), messages: words.split_whitespace().map(message).collect() }
 }
 
-/// Reads a sketch of a whole run. The grace is 30 s, and the run aims at no promise.
+/// Reads a sketch of a whole run. The grace is 30 s, and the run aims at no invariant.
 pub fn run(text: &str) -> Run {
     let mut run = Run {
         plan: plan(),
@@ -86,22 +86,25 @@ fn line(at: u64, words: &[&str]) -> Line {
 fn event(words: &[&str]) -> Event {
     let word = |at: usize| words.get(at).map(|word| (*word).to_owned());
     let must = |at: usize| word(at).expect("an argument");
-    let done = |answer: Answer| Event::Ok { send: must(1), answer };
+    let done = |answer: ActResult| Event::Ok { send: must(1), answer };
     match words[0] {
         "joined" => Event::Joined,
         "left" => Event::Left { why: must(1) },
         "invoke" => Event::say(&must(1)),
         "ok" => Event::said(&must(1), &must(2)),
-        "done" => done(Answer::Done),
-        "inside" => done(Answer::Inside { nick: must(2), created: false, affiliation: "none".to_owned(), role: must(3) }),
-        "made" => {
-            done(Answer::Inside { nick: must(2), created: true, affiliation: "owner".to_owned(), role: "moderator".to_owned() })
-        }
-        "nicks" => done(Answer::Nicks { nicks: words[2..].iter().map(|nick| (*nick).to_owned()).collect() }),
-        "pong" => done(Answer::Joined { joined: must(2) == "true" }),
+        "done" => done(ActResult::Done),
+        "inside" => done(ActResult::Inside { nick: must(2), created: false, affiliation: "none".to_owned(), role: must(3) }),
+        "made" => done(ActResult::Inside {
+            nick: must(2),
+            created: true,
+            affiliation: "owner".to_owned(),
+            role: "moderator".to_owned(),
+        }),
+        "nicks" => done(ActResult::Nicks { nicks: words[2..].iter().map(|nick| (*nick).to_owned()).collect() }),
+        "pong" => done(ActResult::Joined { joined: must(2) == "true" }),
         "count" => {
             let number = |at| must(at).parse().expect("a number");
-            done(Answer::Count { occupants: number(2), detached: number(3) })
+            done(ActResult::Count { occupants: number(2), detached: number(3) })
         }
         "refused" => Event::Refused { send: must(1), error: words[2..].join(" ") },
         "unknown" => Event::Unknown { send: must(1) },
@@ -118,7 +121,7 @@ fn event(words: &[&str]) -> Event {
         },
         "page" => {
             let (complete, count) = (must(2) == "complete", word(3).map(|count| count.parse().expect("a number")));
-            done(Answer::Page { complete, first: word(4), last: word(5), count })
+            done(ActResult::Page { complete, first: word(4), last: word(5), count })
         }
         "resumed" => {
             let outcome = serde_json::from_value(must(2).into()).expect("an outcome");
@@ -205,13 +208,13 @@ fn json<T: serde::de::DeserializeOwned>(word: &str) -> T {
 }
 
 /// `[void] [via=NODE] [by=JID] [session=ID] DEED ARGUMENTS`.
-fn entry(index: u64, at: u64, words: &[&str]) -> Entry {
+fn entry(index: u64, at: u64, words: &[&str]) -> LoggedEntry {
     let options: Vec<&str> = words.iter().copied().take_while(|word| *word == "void" || word.contains('=')).collect();
     let words = &words[options.len()..];
     let option = |name: &str| options.iter().find_map(|option| option.strip_prefix(name)?.strip_prefix('='));
     let (by, deed) = deed(words);
     let is_of_node = matches!(deed, Deed::Detach { .. } | Deed::Lost { .. } | Deed::Moved { .. } | Deed::Activate { .. });
-    Entry {
+    LoggedEntry {
         shard: 1,
         index,
         epoch: 1,
@@ -263,10 +266,10 @@ fn deed(words: &[&str]) -> (Option<String>, Deed) {
         }
         "retract" => (word(4), Deed::Retract { stanza_id: must(1), send: word(2), nick: must(3), id: must(5) }),
         "whisper" => (word(4), Deed::Whisper { send: word(1), from: must(2), to: must(3), body: Some(must(5)) }),
-        "role" => (None, Deed::Moderate { items: vec![Standing::Role { nick: must(1), role: must(2) }] }),
+        "role" => (None, Deed::Moderate { items: vec![NewRank::Role { nick: must(1), role: must(2) }] }),
         "affiliation" => {
             let item =
-                Standing::Affiliation { jid: must(1), affiliation: must(2), nick: None, removed: rest(3), roles: Vec::new() };
+                NewRank::Affiliation { jid: must(1), affiliation: must(2), nick: None, removed: rest(3), roles: Vec::new() };
             (None, Deed::Moderate { items: vec![item] })
         }
         "configure" => {

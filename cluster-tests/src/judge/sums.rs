@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::judge::act::{Act, Answer};
-use crate::judge::history::{Event, Resumption};
+use crate::judge::act::{Act, ActResult};
+use crate::judge::history::{Event, ResumeOutcome};
 use crate::judge::journal::Deed;
 use crate::judge::run_dir::Run;
 
@@ -44,9 +44,9 @@ impl Sums {
             counting.take(&line.session, &line.room, &line.event);
             if let Event::Resumed { from, outcome, .. } = line.event {
                 let Sums { resumed, moved, not_resumed, .. } = &mut counting.sums;
-                *resumed += usize::from(outcome == Resumption::Done);
-                *moved += usize::from(outcome == Resumption::Done && from != line.node);
-                *not_resumed += usize::from(matches!(outcome, Resumption::Refused | Resumption::Unanswered));
+                *resumed += usize::from(outcome == ResumeOutcome::Done);
+                *moved += usize::from(outcome == ResumeOutcome::Done && from != line.node);
+                *not_resumed += usize::from(matches!(outcome, ResumeOutcome::Refused | ResumeOutcome::Unanswered));
             }
         }
         counting.sums
@@ -89,7 +89,7 @@ impl<'a> Counting<'a> {
             }
             Event::Ok { send, answer } if self.says.contains(send.as_str()) => {
                 self.sums.acknowledged += 1;
-                let Answer::Reflected { stanza_id } = answer else { return };
+                let ActResult::Reflected { stanza_id } = answer else { return };
                 let lost = !self.places.contains_key(&(room, stanza_id));
                 self.sums.lost = self.sums.lost.map(|before| before + usize::from(lost));
             }

@@ -5,37 +5,37 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::judge::history::Line;
-use crate::judge::journal::Entry;
+use crate::judge::journal::LoggedEntry;
 
-/// At most this many breaches of a promise are printed: the first ones tell enough.
+/// At most this many breaches of an invariant are printed: the first ones tell enough.
 const SHOWN_MAX: usize = 10;
 
-/// Whether a promise was kept.
+/// Whether an invariant was kept.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
-    /// The promise was kept.
+pub enum InvariantVerdict {
+    /// The invariant was kept.
     Pass {
         /// How many times the run tested it.
         checked: usize,
     },
-    /// The promise was broken.
+    /// The invariant was broken.
     Fail(Vec<Breach>),
     /// The run does not tell. That is no pass.
     Inconclusive(String),
-    /// Nothing in the run could have broken the promise. That is no pass either. It is allowed only for promises that the run
+    /// Nothing in the run could have broken the invariant. That is no pass either. It is allowed only for invariants that the run
     /// does not aim at.
     Untested(String),
 }
 
-/// One time that a promise was broken.
+/// One time that an invariant was broken.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Breach {
-    /// A sentence that says how the promise was broken.
+    /// A sentence that says how the invariant was broken.
     pub what: String,
     /// The lines of the history that prove it.
     pub proof: Vec<Line>,
     /// The committed entries that prove it.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<LoggedEntry>,
     /// Records of other files of the run that prove it, as JSON: what a node's process used, or how a replica ended.
     pub records: Vec<String>,
 }
@@ -44,44 +44,44 @@ pub struct Breach {
 #[derive(Default)]
 pub(crate) struct Findings {
     pub breaches: Vec<Breach>,
-    /// How many times the run tested the promise.
+    /// How many times the run tested the invariant.
     pub checked: usize,
 }
 
 #[cfg(test)]
-impl Verdict {
+impl InvariantVerdict {
     /// The sentences of the breaches. Panics if none was found.
     #[track_caller]
     pub(crate) fn breaches(self) -> Vec<String> {
         match self {
-            Verdict::Fail(breaches) => breaches.into_iter().map(|breach| breach.what).collect(),
+            InvariantVerdict::Fail(breaches) => breaches.into_iter().map(|breach| breach.what).collect(),
             other => panic!("nothing is found broken: {other}"),
         }
     }
 }
 
-impl Verdict {
-    /// Fails if there are breaches. If nothing was checked, the promise is untested, and `never` says why.
-    pub(crate) fn of(breaches: Vec<Breach>, checked: usize, never: &str) -> Verdict {
+impl InvariantVerdict {
+    /// Fails if there are breaches. If nothing was checked, the invariant is untested, and `never` says why.
+    pub(crate) fn of(breaches: Vec<Breach>, checked: usize, never: &str) -> InvariantVerdict {
         match (breaches.is_empty(), checked) {
-            (false, _) => Verdict::Fail(breaches),
-            (true, 0) => Verdict::Untested(never.to_owned()),
-            (true, checked) => Verdict::Pass { checked },
+            (false, _) => InvariantVerdict::Fail(breaches),
+            (true, 0) => InvariantVerdict::Untested(never.to_owned()),
+            (true, checked) => InvariantVerdict::Pass { checked },
         }
     }
 
-    /// Whether the promise was tested and kept.
+    /// Whether the invariant was tested and kept.
     pub fn passed(&self) -> bool {
-        matches!(self, Verdict::Pass { .. })
+        matches!(self, InvariantVerdict::Pass { .. })
     }
 
     /// The word that tables show.
     pub fn word(&self) -> &'static str {
         match self {
-            Verdict::Pass { .. } => "pass",
-            Verdict::Fail(_) => "FAIL",
-            Verdict::Inconclusive(_) => "inconclusive",
-            Verdict::Untested(_) => "untested",
+            InvariantVerdict::Pass { .. } => "pass",
+            InvariantVerdict::Fail(_) => "FAIL",
+            InvariantVerdict::Inconclusive(_) => "inconclusive",
+            InvariantVerdict::Untested(_) => "untested",
         }
     }
 }
@@ -92,7 +92,7 @@ impl Breach {
     }
 
     /// Adds committed entries to the proof.
-    pub(crate) fn with(mut self, entries: &[&Entry]) -> Breach {
+    pub(crate) fn with(mut self, entries: &[&LoggedEntry]) -> Breach {
         self.entries.extend(entries.iter().map(|entry| (*entry).clone()));
         self
     }
@@ -110,9 +110,9 @@ impl Findings {
         self.checked += other.checked;
     }
 
-    /// The verdict. If nothing was checked, the promise is untested, and `never` says why.
-    pub fn verdict(self, never: &str) -> Verdict {
-        Verdict::of(self.breaches, self.checked, never)
+    /// The verdict. If nothing was checked, the invariant is untested, and `never` says why.
+    pub fn verdict(self, never: &str) -> InvariantVerdict {
+        InvariantVerdict::of(self.breaches, self.checked, never)
     }
 }
 
@@ -124,13 +124,13 @@ impl FromIterator<Findings> for Findings {
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for InvariantVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Verdict::Pass { checked } => write!(f, "pass ({checked} checked)"),
-            Verdict::Inconclusive(why) => write!(f, "inconclusive: {why}"),
-            Verdict::Untested(why) => write!(f, "untested: {why}"),
-            Verdict::Fail(breaches) => {
+            InvariantVerdict::Pass { checked } => write!(f, "pass ({checked} checked)"),
+            InvariantVerdict::Inconclusive(why) => write!(f, "inconclusive: {why}"),
+            InvariantVerdict::Untested(why) => write!(f, "untested: {why}"),
+            InvariantVerdict::Fail(breaches) => {
                 write!(f, "FAIL, {} times", breaches.len())?;
                 breaches.iter().take(SHOWN_MAX).try_for_each(|breach| write!(f, "\n{breach}"))
             }
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn a_verdict_says_what_proves_it() {
         let history = history("A joined");
-        let entry = Entry {
+        let entry = LoggedEntry {
             shard: 1,
             index: 2,
             epoch: 1,
@@ -170,13 +170,13 @@ mod tests {
             deed: Deed::Destroy,
         };
         let breach = Breach::new("A was never there".to_owned(), &[&history.lines[0]]).with(&[&entry]);
-        let fail = Verdict::of(vec![breach], 7, "");
+        let fail = InvariantVerdict::of(vec![breach], 7, "");
         assert!(!fail.passed());
         let text = "FAIL, 1 times\n  A was never there\n    \
                     {\"at\":0,\"session\":\"A\",\"node\":1,\"room\":\"r@s\",\"event\":\"joined\"}\n    \
                     committed {\"shard\":1,\"index\":2,\"epoch\":1,\"void\":false,\"time\":3,\"room\":\"r@s\",\"deed\":\"destroy\"}";
         assert_eq!(fail.to_string(), text);
-        assert_eq!(Verdict::of(Vec::new(), 0, "nobody spoke").to_string(), "untested: nobody spoke");
-        assert_eq!(Verdict::of(Vec::new(), 3, "").to_string(), "pass (3 checked)");
+        assert_eq!(InvariantVerdict::of(Vec::new(), 0, "nobody spoke").to_string(), "untested: nobody spoke");
+        assert_eq!(InvariantVerdict::of(Vec::new(), 3, "").to_string(), "pass (3 checked)");
     }
 }

@@ -1,4 +1,4 @@
-//! What the talk of a play amounts to: whether the promises held, and how long the pauses were.
+//! What the talk of a play amounts to: whether the invariants held, and how long the pauses were.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,14 +8,14 @@ use crate::judge::history::{Event, History};
 use crate::traffic::client::{Client, SERVICE, is_subject};
 use crate::traffic::speaker::{LAST, spoken};
 
-use super::talk::{ROOM, Talk};
+use super::talk::{ROOM, Talkers};
 
 /// The client that reads the whole history of the room at the end.
 const WITNESS: &str = "witness";
 
 /// The figures of a play.
 #[derive(Clone, Default, Debug)]
-pub struct Account {
+pub struct PlayFigures {
     pub messages: usize,
     /// The longest time in which nobody's message was acknowledged.
     pub pause_of_room: Duration,
@@ -25,9 +25,9 @@ pub struct Account {
     pub unanswered: usize,
 }
 
-impl Account {
-    pub fn of(history: &History) -> Account {
-        let mut account = Account::default();
+impl PlayFigures {
+    pub fn of(history: &History) -> PlayFigures {
+        let mut account = PlayFigures::default();
         let mut last: BTreeMap<&str, u64> = BTreeMap::new();
         for line in &history.lines {
             match &line.event {
@@ -48,8 +48,8 @@ impl Account {
 }
 
 /// Ends the talk: somebody says the last message, everybody hears it, and a witness reads what the room has kept. An error names
-/// the promise that was broken.
-pub async fn settle(talk: &mut Talk) -> Result<Account, String> {
+/// the invariant that was broken.
+pub async fn settle(talk: &mut Talkers) -> Result<PlayFigures, String> {
     talk.hush();
     let room = format!("{ROOM}@{SERVICE}");
     // A room without occupants would end, so this one stays until the witness has read.
@@ -59,7 +59,7 @@ pub async fn settle(talk: &mut Talk) -> Result<Account, String> {
     closer.say(ROOM, LAST).await;
     closer.hear(LAST).await;
     talk.ended().await;
-    let account = Account::of(&talk.recorder.history());
+    let account = PlayFigures::of(&talk.recorder.history());
     let mut witness = Client::must_open(&talk.address, WITNESS, WITNESS).await;
     witness.ask_to_enter(ROOM, WITNESS, "<history maxstanzas='10000'/>").await;
     witness.until("the subject of the room", is_subject).await;
@@ -92,7 +92,7 @@ mod tests {
             event: Event::said("s", "1"),
         };
         let history = History { lines: vec![line(1_000, "a#1"), line(3_000, "b#1"), line(4_000, "b#1"), line(9_000, "a#2")] };
-        let account = Account::of(&history);
+        let account = PlayFigures::of(&history);
         assert_eq!((account.pause_of_room.as_millis(), account.pause_of_one.as_millis()), (5, 8));
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use super::network::Network;
+use super::network::PodNetwork;
 
 /// Where the root of each pod is, in the pod's own namespace.
 const ROOT: &str = "/run/pod";
@@ -74,7 +74,7 @@ pub struct Container {
 }
 
 impl Container {
-    pub async fn start(blueprint: &Blueprint, network: &Network) -> Result<Container, String> {
+    pub async fn start(blueprint: &Blueprint, network: &PodNetwork) -> Result<Container, String> {
         let said = std::fs::File::options().create(true).append(true).open(&blueprint.said);
         let said = said.map_err(|error| format!("{}: {error}", blueprint.said.display()))?;
         let mut command = Command::new("nsenter");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 /// What people have asked for.
 #[derive(Clone, Default, Debug)]
-pub struct Wanted {
+pub struct DesiredState {
     pub replicas: u32,
     /// Grows with each change of the template.
     pub revision: u32,
@@ -23,23 +23,24 @@ pub struct Seen {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Step {
+pub enum ControllerStep {
     Start(u32),
     Delete(u32),
 }
 
-pub fn steps(wanted: &Wanted, seen: &[Seen]) -> Vec<Step> {
+pub fn steps(wanted: &DesiredState, seen: &[Seen]) -> Vec<ControllerStep> {
     let find = |ordinal: u32| seen.iter().find(|pod| pod.ordinal == ordinal);
     let missing = (0..wanted.replicas).filter(|ordinal| find(*ordinal).is_none() && !wanted.held.contains(ordinal));
     let too_many = seen.iter().filter(|pod| pod.ordinal >= wanted.replicas && !pod.is_leaving);
-    let steps: Vec<Step> = missing.map(Step::Start).chain(too_many.map(|pod| Step::Delete(pod.ordinal))).collect();
+    let steps: Vec<ControllerStep> =
+        missing.map(ControllerStep::Start).chain(too_many.map(|pod| ControllerStep::Delete(pod.ordinal))).collect();
     if !steps.is_empty() {
         return steps;
     }
     // An update goes from the highest pod down. It deletes an old pod without a look at those below it.
     for pod in (0..wanted.replicas).rev().map(find) {
         match pod {
-            Some(pod) if pod.revision != wanted.revision && !pod.is_leaving => return vec![Step::Delete(pod.ordinal)],
+            Some(pod) if pod.revision != wanted.revision && !pod.is_leaving => return vec![ControllerStep::Delete(pod.ordinal)],
             Some(pod) if pod.is_available && !pod.is_leaving => {}
             _ => break,
         }
@@ -58,20 +59,20 @@ mod tests {
 
     #[test]
     fn all_pods_start_at_once_and_the_highest_leave() {
-        let mut wanted = Wanted { replicas: 3, revision: 1, held: [1].into() };
-        assert_eq!(steps(&wanted, &[]), [Step::Start(0), Step::Start(2)]);
+        let mut wanted = DesiredState { replicas: 3, revision: 1, held: [1].into() };
+        assert_eq!(steps(&wanted, &[]), [ControllerStep::Start(0), ControllerStep::Start(2)]);
         wanted.held.clear();
         let four = seen(&[(0, 1, true), (1, 1, false), (2, 1, true), (3, 1, true)]);
-        assert_eq!(steps(&wanted, &four), [Step::Delete(3)]);
+        assert_eq!(steps(&wanted, &four), [ControllerStep::Delete(3)]);
     }
 
     #[test]
     fn an_update_goes_down_from_the_highest_and_waits_only_for_those_above() {
-        let wanted = Wanted { replicas: 3, revision: 2, held: [0].into() };
+        let wanted = DesiredState { replicas: 3, revision: 2, held: [0].into() };
         let lowest_is_away = seen(&[(1, 1, true), (2, 1, true)]);
-        assert_eq!(steps(&wanted, &lowest_is_away), [Step::Delete(2)]);
+        assert_eq!(steps(&wanted, &lowest_is_away), [ControllerStep::Delete(2)]);
         let highest_is_new = |is_available| seen(&[(0, 1, true), (1, 1, true), (2, 2, is_available)]);
         assert_eq!(steps(&wanted, &highest_is_new(false)), []);
-        assert_eq!(steps(&wanted, &highest_is_new(true)), [Step::Delete(1)]);
+        assert_eq!(steps(&wanted, &highest_is_new(true)), [ControllerStep::Delete(1)]);
     }
 }

@@ -7,9 +7,9 @@ use tokio::time::{sleep, timeout, timeout_at};
 
 use super::container::{self, Container};
 use super::diary::Diary;
-use super::network::Network;
+use super::network::PodNetwork;
 use super::objects::{ContainerSpec, PodSpec};
-use super::pod::{Order, Pod};
+use super::pod::{Pod, PodOrder};
 use super::probing::Probing;
 
 /// The pause before a container that ended by itself is started again. The kubelet doubles it each time.
@@ -19,7 +19,7 @@ const BACK_OFF: Duration = Duration::from_secs(10);
 enum End {
     Itself(String),
     Probe(String),
-    Ordered(Order),
+    Ordered(PodOrder),
 }
 
 /// The kubelet of one pod.
@@ -27,7 +27,7 @@ pub struct Kubelet<'a> {
     pub pod: &'a Pod,
     pub spec: &'a PodSpec,
     pub container: &'a ContainerSpec,
-    pub network: Network,
+    pub network: PodNetwork,
     pub diary: &'a Diary,
 }
 
@@ -46,14 +46,14 @@ impl Kubelet<'_> {
                     self.note(&format!("ended by itself: {how}"));
                     pod.standing.send_modify(|standing| standing.restarts += 1);
                     // Without an order the container starts again.
-                    let _ = timeout(BACK_OFF, pod.ordered(Order::Delete)).await;
+                    let _ = timeout(BACK_OFF, pod.ordered(PodOrder::Delete)).await;
                 }
                 End::Probe(why) => {
                     self.note(&format!("is killed by its liveness probe: {why}"));
                     pod.standing.send_modify(|standing| standing.probe_kills += 1);
                     self.stop(&mut running).await?;
                 }
-                End::Ordered(Order::Lose) => self.lose(&mut running).await?,
+                End::Ordered(PodOrder::Lose) => self.lose(&mut running).await?,
                 End::Ordered(_) => self.stop(&mut running).await?,
             }
             pod.standing.send_modify(|standing| standing.pid = None);
@@ -91,7 +91,7 @@ impl Kubelet<'_> {
         Ok(tokio::select! {
             how = running.ended() => End::Itself(how?.to_string()),
             why = found_dead => End::Probe(why),
-            order = pod.ordered(Order::Delete) => End::Ordered(order),
+            order = pod.ordered(PodOrder::Delete) => End::Ordered(order),
             () = follow_readiness => End::Probe("nobody asks".to_owned()),
         })
     }
@@ -110,14 +110,14 @@ impl Kubelet<'_> {
                 self.note(&format!("ended in its preStop: {}", how?));
                 return Ok(());
             }
-            _ = self.pod.ordered(Order::Lose) => return self.lose(running).await,
+            _ = self.pod.ordered(PodOrder::Lose) => return self.lose(running).await,
         };
         self.note(&format!("preStop took {:.1} s: {}", asked.elapsed().as_secs_f32(), said.replace('\n', "; ")));
         let told = Instant::now();
         running.signal(Signal::TERM)?;
         let how = tokio::select! {
             how = timeout_at(asked + grace, running.ended()) => how,
-            _ = self.pod.ordered(Order::Lose) => return self.lose(running).await,
+            _ = self.pod.ordered(PodOrder::Lose) => return self.lose(running).await,
         };
         match how {
             Ok(how) => self.note(&format!("ended {:.1} s after SIGTERM: {}", told.elapsed().as_secs_f32(), how?)),

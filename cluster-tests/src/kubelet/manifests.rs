@@ -8,12 +8,12 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use yaml_rust2::{Yaml, YamlLoader};
 
-use super::objects::{Kustomization, Service, StatefulSet};
+use super::objects::{Kustomization, ServiceObject, StatefulSet};
 
 /// The objects that the player needs.
 pub struct Manifests {
     pub set: StatefulSet,
-    pub services: Vec<Service>,
+    pub services: Vec<ServiceObject>,
     /// Whether pods have their names before they are ready.
     pub names_all: bool,
     /// The data of each ConfigMap, by its name.
@@ -49,11 +49,11 @@ impl Manifests {
             config.insert(map.metadata.name, map.data);
         }
         let set: StatefulSet = only(of_kind(&documents, "StatefulSet", path)?, "StatefulSet", path)?;
-        let services: Vec<Service> = of_kind(&documents, "Service", path)?;
+        let services: Vec<ServiceObject> = of_kind(&documents, "Service", path)?;
         if set.spec.pod_management_policy != "Parallel" {
             return Err(format!("{}: the player starts pods only as `podManagementPolicy: Parallel` says", path.display()));
         }
-        let is_headless = |service: &&Service| service.spec.cluster_ip.as_deref() == Some("None");
+        let is_headless = |service: &&ServiceObject| service.spec.cluster_ip.as_deref() == Some("None");
         let headless = services.iter().find(|service| service.metadata.name == set.spec.service_name);
         let with_all = headless.filter(is_headless).map(|headless| headless.spec.publish_not_ready_addresses);
         let names_all =

@@ -23,16 +23,16 @@ ip link del \"$1\"
 ip netns del \"$1\"
 ";
 
-pub struct Network {
+pub struct PodNetwork {
     name: String,
 }
 
-impl Network {
+impl PodNetwork {
     /// Makes the network of the pod that is the `number`th to start. No two pods of a play have the same address.
-    pub fn plug(number: u16) -> Result<(Network, Ipv4Addr), String> {
+    pub fn plug(number: u16) -> Result<(PodNetwork, Ipv4Addr), String> {
         let [high, low] = (u32::from(HOST) + u32::from(number)).to_be_bytes()[2..] else { return Err("no address".to_owned()) };
         let address = Ipv4Addr::new(HOST.octets()[0], HOST.octets()[1], high, low);
-        let network = Network { name: format!("pod{number}") };
+        let network = PodNetwork { name: format!("pod{number}") };
         run(PLUG, &[&network.name, &address.to_string()])?;
         Ok((network, address))
     }
@@ -48,7 +48,7 @@ impl Network {
     }
 }
 
-impl Drop for Network {
+impl Drop for PodNetwork {
     fn drop(&mut self) {
         if let Err(error) = run(UNPLUG, &[&self.name]) {
             eprintln!("the network of {} stays: {error}", self.name);

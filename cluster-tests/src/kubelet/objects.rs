@@ -23,7 +23,7 @@ pub struct GeneratedMap {
 }
 
 #[derive(Deserialize, Clone, Debug)]
-pub struct Service {
+pub struct ServiceObject {
     pub metadata: Metadata,
     pub spec: ServiceSpec,
 }
@@ -77,7 +77,7 @@ pub struct PodSpec {
     pub security_context: SecurityContext,
     pub containers: Vec<ContainerSpec>,
     #[serde(default)]
-    pub volumes: Vec<Volume>,
+    pub volumes: Vec<VolumeObject>,
 }
 
 #[derive(Deserialize, Clone, Debug)]
@@ -166,11 +166,11 @@ pub struct HttpGet {
 #[derive(Deserialize, Clone, Debug)]
 #[serde(rename_all = "camelCase")]
 pub struct Lifecycle {
-    pub pre_stop: Hook,
+    pub pre_stop: LifecycleHook,
 }
 
 #[derive(Deserialize, Clone, Debug)]
-pub struct Hook {
+pub struct LifecycleHook {
     pub exec: Exec,
 }
 
@@ -189,7 +189,7 @@ pub struct VolumeMount {
 }
 
 #[derive(Deserialize, Clone, Debug)]
-pub struct Volume {
+pub struct VolumeObject {
     pub name: String,
     pub secret: Option<SecretSource>,
 }

@@ -10,17 +10,17 @@ use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::account::Account;
-use super::site::Options;
-use super::stage::Stage;
+use super::account::PlayFigures;
+use super::site::SiteOptions;
+use super::stage::PlayStage;
 
-type Playing<'a> = Pin<Box<dyn Future<Output = Result<Account, String>> + Send + 'a>>;
+type Playing<'a> = Pin<Box<dyn Future<Output = Result<PlayFigures, String>> + Send + 'a>>;
 
 /// Something that happens to clusters.
 pub struct Play {
     pub name: &'static str,
     pub about: &'static str,
-    play: for<'a> fn(&'a mut Stage) -> Playing<'a>,
+    play: for<'a> fn(&'a mut PlayStage) -> Playing<'a>,
 }
 
 macro_rules! play {
@@ -51,27 +51,27 @@ pub const PLAYS: &[Play] = &[
 ];
 
 /// How a play went.
-pub struct Row {
+pub struct PlayResult {
     name: &'static str,
     took: Duration,
-    outcome: Result<Account, String>,
+    outcome: Result<PlayFigures, String>,
     findings: Vec<String>,
 }
 
-impl Row {
+impl PlayResult {
     pub fn is_good(&self) -> bool {
         self.outcome.is_ok()
     }
 }
 
 /// Plays in a directory. An error says that nothing could be played.
-pub fn run(play: &'static Play, dir: &Path, options: Options) -> Result<Row, String> {
+pub fn run(play: &'static Play, dir: &Path, options: SiteOptions) -> Result<PlayResult, String> {
     // Everything that the play has started ends with its runtime.
     let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
     let (began, dir) = (Instant::now(), dir.to_owned());
     let (outcome, findings) = runtime.block_on(async {
         let playing = tokio::spawn(async move {
-            let mut stage = match Stage::open(&dir, options).await {
+            let mut stage = match PlayStage::open(&dir, options).await {
                 Ok(stage) => stage,
                 Err(why) => return (Err(why), Vec::new()),
             };
@@ -87,7 +87,7 @@ pub fn run(play: &'static Play, dir: &Path, options: Options) -> Result<Row, Str
             () = told_to_end() => std::process::exit(1),
         }
     });
-    Ok(Row { name: play.name, took: began.elapsed(), outcome, findings })
+    Ok(PlayResult { name: play.name, took: began.elapsed(), outcome, findings })
 }
 
 /// As the first process of its namespace, the player is not ended by signals that it does not ask for.
@@ -104,15 +104,15 @@ async fn told_to_end() {
     }
 }
 
-pub fn table(rows: &[Row]) -> String {
+pub fn table(rows: &[PlayResult]) -> String {
     let mut lines = vec![format!(
         "{:<18} {:>7} {:>9} {:>12} {:>12} {:>11}",
         "play", "took", "messages", "room paused", "one waited", "unanswered"
     )];
-    for Row { name, took, outcome, findings } in rows {
+    for PlayResult { name, took, outcome, findings } in rows {
         let took = took.as_secs_f32();
         lines.push(match outcome {
-            Ok(Account { messages, pause_of_room, pause_of_one, unanswered }) => {
+            Ok(PlayFigures { messages, pause_of_room, pause_of_one, unanswered }) => {
                 let [room, one] = [pause_of_room, pause_of_one].map(Duration::as_secs_f32);
                 format!("{name:<18} {took:>5.0} s {messages:>9} {room:>10.1} s {one:>10.1} s {unanswered:>11}")
             }

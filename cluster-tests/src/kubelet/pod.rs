@@ -10,7 +10,7 @@ use super::container::Blueprint;
 
 /// How a pod stands, for everybody who looks.
 #[derive(Clone, Default, Debug)]
-pub struct Standing {
+pub struct PodStatus {
     /// The running program.
     pub pid: Option<Pid>,
     /// Since when the readiness probe is content.
@@ -26,7 +26,7 @@ pub struct Standing {
 
 /// What shall become of a pod.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Order {
+pub enum PodOrder {
     Run,
     /// `kubectl delete pod`.
     Delete,
@@ -40,18 +40,18 @@ pub struct Pod {
     pub address: Ipv4Addr,
     pub revision: u32,
     pub blueprint: Blueprint,
-    pub standing: watch::Sender<Standing>,
-    order: watch::Sender<Order>,
+    pub standing: watch::Sender<PodStatus>,
+    order: watch::Sender<PodOrder>,
 }
 
 impl Pod {
     pub fn new(ordinal: u32, name: String, address: Ipv4Addr, revision: u32, blueprint: Blueprint) -> Pod {
-        let (standing, order) = (watch::Sender::default(), watch::Sender::new(Order::Run));
+        let (standing, order) = (watch::Sender::default(), watch::Sender::new(PodOrder::Run));
         Pod { ordinal, name, address, revision, blueprint, standing, order }
     }
 
     /// An order stands until a harder one comes.
-    pub fn order(&self, order: Order) {
+    pub fn order(&self, order: PodOrder) {
         self.order.send_if_modified(|old| {
             let is_harder = *old < order;
             *old = order.max(*old);
@@ -60,12 +60,12 @@ impl Pod {
     }
 
     pub fn is_leaving(&self) -> bool {
-        *self.order.borrow() != Order::Run
+        *self.order.borrow() != PodOrder::Run
     }
 
     /// Waits for an order that is at least as hard.
-    pub async fn ordered(&self, least: Order) -> Order {
+    pub async fn ordered(&self, least: PodOrder) -> PodOrder {
         let mut order = self.order.subscribe();
-        order.wait_for(|order| *order >= least).await.map_or(Order::Lose, |order| *order)
+        order.wait_for(|order| *order >= least).await.map_or(PodOrder::Lose, |order| *order)
     }
 }

@@ -18,17 +18,17 @@ pub struct Probing {
     path: String,
     pub period: Duration,
     timeout: Duration,
-    verdict: Verdict,
+    verdict: ProbeResult,
 }
 
 /// What the answers amount to. One success is enough, and failures count in a row.
-pub struct Verdict {
+pub struct ProbeResult {
     threshold: u32,
     failures: u32,
     pub is_good: bool,
 }
 
-impl Verdict {
+impl ProbeResult {
     fn heard(&mut self, is_good: bool) {
         self.failures = if is_good { 0 } else { self.failures + 1 };
         self.is_good = is_good || (self.is_good && self.failures < self.threshold);
@@ -43,7 +43,7 @@ impl Probing {
             path: probe.http_get.path.clone(),
             period: Duration::from_secs(probe.period_seconds),
             timeout: Duration::from_secs(probe.timeout_seconds),
-            verdict: Verdict { threshold: probe.failure_threshold, failures: 0, is_good },
+            verdict: ProbeResult { threshold: probe.failure_threshold, failures: 0, is_good },
         })
     }
 
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn failures_count_in_a_row() {
-        let mut verdict = Verdict { threshold: 2, failures: 0, is_good: false };
+        let mut verdict = ProbeResult { threshold: 2, failures: 0, is_good: false };
         let mut heard = |answers: &[bool]| {
             answers.iter().for_each(|is_good| verdict.heard(*is_good));
             verdict.is_good

@@ -12,15 +12,15 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::container;
-use super::controller::{Seen, Step, Wanted, steps};
+use super::controller::{ControllerStep, DesiredState, Seen, steps};
 use super::diary::Diary;
 use super::lag::Lag;
 use super::life::Kubelet;
 use super::manifests::Manifests;
 use super::names::{self, Names};
-use super::network::Network;
+use super::network::PodNetwork;
 use super::objects::ContainerSpec;
-use super::pod::{Order, Pod};
+use super::pod::{Pod, PodOrder};
 use super::secrets;
 
 /// How often the controller looks.
@@ -31,7 +31,7 @@ const ENDPOINTS_LAG: Duration = Duration::from_secs(1);
 
 /// What a play can choose about its site.
 #[derive(Clone)]
-pub struct Options {
+pub struct SiteOptions {
     /// The tree of an image, or a program.
     pub image: PathBuf,
     /// A directory or a file with manifests.
@@ -44,7 +44,7 @@ pub struct Site {
     pub dir: PathBuf,
     pub diary: Diary,
     pub manifests: Manifests,
-    pub options: Options,
+    pub options: SiteOptions,
     state: Mutex<State>,
     plugged: AtomicU16,
     /// What the name server knows.
@@ -55,7 +55,7 @@ pub struct Site {
 
 #[derive(Default)]
 struct State {
-    wanted: Wanted,
+    wanted: DesiredState,
     /// Whether the headless service is there.
     has_names: bool,
     /// Those that are not gone.
@@ -66,7 +66,7 @@ struct State {
 
 impl Site {
     /// Makes the site in a directory, which loses its old content. `settings` are put into the ConfigMaps. There are no pods yet.
-    pub async fn open(dir: &Path, options: Options, settings: &[(&str, String)]) -> Result<Arc<Site>, String> {
+    pub async fn open(dir: &Path, options: SiteOptions, settings: &[(&str, String)]) -> Result<Arc<Site>, String> {
         let failed = |error: std::io::Error| format!("{}: {error}", dir.display());
         if dir.exists() {
             std::fs::remove_dir_all(dir).map_err(failed)?;
@@ -81,7 +81,11 @@ impl Site {
             diary: Diary::begin(&dir.join("diary"))?,
             manifests,
             options,
-            state: Mutex::new(State { has_names: true, wanted: Wanted { revision: 1, ..Wanted::default() }, ..State::default() }),
+            state: Mutex::new(State {
+                has_names: true,
+                wanted: DesiredState { revision: 1, ..DesiredState::default() },
+                ..State::default()
+            }),
             plugged: AtomicU16::new(0),
             names: watch::Sender::default(),
             endpoints: watch::Sender::default(),
@@ -96,7 +100,7 @@ impl Site {
     }
 
     /// `kubectl scale`, `kubectl rollout restart` and such: changes what is wanted.
-    pub fn want(&self, change: impl FnOnce(&mut Wanted)) {
+    pub fn want(&self, change: impl FnOnce(&mut DesiredState)) {
         change(&mut self.state().wanted);
     }
 
@@ -140,7 +144,7 @@ impl Site {
     }
 
     /// Gives an order to some pods.
-    pub fn order(&self, ordinals: &[u32], order: Order) {
+    pub fn order(&self, ordinals: &[u32], order: PodOrder) {
         self.pods().iter().filter(|pod| ordinals.contains(&pod.ordinal)).for_each(|pod| pod.order(order));
     }
 
@@ -188,8 +192,8 @@ impl Site {
             replace(&self.endpoints, endpoints.see(now, self.ready()));
             for step in self.steps() {
                 match step {
-                    Step::Delete(ordinal) => self.order(&[ordinal], Order::Delete),
-                    Step::Start(ordinal) => {
+                    ControllerStep::Delete(ordinal) => self.order(&[ordinal], PodOrder::Delete),
+                    ControllerStep::Start(ordinal) => {
                         if let Err(why) = self.start(ordinal) {
                             self.diary.note(&format!("{} cannot start: {why}", self.pod_name(ordinal)));
                         }
@@ -200,7 +204,7 @@ impl Site {
         }
     }
 
-    fn steps(&self) -> Vec<Step> {
+    fn steps(&self) -> Vec<ControllerStep> {
         self.state().pods.retain(|_, pod| !pod.standing.borrow().is_gone);
         let seen = self.seen();
         steps(&self.state().wanted, &seen)
@@ -231,7 +235,7 @@ impl Site {
     }
 
     fn start(self: &Arc<Site>, ordinal: u32) -> Result<(), String> {
-        let (network, address) = Network::plug(self.plugged.fetch_add(1, Ordering::Relaxed) + 1)?;
+        let (network, address) = PodNetwork::plug(self.plugged.fetch_add(1, Ordering::Relaxed) + 1)?;
         let revision = self.state().wanted.revision;
         let name = self.pod_name(ordinal);
         let blueprint = self.blueprint(ordinal, &name, address)?;

@@ -5,20 +5,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::{ClusterStatus, Health};
+use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus};
 use conclave_server::admin::rooms::RoomShown;
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use rcgen::generate_simple_self_signed;
 use tokio::time::sleep;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
-use super::account::{Account, settle};
+use super::account::{PlayFigures, settle};
 use super::container::said;
 use super::objects::PortOf;
 use super::pod::Pod;
 use super::service::ClientService;
-use super::site::{Options, Site};
-use super::talk::{ROOM, Talk};
+use super::site::{Site, SiteOptions};
+use super::talk::{ROOM, Talkers};
 use crate::traffic::client::{Client, SERVICE};
 
 /// How long a cluster may take to form, or to become healthy again.
@@ -38,10 +38,10 @@ const CLIENTS: (&str, &str) = ("conclave-clients", "c2s-tls");
 /// `openssl rand -hex 32` makes such secrets.
 pub const SECRET: &str = "5b0d0d0f3c1c4f0c8f5d9a6b8a7e4c3d2f1e0b9a8c7d6e5f4a3b2c1d0e9f8a7b";
 
-pub struct Stage {
+pub struct PlayStage {
     pub site: Arc<Site>,
     pub service: Arc<ClientService>,
-    pub talk: Option<Talk>,
+    pub talk: Option<Talkers>,
     /// What people want to know about the play, besides its pauses.
     pub findings: Vec<String>,
     /// Whether containers may end by themselves.
@@ -50,15 +50,15 @@ pub struct Stage {
     cluster: Option<String>,
 }
 
-impl Stage {
-    pub async fn open(dir: &Path, options: Options) -> Result<Stage, String> {
+impl PlayStage {
+    pub async fn open(dir: &Path, options: SiteOptions) -> Result<PlayStage, String> {
         let site = Site::open(dir, options, &settings()).await?;
         let clients = site.manifests.services.iter().find(|service| service.metadata.name == CLIENTS.0);
         let port = clients.and_then(|service| service.spec.ports.iter().find(|port| port.name == CLIENTS.1));
         let port = port.ok_or_else(|| format!("there is no service {} with a port {}", CLIENTS.0, CLIENTS.1))?;
         let port = site.container().port(port.target_port.as_ref().unwrap_or(&PortOf::Number(port.port)))?;
         let service = ClientService::open(site.endpoints.subscribe(), port).await?;
-        let stage = Stage { site, service, talk: None, findings: Vec::new(), may_restart: false, cluster: None };
+        let stage = PlayStage { site, service, talk: None, findings: Vec::new(), may_restart: false, cluster: None };
         stage.new_certificate()?;
         stage.site.put_secret("conclave-cluster", &[("secret", SECRET)])?;
         Ok(stage)
@@ -93,7 +93,7 @@ impl Stage {
         owner.enter(ROOM, "owner").await;
         owner.configure(ROOM, &[("historylength", "10000"), ("persistentroom", "1")]).await;
         owner.close().await;
-        self.talk = Some(Talk::begin(&TALKERS, &self.service.address, &self.site.dir.join("history.jsonl"))?);
+        self.talk = Some(Talkers::begin(&TALKERS, &self.service.address, &self.site.dir.join("history.jsonl"))?);
         self.talked(20).await
     }
 
@@ -113,7 +113,7 @@ impl Stage {
         let began = Instant::now();
         loop {
             let why = match self.status(0).await {
-                Ok(status) if status.health == Health::Healthy => return Ok(status),
+                Ok(status) if status.health == ClusterHealth::Healthy => return Ok(status),
                 Ok(status) => status.reasons.join("; "),
                 Err(why) => why,
             };
@@ -160,8 +160,8 @@ impl Stage {
         self.until("the end of pods", HEALTHY_MAX, || left().map_or(Ok(()), |pod| Err(format!("{} is there", pod.name)))).await
     }
 
-    /// Compares the talk with the promises, and looks for a second cluster.
-    pub async fn finish(&mut self) -> Result<Account, String> {
+    /// Compares the talk with the invariants, and looks for a second cluster.
+    pub async fn finish(&mut self) -> Result<PlayFigures, String> {
         self.talked(20).await?;
         for pod in self.site.pods() {
             let status = self.status(pod.ordinal).await?;

@@ -26,7 +26,7 @@ const AGAIN: Duration = Duration::from_millis(100);
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// All talkers of a play.
-pub struct Talk {
+pub struct Talkers {
     pub recorder: Recorder,
     pub address: String,
     /// How many messages were acknowledged.
@@ -55,8 +55,8 @@ struct Session<'a> {
     next: Instant,
 }
 
-impl Talk {
-    pub fn begin(names: &[&str], address: &str, record: &Path) -> Result<Talk, String> {
+impl Talkers {
+    pub fn begin(names: &[&str], address: &str, record: &Path) -> Result<Talkers, String> {
         let recorder = Recorder::to(record).map_err(|error| format!("{}: {error}", record.display()))?;
         let (acknowledged, over) = (watch::Sender::new(0), watch::Sender::new(false));
         let talkers = names.iter().map(|name| {
@@ -70,7 +70,7 @@ impl Talk {
             tokio::spawn(talker.talk())
         });
         let talkers = talkers.collect();
-        Ok(Talk { recorder, address: address.to_owned(), acknowledged, over, talkers })
+        Ok(Talkers { recorder, address: address.to_owned(), acknowledged, over, talkers })
     }
 
     /// Nothing new is said from now on.
@@ -86,7 +86,7 @@ impl Talk {
     }
 }
 
-impl Drop for Talk {
+impl Drop for Talkers {
     fn drop(&mut self) {
         self.talkers.iter().for_each(JoinHandle::abort);
     }

@@ -1,11 +1,11 @@
 //! Faults, and their ends.
 
-use super::net::Event;
+use super::net::AgendaEvent;
 use super::world::World;
 
 /// The kinds of faults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fault {
+pub enum SimulatedFault {
     /// Another node leads the log. All nodes live.
     Move,
     /// The leader dies, and comes back.
@@ -26,16 +26,16 @@ pub enum Fault {
     Install,
 }
 
-pub const ALL: [Fault; 9] = [
-    Fault::Move,
-    Fault::KillHome,
-    Fault::KillNode,
-    Fault::DeclareDead,
-    Fault::Cut,
-    Fault::Break,
-    Fault::Stall,
-    Fault::Lag,
-    Fault::Install,
+pub const ALL: [SimulatedFault; 9] = [
+    SimulatedFault::Move,
+    SimulatedFault::KillHome,
+    SimulatedFault::KillNode,
+    SimulatedFault::DeclareDead,
+    SimulatedFault::Cut,
+    SimulatedFault::Break,
+    SimulatedFault::Stall,
+    SimulatedFault::Lag,
+    SimulatedFault::Install,
 ];
 
 /// How a fault ends.
@@ -54,7 +54,7 @@ pub(crate) enum End {
 pub struct FaultNote {
     /// The number of the fault, from 1.
     pub number: u32,
-    pub fault: Fault,
+    pub fault: SimulatedFault,
     /// Whether the fault ends.
     pub ended: bool,
 }
@@ -62,13 +62,13 @@ pub struct FaultNote {
 /// Causes faults of some kinds, and counts them.
 #[derive(Clone, Debug)]
 pub struct Chaos {
-    pub faults: Vec<Fault>,
+    pub faults: Vec<SimulatedFault>,
     /// How many faults there were.
     pub count: usize,
 }
 
 impl Chaos {
-    pub fn of(faults: &[Fault]) -> Chaos {
+    pub fn of(faults: &[SimulatedFault]) -> Chaos {
         Chaos { faults: faults.to_vec(), count: 0 }
     }
 
@@ -81,7 +81,7 @@ impl Chaos {
 
 impl World {
     /// Begins a fault, which ends by itself. Returns whether it could begin.
-    pub fn strike(&mut self, fault: Fault) -> bool {
+    pub fn strike(&mut self, fault: SimulatedFault) -> bool {
         self.faults += 1;
         let began = self.begin_fault(fault);
         if began {
@@ -94,17 +94,17 @@ impl World {
     }
 
     /// Notes that a fault is over, if nothing of it is left to end.
-    fn note_end(&mut self, number: u32, fault: Fault) {
+    fn note_end(&mut self, number: u32, fault: SimulatedFault) {
         if !self.ends.iter().flatten().any(|(of, _, _)| *of == number) {
             self.fault_notes.push(FaultNote { number, fault, ended: true });
         }
     }
 
-    fn begin_fault(&mut self, fault: Fault) -> bool {
+    fn begin_fault(&mut self, fault: SimulatedFault) -> bool {
         let living = self.living();
         let replicas: Vec<u32> = self.replica_nodes().into_iter().filter(|node| living.contains(node)).collect();
         match fault {
-            Fault::Move => {
+            SimulatedFault::Move => {
                 let others: Vec<u32> = replicas.iter().copied().filter(|node| Some(*node) != self.leader()).collect();
                 if self.leader().is_none() || others.is_empty() {
                     return false;
@@ -112,19 +112,19 @@ impl World {
                 let node = *self.net.dice.pick(&others);
                 self.elect(node);
             }
-            Fault::KillHome => {
+            SimulatedFault::KillHome => {
                 let Some(leader) = self.leader() else { return false };
                 return self.kill_for_a_while(fault, leader);
             }
-            Fault::KillNode => {
+            SimulatedFault::KillNode => {
                 let node = *self.net.dice.pick(&living);
                 return self.kill_for_a_while(fault, node);
             }
-            Fault::DeclareDead => {
+            SimulatedFault::DeclareDead => {
                 let node = *self.net.dice.pick(&living);
                 self.declare_dead(node);
             }
-            Fault::Cut => {
+            SimulatedFault::Cut => {
                 let (from, to) = (*self.net.dice.pick(&living), *self.net.dice.pick(&living));
                 if from == to {
                     return false;
@@ -135,7 +135,7 @@ impl World {
                     self.end_after(fault, last, End::Join(from, to));
                 }
             }
-            Fault::Break => {
+            SimulatedFault::Break => {
                 let ids: Vec<u64> = self.net.links.keys().copied().collect();
                 if ids.is_empty() {
                     return false;
@@ -143,12 +143,12 @@ impl World {
                 let id = *self.net.dice.pick(&ids);
                 self.net.break_link(id, 100);
             }
-            Fault::Stall => {
+            SimulatedFault::Stall => {
                 self.stall(true);
                 let last = 50 + self.net.up_to(3000);
                 self.end_after(fault, last, End::Unstall);
             }
-            Fault::Lag | Fault::Install => {
+            SimulatedFault::Lag | SimulatedFault::Install => {
                 let node = *self.net.dice.pick(&replicas);
                 if self.leader() == Some(node) {
                     return false;
@@ -157,14 +157,14 @@ impl World {
                     node.lags = true;
                 }
                 let last = 100 + self.net.up_to(3000);
-                self.end_after(fault, last, End::CatchUp(node, fault == Fault::Install));
+                self.end_after(fault, last, End::CatchUp(node, fault == SimulatedFault::Install));
             }
         }
         true
     }
 
     /// Kills a node and brings it back later. Returns `false` if that would leave no majority of the replicas.
-    fn kill_for_a_while(&mut self, fault: Fault, node: u32) -> bool {
+    fn kill_for_a_while(&mut self, fault: SimulatedFault, node: u32) -> bool {
         let replicas = self.replica_nodes();
         let dead = replicas.iter().filter(|node| !self.living().contains(node)).count();
         if replicas.contains(&node) && 2 * (dead + 1) >= replicas.len() {
@@ -183,9 +183,9 @@ impl World {
         true
     }
 
-    fn end_after(&mut self, fault: Fault, delay: u64, end: End) {
+    fn end_after(&mut self, fault: SimulatedFault, delay: u64, end: End) {
         self.ends.push(Some((self.faults, fault, end)));
-        self.net.after(delay, Event::Fault(self.ends.len() - 1));
+        self.net.after(delay, AgendaEvent::Fault(self.ends.len() - 1));
     }
 
     pub(crate) fn end_fault(&mut self, at: usize) {
@@ -205,7 +205,7 @@ impl World {
                 if by_state && let Some(leader) = self.leader() {
                     self.install(node, leader);
                 }
-                self.net.after(0, Event::Apply(node));
+                self.net.after(0, AgendaEvent::Apply(node));
             }
             End::Restart(node) => self.restart(node),
             End::DeclareDead(node) => {

@@ -10,7 +10,7 @@ use super::stanzas::{self, codes};
 use crate::judge::history::Event;
 
 /// One session of one account.
-pub struct Client {
+pub struct SimulatedClient {
     /// The account's localpart.
     pub name: String,
     /// The node that it is connected to.
@@ -52,9 +52,9 @@ pub struct Stay {
     pub roster: BTreeSet<String>,
 }
 
-impl Client {
-    pub(crate) fn new(name: &str, node: u32, session: Session) -> Client {
-        Client {
+impl SimulatedClient {
+    pub(crate) fn new(name: &str, node: u32, session: Session) -> SimulatedClient {
+        SimulatedClient {
             name: name.to_owned(),
             node,
             session,

@@ -1,14 +1,14 @@
 //! Clients that enter, talk, leave and come back, and the checks at the end of a trial.
 
 use super::stanzas::{self, ROOM};
-use super::{Chaos, Settings, World};
-use crate::judge::verdict::Verdict;
+use super::{Chaos, World, WorldSettings};
+use crate::judge::verdict::InvariantVerdict;
 
 /// Without faults, everything is answered and known to all replicas within this time, in milliseconds.
 const QUIET_MAX: u64 = 20_000;
 
 /// The accounts of a crowd, each with its newest session.
-pub struct Crowd {
+pub struct SimulatedCrowd {
     /// The positions of the members among the clients of the world.
     pub members: Vec<usize>,
     said: usize,
@@ -16,9 +16,9 @@ pub struct Crowd {
     pub restless: bool,
 }
 
-impl Crowd {
+impl SimulatedCrowd {
     /// Connects `many` clients, in turn to all nodes, and lets them into a room that keeps its whole history.
-    pub fn gather(world: &mut World, many: u32) -> Crowd {
+    pub fn gather(world: &mut World, many: u32) -> SimulatedCrowd {
         let nodes = world.living();
         let owner = world.connect("c0", nodes[0]);
         world.send(owner, stanzas::join(ROOM, "C0", None));
@@ -35,7 +35,7 @@ impl Crowd {
         let all = members.clone();
         let entered = world.run_until(5000, |world| all.iter().all(|member| world.clients[*member].is_in(ROOM)));
         assert!(entered, "not everybody gets in");
-        Crowd { members, said: 0, restless: false }
+        SimulatedCrowd { members, said: 0, restless: false }
     }
 
     /// Lets the members talk for this many milliseconds while faults strike.
@@ -86,9 +86,9 @@ impl Crowd {
 
 impl World {
     /// A world with a crowd in a room.
-    pub fn with_crowd(seed: u64, settings: Settings, many: u32) -> (World, Crowd) {
+    pub fn with_crowd(seed: u64, settings: WorldSettings, many: u32) -> (World, SimulatedCrowd) {
         let mut world = World::new(seed, settings);
-        let crowd = Crowd::gather(&mut world, many);
+        let crowd = SimulatedCrowd::gather(&mut world, many);
         (world, crowd)
     }
 
@@ -141,7 +141,7 @@ impl World {
         let committed = oracle.committed(ROOM);
         for (name, check) in crate::CHECKERS {
             let verdict = check(&self.history, &committed);
-            if let Verdict::Fail(_) = verdict {
+            if let InvariantVerdict::Fail(_) = verdict {
                 wrong.push(format!("{name}: {verdict}"));
             }
         }

@@ -7,12 +7,12 @@ use std::rc::Rc;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::edge::driver::{EdgeDriver, Output};
+use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_xmpp::{Encoded, Session};
 
-use super::net::{Event, Net};
+use super::net::{AgendaEvent, SimulatedNet};
 
 /// The sessions of a node, with the stanzas that each has not read yet.
 #[derive(Default)]
@@ -102,18 +102,18 @@ impl EdgeTask {
         self.driver.unanswered()
     }
 
-    pub fn attends(&self) -> bool {
-        self.driver.attends()
+    pub fn is_subscribed(&self) -> bool {
+        self.driver.is_subscribed()
     }
 
     /// Takes the request of a session.
-    pub fn ask(&mut self, request: Request, net: &mut Net) {
+    pub fn ask(&mut self, request: Request, net: &mut SimulatedNet) {
         self.driver.ask(request, net.now);
         self.carry_out(net);
     }
 
     /// Tells the edge its node's incarnation. Returns whether that is news.
-    pub fn note_me(&mut self, me: Incarnation, net: &mut Net) -> bool {
+    pub fn note_me(&mut self, me: Incarnation, net: &mut SimulatedNet) -> bool {
         let news = self.me() != me;
         self.driver.note_me(me, net.now);
         self.carry_out(net);
@@ -121,13 +121,13 @@ impl EdgeTask {
     }
 
     /// Tells the edge the leader, as the replica of its node knows it.
-    pub fn note_leader(&mut self, leader: Option<u32>, net: &mut Net) {
+    pub fn note_leader(&mut self, leader: Option<u32>, net: &mut SimulatedNet) {
         self.driver.note_leader(leader, net.now);
         self.carry_out(net);
     }
 
     /// Takes a word of a replica. `None` is the end of the stream.
-    pub fn hear(&mut self, link: u64, said: Option<ToEdge>, net: &mut Net) {
+    pub fn hear(&mut self, link: u64, said: Option<ToEdge>, net: &mut SimulatedNet) {
         let Some(open) = self.links.iter().find(|(_, of_net)| **of_net == link).map(|(open, _)| *open) else {
             return net.close_by_edge(link);
         };
@@ -142,7 +142,7 @@ impl EdgeTask {
     }
 
     /// An alarm rings. It counts only if no other one has been set since.
-    pub fn ring(&mut self, alarm: u64, net: &mut Net) {
+    pub fn ring(&mut self, alarm: u64, net: &mut SimulatedNet) {
         if self.alarm == Some(alarm) {
             self.alarm = None;
             self.driver.wake(&self.replicas, net.now);
@@ -150,27 +150,27 @@ impl EdgeTask {
         }
     }
 
-    fn carry_out(&mut self, net: &mut Net) {
+    fn carry_out(&mut self, net: &mut SimulatedNet) {
         while let Some(output) = self.driver.next_output() {
             match output {
-                Output::Open { link, node, attend } => {
-                    self.links.insert(link, net.open(self.driver.me(), node, ToHome::Attend(attend)));
+                EdgeDriverOutput::Open { link, node, subscribe } => {
+                    self.links.insert(link, net.open(self.driver.me(), node, ToHome::Subscribe(subscribe)));
                 }
-                Output::Say { link, word } => {
+                EdgeDriverOutput::Say { link, word } => {
                     if let Some(link) = self.links.get(&link) {
                         net.say_to_replica(*link, word);
                     }
                 }
-                Output::Close(link) => self.links.remove(&link).into_iter().for_each(|link| net.close_by_edge(link)),
-                Output::Answered { session, number, verdict } => self.answered.push((session, number, verdict)),
-                Output::Bounce(bounce) => self.bounced.push(bounce),
-                Output::Home(_) | Output::Hole(_) => {}
-                Output::Missed => self.missed = true,
+                EdgeDriverOutput::Close(link) => self.links.remove(&link).into_iter().for_each(|link| net.close_by_edge(link)),
+                EdgeDriverOutput::Answered { session, number, verdict } => self.answered.push((session, number, verdict)),
+                EdgeDriverOutput::Bounce(bounce) => self.bounced.push(bounce),
+                EdgeDriverOutput::Home(_) | EdgeDriverOutput::Hole(_) => {}
+                EdgeDriverOutput::Missed => self.missed = true,
             }
         }
         let deadline = self.driver.deadline();
         if let Some(at) = deadline.filter(|_| deadline != self.alarm) {
-            net.after(at.saturating_sub(net.now), Event::Alarm(self.node, at));
+            net.after(at.saturating_sub(net.now), AgendaEvent::Alarm(self.node, at));
         }
         self.alarm = deadline;
     }

@@ -20,7 +20,7 @@ pub struct Log {
     /// Proposals of this term that are not committed.
     queue: VecDeque<Vec<u8>>,
     /// Proposals of former terms that are committed late. Raft lets none come late, but only late entries show that replicas pass
-    /// over entries of another epoch. An entry that begins an office is never late.
+    /// over entries of another epoch. An entry that begins an activation is never late.
     late: VecDeque<Vec<u8>>,
     /// Whether commits are stopped.
     pub stalled: bool,
@@ -96,7 +96,7 @@ impl Log {
             self.commit();
         }
         let late = self.queue.drain(..).take(late);
-        self.late.extend(late.filter(|entry| !begins_an_office(entry)));
+        self.late.extend(late.filter(|entry| !begins_an_activation(entry)));
         self.leader = leader;
         self.term += 1;
         if leader.is_some() {
@@ -105,6 +105,6 @@ impl Log {
     }
 }
 
-fn begins_an_office(entry: &[u8]) -> bool {
+fn begins_an_activation(entry: &[u8]) -> bool {
     log::decode(entry).is_ok_and(|entry| matches!(entry.change, ShardChange::Activate { .. }))
 }

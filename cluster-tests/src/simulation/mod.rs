@@ -7,8 +7,9 @@
 //!                └────────────────── frames ◄────────────────────────────┘  └────── entries ◄────────┘
 //! ```
 //!
-//! Words between an edge and a replica on another node are encoded and decoded. Raft itself is not simulated, but its promises
-//! are: one sequence of entries, an order of proposals within an office, and a barrier that only the leader passes.
+//! Messages between an edge and a replica on another node are encoded and decoded. Raft itself is not simulated, but its
+//! guarantees are: one sequence of entries, an order of proposals within an activation, and a barrier that only the leader
+//! passes.
 
 mod chaos;
 pub mod client;
@@ -25,10 +26,10 @@ mod store;
 mod trials;
 mod world;
 
-pub use chaos::{ALL, Chaos, Fault, FaultNote};
-pub use client::Client;
-pub use crowd::Crowd;
+pub use chaos::{ALL, Chaos, FaultNote, SimulatedFault};
+pub use client::SimulatedClient;
+pub use crowd::SimulatedCrowd;
 pub use oracle::Oracle;
 pub use seeking::seek;
-pub use trials::{Failure, TRIALS, Trial};
-pub use world::{Settings, World};
+pub use trials::{FailedSeed, TRIALS, Trial};
+pub use world::{World, WorldSettings};

@@ -9,7 +9,7 @@ use crate::dice::Dice;
 
 /// An event on the agenda.
 #[derive(Debug)]
-pub enum Event {
+pub enum AgendaEvent {
     /// A word of an edge arrives.
     ToReplica(u64),
     /// A word of a replica arrives.
@@ -26,7 +26,7 @@ pub enum Event {
     Apply(u32),
     /// A node learns the leader.
     Leader(u32),
-    /// A proposal of an office was refused.
+    /// A proposal of an activation was refused.
     Refused(u32, u64),
     /// The log tests a barrier: the node, the round and the term.
     BarrierTest(u32, u64, u64),
@@ -47,7 +47,7 @@ pub enum Event {
 /// A stream from an edge to a replica.
 #[derive(Debug)]
 pub struct Link {
-    /// The edge that attends.
+    /// The edge that subscribes.
     pub edge: Incarnation,
     /// The node of the replica.
     pub replica: u32,
@@ -87,13 +87,13 @@ pub struct NetSettings {
 }
 
 /// The network and the agenda.
-pub struct Net {
+pub struct SimulatedNet {
     /// Milliseconds since the beginning.
     pub now: u64,
     /// The source of everything random.
     pub dice: Dice,
     settings: NetSettings,
-    agenda: BTreeMap<(u64, u64), Event>,
+    agenda: BTreeMap<(u64, u64), AgendaEvent>,
     sequence: u64,
     pub links: BTreeMap<u64, Link>,
     next_link: u64,
@@ -104,9 +104,9 @@ pub struct Net {
 /// A cut stream is given up after this time, or up to twice as late, in milliseconds.
 const PING_MAX: u64 = 2000;
 
-impl Net {
-    pub fn new(seed: u64, settings: NetSettings) -> Net {
-        Net {
+impl SimulatedNet {
+    pub fn new(seed: u64, settings: NetSettings) -> SimulatedNet {
+        SimulatedNet {
             now: 0,
             dice: Dice::new(seed),
             settings,
@@ -129,20 +129,20 @@ impl Net {
     }
 
     /// Puts something on the agenda.
-    pub fn after(&mut self, delay: u64, event: Event) {
+    pub fn after(&mut self, delay: u64, event: AgendaEvent) {
         self.sequence += 1;
         self.agenda.insert((self.now + delay, self.sequence), event);
     }
 
     /// Takes the next event up to this time, and moves the clock to it.
-    pub fn next_before(&mut self, until: u64) -> Option<Event> {
+    pub fn next_before(&mut self, until: u64) -> Option<AgendaEvent> {
         let next = self.agenda.first_entry().filter(|next| next.key().0 <= until)?;
         self.now = self.now.max(next.key().0);
         Some(next.remove())
     }
 
     /// An edge opens a stream to a replica.
-    pub fn open(&mut self, edge: Incarnation, replica: u32, attend: ToHome) -> u64 {
+    pub fn open(&mut self, edge: Incarnation, replica: u32, subscribe: ToHome) -> u64 {
         let id = self.next_link;
         self.next_link += 1;
         let link = Link {
@@ -158,7 +158,7 @@ impl Net {
             broken: false,
         };
         self.links.insert(id, link);
-        self.say_to_replica(id, attend);
+        self.say_to_replica(id, subscribe);
         id
     }
 
@@ -209,10 +209,10 @@ impl Net {
         link.said.clear();
         let (edge_open, replica_open) = (link.edge_open, link.replica_open);
         if edge_open {
-            self.after(edge_at, Event::EndAtEdge(id));
+            self.after(edge_at, AgendaEvent::EndAtEdge(id));
         }
         if replica_open {
-            self.after(replica_at, Event::EndAtReplica(id));
+            self.after(replica_at, AgendaEvent::EndAtReplica(id));
         }
     }
 
@@ -246,10 +246,10 @@ impl Net {
         let mut pending = Vec::new();
         for (id, link) in &self.links {
             if (link.edge.node, link.replica) == (from, to) {
-                pending.extend(link.words.iter().map(|_| Event::ToReplica(*id)));
+                pending.extend(link.words.iter().map(|_| AgendaEvent::ToReplica(*id)));
             }
             if (link.replica, link.edge.node) == (from, to) {
-                pending.extend(link.said.iter().map(|_| Event::ToEdge(*id)));
+                pending.extend(link.said.iter().map(|_| AgendaEvent::ToEdge(*id)));
             }
         }
         for event in pending {
@@ -321,7 +321,7 @@ impl Net {
         link.words_at = link.words_at.max(at);
         let at = link.words_at;
         link.words.push_back(word);
-        self.after(at - self.now, Event::ToReplica(id));
+        self.after(at - self.now, AgendaEvent::ToReplica(id));
         if self.is_cut(id) {
             self.give_up_later(id);
         }
@@ -335,7 +335,7 @@ impl Net {
         link.said_at = link.said_at.max(at);
         let at = link.said_at;
         link.said.push_back(said);
-        self.after(at - self.now, Event::ToEdge(id));
+        self.after(at - self.now, AgendaEvent::ToEdge(id));
     }
 
     fn give_up_later(&mut self, id: u64) {
@@ -344,7 +344,7 @@ impl Net {
             && !link.giving_up
         {
             link.giving_up = true;
-            self.after(later, Event::GiveUp(id));
+            self.after(later, AgendaEvent::GiveUp(id));
         }
     }
 

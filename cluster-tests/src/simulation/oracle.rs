@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_cluster::Replica;
-use conclave_cluster::home::{HomeSettings, Output};
+use conclave_cluster::home::{HomeOutput, HomeSettings};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log;
 use conclave_muc::{Change, Effect, SeatChange, What};
 
 use super::log::Log;
-use crate::judge::committed::{Committed, Message};
+use crate::judge::committed::{Committed, CommittedMessage};
 
 /// The state that follows from the whole log.
 pub struct Oracle {
@@ -18,7 +18,7 @@ pub struct Oracle {
     /// Entries that are not void.
     pub entries: Vec<(u64, ShardEntry)>,
     /// Messages to all: the room, the index, and the message.
-    messages: Vec<(String, u64, Message)>,
+    messages: Vec<(String, u64, CommittedMessage)>,
     /// The seats: by room and full JID, the id and the nick of the session.
     pub seats: BTreeMap<String, BTreeMap<String, (u64, String)>>,
 }
@@ -47,7 +47,7 @@ impl Oracle {
             self.entries.push((index, entry));
         }
         for output in out {
-            let Output::Frame(frame) = output else { continue };
+            let HomeOutput::Frame(frame) = output else { continue };
             for section in &frame.sections {
                 for routed in &section.effects {
                     if let Effect::Seat(change) = &routed.effect {
@@ -55,7 +55,7 @@ impl Oracle {
                     }
                     if let Effect::Send { what: What::Message { message, delayed: false }, .. } = &routed.effect {
                         let send = message.id.as_ref().map(ToString::to_string);
-                        let message = Message { stanza_id: message.stanza_id.to_string(), send };
+                        let message = CommittedMessage { stanza_id: message.stanza_id.to_string(), send };
                         self.messages.push((section.room.to_string(), index, message));
                     }
                 }

@@ -1,13 +1,13 @@
 //! Seeds that have found something: `regressions.txt`.
 
-use super::{Failure, Trial};
+use super::{FailedSeed, Trial};
 use crate::judge::columns::{lines, word};
 
 const TEXT: &str = include_str!("../../regressions.txt");
 
 /// A seed that has found something.
 #[derive(Clone, Copy, Debug)]
-pub struct Regression {
+pub struct RegressionSeed {
     pub trial: &'static Trial,
     pub seed: u64,
     /// Whether it is mended. A mended seed must pass, and an open one must fail.
@@ -20,11 +20,11 @@ pub struct Regression {
 /// # Errors
 ///
 /// A sentence that names the line that cannot be read.
-pub fn all() -> Result<Vec<Regression>, String> {
+pub fn all() -> Result<Vec<RegressionSeed>, String> {
     lines(TEXT).map(|(number, line)| parse(line).map_err(|why| format!("regressions.txt, line {number}: {why}"))).collect()
 }
 
-impl Regression {
+impl RegressionSeed {
     /// Plays the seed.
     ///
     /// # Errors
@@ -44,7 +44,7 @@ impl Regression {
 
 impl Trial {
     /// Plays the trial with each of these seeds, except those that are known to fail. Returns how many it played.
-    pub fn run_seeds(&self, seeds: impl Iterator<Item = u64>) -> Result<usize, Failure> {
+    pub fn run_seeds(&self, seeds: impl Iterator<Item = u64>) -> Result<usize, FailedSeed> {
         let known = all().unwrap_or_default();
         let open = |seed: &u64| known.iter().any(|known| known.trial.name == self.name && known.seed == *seed && !known.mended);
         let mut played = 0;
@@ -56,7 +56,7 @@ impl Trial {
     }
 }
 
-fn parse(line: &'static str) -> Result<Regression, String> {
+fn parse(line: &'static str) -> Result<RegressionSeed, String> {
     let (trial, rest) = word(line);
     let (seed, rest) = word(rest);
     let (state, what) = word(rest);
@@ -67,7 +67,7 @@ fn parse(line: &'static str) -> Result<Regression, String> {
     };
     let trial = Trial::named(trial).ok_or_else(|| format!("there is no trial `{trial}`"))?;
     let seed = seed.parse().map_err(|error| format!("the seed `{seed}`: {error}"))?;
-    Ok(Regression { trial, seed, mended, what })
+    Ok(RegressionSeed { trial, seed, mended, what })
 }
 
 #[cfg(test)]

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::replica::driver::{Leader, Moment, Output, ReplicaDriver};
+use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_cluster::{Incarnation, Lives, Replica};
 use conclave_muc::Service;
 use conclave_xmpp::Timestamp;
 
 use super::log::Log;
-use super::net::{Event, Net};
+use super::net::{AgendaEvent, SimulatedNet};
 use super::store::Store;
 
 /// The outcome of a barrier that is not passed takes this much longer, in milliseconds.
@@ -43,12 +43,12 @@ impl ReplicaTask {
         self.driver.replica()
     }
 
-    fn at(&self, net: &Net) -> Moment {
+    fn at(&self, net: &SimulatedNet) -> Moment {
         Moment { now: net.now, time: Timestamp(net.now + self.skew), rooms_full: false, disk_full: false }
     }
 
     /// Applies the next entries, `many` at most.
-    pub fn apply(&mut self, many: u64, net: &mut Net, log: &mut Log) {
+    pub fn apply(&mut self, many: u64, net: &mut SimulatedNet, log: &mut Log) {
         for _ in 0..many {
             let index = self.replica().shard().applied() + 1;
             let Some(entry) = log.get(index).cloned() else { break };
@@ -65,43 +65,43 @@ impl ReplicaTask {
     }
 
     /// Replaces the state of the replica with another one.
-    pub fn install(&mut self, store: Store, net: &mut Net, log: &mut Log) {
+    pub fn install(&mut self, store: Store, net: &mut SimulatedNet, log: &mut Log) {
         self.driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("a state: {error}"));
         self.store = store;
         self.carry_out(net, log);
     }
 
     /// Tells the replica the leader, and its term.
-    pub fn note_leader(&mut self, leader: Option<(u32, u64)>, net: &mut Net, log: &mut Log) {
+    pub fn note_leader(&mut self, leader: Option<(u32, u64)>, net: &mut SimulatedNet, log: &mut Log) {
         let leader = match leader {
-            Some((node, term)) if node == self.node => Leader::Us(term),
-            Some((node, _)) => Leader::Other(node),
-            None => Leader::Nobody,
+            Some((node, term)) if node == self.node => KnownLeader::Us(term),
+            Some((node, _)) => KnownLeader::Other(node),
+            None => KnownLeader::Nobody,
         };
         self.driver.note_leader(leader, self.at(net));
         self.carry_out(net, log);
     }
 
     /// Tells the replica that the log did not take a proposal.
-    pub fn refused(&mut self, term: u64, net: &mut Net, log: &mut Log) {
+    pub fn refused(&mut self, term: u64, net: &mut SimulatedNet, log: &mut Log) {
         self.driver.refused(term, self.at(net));
         self.carry_out(net, log);
     }
 
     /// Tells the replica its node's incarnation.
-    pub fn note_me(&mut self, me: Incarnation, net: &mut Net, log: &mut Log) {
+    pub fn note_me(&mut self, me: Incarnation, net: &mut SimulatedNet, log: &mut Log) {
         self.driver.note_me(me, self.at(net));
         self.carry_out(net, log);
     }
 
     /// Tells the replica which nodes live, by the register.
-    pub fn note_living(&mut self, living: Lives, net: &mut Net, log: &mut Log) {
+    pub fn note_living(&mut self, living: Lives, net: &mut SimulatedNet, log: &mut Log) {
         self.driver.note_meta(living, Vec::new(), self.at(net));
         self.carry_out(net, log);
     }
 
     /// Takes a word of an edge. `None` is the end of the stream.
-    pub fn hear(&mut self, link: u64, edge: Incarnation, word: Option<ToHome>, net: &mut Net, log: &mut Log) {
+    pub fn hear(&mut self, link: u64, edge: Incarnation, word: Option<ToHome>, net: &mut SimulatedNet, log: &mut Log) {
         match word {
             Some(word) => self.driver.hear(link, edge, word, self.at(net)),
             None => {
@@ -112,59 +112,59 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
-    pub fn tick(&mut self, net: &mut Net, log: &mut Log) {
+    pub fn tick(&mut self, net: &mut SimulatedNet, log: &mut Log) {
         self.driver.tick(self.at(net));
         self.carry_out(net, log);
     }
 
-    fn carry_out(&mut self, net: &mut Net, log: &mut Log) {
+    fn carry_out(&mut self, net: &mut SimulatedNet, log: &mut Log) {
         while let Some(output) = self.driver.next_output() {
             match output {
-                Output::Propose { leadership, entry } => self.propose(entry, leadership, net, log),
-                Output::Barrier(round) => {
+                ReplicaDriverOutput::Propose { leadership, entry } => self.propose(entry, leadership, net, log),
+                ReplicaDriverOutput::Barrier(round) => {
                     let (delay, term) = (net.up_to(20), self.driver.leadership().unwrap_or(0));
-                    net.after(delay, Event::BarrierTest(self.node, self.first_round + round, term));
+                    net.after(delay, AgendaEvent::BarrierTest(self.node, self.first_round + round, term));
                 }
-                Output::Say { stream_id: link, said } => {
+                ReplicaDriverOutput::Say { stream_id: link, said } => {
                     if !net.say_to_edge(link, &said) {
                         self.driver.left(link);
                         net.close_by_replica(link);
                     }
                 }
-                Output::Close(link) => net.close_by_replica(link),
-                Output::Bounce(bounce) => self.bounced.push(bounce),
-                Output::Read(reading) => {
+                ReplicaDriverOutput::Close(link) => net.close_by_replica(link),
+                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push(bounce),
+                ReplicaDriverOutput::Read(reading) => {
                     let stanzas = self.store.read(&reading.query);
                     self.driver.was_read(reading, Ok(stanzas), self.at(net));
                 }
-                Output::LookUp(asked) => {
+                ReplicaDriverOutput::LookUp(asked) => {
                     let revisions = self.store.look_up(&asked.lookup);
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
                 // The simulation has no accounts.
-                Output::Letter(_) | Output::Cleared(..) => {}
+                ReplicaDriverOutput::Letter(_) | ReplicaDriverOutput::Cleared(..) => {}
             }
         }
     }
 
-    fn propose(&mut self, entry: Vec<u8>, term: u64, net: &mut Net, log: &mut Log) {
+    fn propose(&mut self, entry: Vec<u8>, term: u64, net: &mut SimulatedNet, log: &mut Log) {
         let delay = 1 + net.up_to(15);
         if log.propose(self.node, term, entry) {
-            net.after(delay, Event::Commit);
+            net.after(delay, AgendaEvent::Commit);
         } else {
-            net.after(delay, Event::Refused(self.node, term));
+            net.after(delay, AgendaEvent::Refused(self.node, term));
         }
     }
 
     /// Tests a barrier. It is passed if the node leads in this term and commits are not stopped.
-    pub fn test_barrier(&self, round: u64, term: u64, net: &mut Net, log: &Log) {
+    pub fn test_barrier(&self, round: u64, term: u64, net: &mut SimulatedNet, log: &Log) {
         let passed = log.leads(self.node, term) && !log.stalled;
         let delay = net.up_to(10) + if passed { 0 } else { BARRIER_PAUSE };
-        net.after(delay, Event::BarrierEnd(self.node, round, passed));
+        net.after(delay, AgendaEvent::BarrierEnd(self.node, round, passed));
     }
 
     /// Tells the replica whether a barrier was passed.
-    pub fn end_barrier(&mut self, round: u64, passed: bool, net: &mut Net, log: &mut Log) {
+    pub fn end_barrier(&mut self, round: u64, passed: bool, net: &mut SimulatedNet, log: &mut Log) {
         if let Some(round) = round.checked_sub(self.first_round) {
             self.driver.barrier_ended(round, passed, self.at(net));
             self.carry_out(net, log);

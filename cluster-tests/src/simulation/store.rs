@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_cluster::Replica;
 use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
-use conclave_muc::archive::{InMemory, Kept, Lookup, Query, Revision, answer, look_up};
+use conclave_muc::archive::{ArchivedMessage, InMemory, Lookup, Query, Revision, answer, look_up};
 use conclave_xmpp::Encoded;
 
 #[derive(Clone, Debug, Default)]
@@ -14,7 +14,7 @@ pub struct Store {
     pub index: Option<u64>,
     pub records: BTreeMap<Vec<u8>, Vec<u8>>,
     /// The messages of each archive.
-    archives: BTreeMap<u64, Vec<Kept>>,
+    archives: BTreeMap<u64, Vec<ArchivedMessage>>,
 }
 
 impl Store {

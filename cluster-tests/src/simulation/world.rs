@@ -13,18 +13,18 @@ use conclave_cluster::replica::driver;
 use conclave_muc::Service;
 use conclave_xmpp::Element;
 
-use super::chaos::{End, Fault, FaultNote};
-use super::client::Client;
+use super::chaos::{End, FaultNote, SimulatedFault};
+use super::client::SimulatedClient;
 use super::edge_task::EdgeTask;
 use super::log::Log;
-use super::net::{Event, Net, NetSettings};
+use super::net::{AgendaEvent, NetSettings, SimulatedNet};
 use super::oracle::Oracle;
 use super::replica_task::ReplicaTask;
 use super::store::Store;
 use crate::judge::history::History;
 
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct WorldSettings {
     /// The first three nodes have replicas.
     pub nodes: u32,
     /// A detached session keeps its seat for this time, in milliseconds.
@@ -33,9 +33,9 @@ pub struct Settings {
     pub judged: bool,
 }
 
-impl Default for Settings {
-    fn default() -> Settings {
-        Settings { nodes: 3, grace_ms: 1500, judged: false }
+impl Default for WorldSettings {
+    fn default() -> WorldSettings {
+        WorldSettings { nodes: 3, grace_ms: 1500, judged: false }
     }
 }
 
@@ -64,24 +64,24 @@ pub(crate) struct Node {
 
 /// A cluster and its clients.
 pub struct World {
-    pub(crate) net: Net,
+    pub(crate) net: SimulatedNet,
     pub(crate) log: Log,
     pub(crate) nodes: BTreeMap<u32, Node>,
-    settings: Settings,
+    settings: WorldSettings,
     home: HomeSettings,
     service: Arc<Service>,
     /// All versions of the register, the oldest first.
     register: Vec<Register>,
     numbers: u32,
     /// All sessions that there have ever been.
-    pub clients: Vec<Client>,
+    pub clients: Vec<SimulatedClient>,
     /// The actions and observations of the clients.
     pub history: History,
     frozen: BTreeMap<u64, (u32, Store)>,
     /// The differences between replicas, if the play went on.
     disagreements: Vec<String>,
     /// The parts of faults that are still to end, each with the number of its fault; `None` when a part has ended.
-    pub(crate) ends: Vec<Option<(u32, Fault, End)>>,
+    pub(crate) ends: Vec<Option<(u32, SimulatedFault, End)>>,
     seed: u64,
     /// The stanzas that clients were sent and that nobody has taken yet.
     arrivals: Vec<(usize, Element)>,
@@ -91,11 +91,11 @@ pub struct World {
 
 impl World {
     /// Starts a cluster, and waits until it has a home.
-    pub fn new(seed: u64, settings: Settings) -> World {
+    pub fn new(seed: u64, settings: WorldSettings) -> World {
         let mut dice = crate::dice::Dice::new(seed ^ 0x5151_5151);
         let latency_max = *dice.pick(&[2, 10, 60]);
         let said_max = *dice.pick(&[12, 40, 4096]);
-        let net = Net::new(seed, NetSettings { latency_max, said_max });
+        let net = SimulatedNet::new(seed, NetSettings { latency_max, said_max });
         let service = Service {
             occupants_max: 100,
             history_max: 1000,
@@ -125,12 +125,12 @@ impl World {
         };
         for node in 1..=world.settings.nodes {
             world.start(node, Store::default());
-            world.net.after(u64::from(node), Event::TickReplica(node));
+            world.net.after(u64::from(node), AgendaEvent::TickReplica(node));
         }
         let first = 1 + world.net.up_to(u64::from(world.replica_nodes().len() as u32 - 1)) as u32;
         world.elect(first);
-        let attended = world.run_until(10_000, |world| world.nodes.values().all(|node| node.edge.attends()));
-        assert!(attended, "no home in ten seconds without a fault");
+        let subscribed = world.run_until(10_000, |world| world.nodes.values().all(|node| node.edge.is_subscribed()));
+        assert!(subscribed, "no home in ten seconds without a fault");
         world
     }
 
@@ -193,18 +193,18 @@ impl World {
         }
     }
 
-    fn happen(&mut self, event: Event) {
+    fn happen(&mut self, event: AgendaEvent) {
         self.log.now = self.net.now;
         let World { net, log, nodes, .. } = self;
         match event {
-            Event::ToReplica(link) => {
+            AgendaEvent::ToReplica(link) => {
                 if let Some((edge, replica, word)) = net.take_word(link)
                     && let Some(task) = nodes.get_mut(&replica).filter(|node| node.alive).and_then(|node| node.replica.as_mut())
                 {
                     task.hear(link, edge, word, net, log);
                 }
             }
-            Event::ToEdge(link) => {
+            AgendaEvent::ToEdge(link) => {
                 if let Some((edge, said)) = net.take_said(link)
                     && let Some(node) = nodes.get_mut(&edge.node).filter(|node| node.alive)
                 {
@@ -215,10 +215,10 @@ impl World {
                     self.read(edge.node);
                 }
             }
-            Event::EndAtEdge(link) => self.end_at_edge(link),
-            Event::EndAtReplica(link) => self.end_at_replica(link),
-            Event::GiveUp(link) => net.give_up(link),
-            Event::Commit => {
+            AgendaEvent::EndAtEdge(link) => self.end_at_edge(link),
+            AgendaEvent::EndAtReplica(link) => self.end_at_replica(link),
+            AgendaEvent::GiveUp(link) => net.give_up(link),
+            AgendaEvent::Commit => {
                 if !log.stalled && log.commit() {
                     if net.once_in(4) {
                         log.commit_late();
@@ -226,39 +226,39 @@ impl World {
                     self.spread();
                 }
             }
-            Event::Apply(node) => self.apply(node),
-            Event::Leader(node) => self.note_leader(node),
-            Event::Refused(node, term) => self.with_replica(node, |task, net, log| task.refused(term, net, log)),
-            Event::BarrierTest(node, round, term) => {
+            AgendaEvent::Apply(node) => self.apply(node),
+            AgendaEvent::Leader(node) => self.note_leader(node),
+            AgendaEvent::Refused(node, term) => self.with_replica(node, |task, net, log| task.refused(term, net, log)),
+            AgendaEvent::BarrierTest(node, round, term) => {
                 self.with_replica(node, |task, net, log| task.test_barrier(round, term, net, log));
             }
-            Event::BarrierEnd(node, round, passed) => {
+            AgendaEvent::BarrierEnd(node, round, passed) => {
                 self.with_replica(node, |task, net, log| task.end_barrier(round, passed, net, log));
             }
-            Event::Register(node) => self.hear_register(node),
-            Event::TickReplica(node) => {
-                net.after(driver::TICK, Event::TickReplica(node));
+            AgendaEvent::Register(node) => self.hear_register(node),
+            AgendaEvent::TickReplica(node) => {
+                net.after(driver::TICK, AgendaEvent::TickReplica(node));
                 self.with_replica(node, |task, net, log| task.tick(net, log));
             }
-            Event::Alarm(node, alarm) => {
+            AgendaEvent::Alarm(node, alarm) => {
                 net.sweep();
                 if let Some(node) = nodes.get_mut(&node).filter(|node| node.alive) {
                     node.edge.ring(alarm, net);
                 }
                 self.read(node);
             }
-            Event::RegisterAnew(node, former) => {
+            AgendaEvent::RegisterAnew(node, former) => {
                 let taken_for_dead =
                     self.register.last().is_some_and(|living| living.get(&former.node) == Some(&(former.number, false)));
                 if taken_for_dead && self.nodes[&node].alive && self.nodes[&node].edge.me() == former {
                     self.enrol(node);
                 }
             }
-            Event::Fault(end) => self.end_fault(end),
+            AgendaEvent::Fault(end) => self.end_fault(end),
         }
     }
 
-    fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut Net, &mut Log)) {
+    fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut SimulatedNet, &mut Log)) {
         let World { net, log, nodes, .. } = self;
         if let Some(task) = nodes.get_mut(&node).filter(|node| node.alive).and_then(|node| node.replica.as_mut()) {
             act(task, net, log);
@@ -289,7 +289,7 @@ impl World {
         self.lead(Some(node));
         for id in self.living() {
             let delay = if Some(id) == before { self.net.up_to(2000) } else { self.net.up_to(if id == node { 60 } else { 300 }) };
-            self.net.after(delay, Event::Leader(id));
+            self.net.after(delay, AgendaEvent::Leader(id));
         }
         self.spread();
     }
@@ -305,14 +305,14 @@ impl World {
     pub(crate) fn stall(&mut self, stalled: bool) {
         self.log.stalled = stalled;
         for _ in 0..self.log.waiting() {
-            self.net.after(1, Event::Commit);
+            self.net.after(1, AgendaEvent::Commit);
         }
     }
 
     pub(crate) fn spread(&mut self) {
         for node in self.living() {
             let delay = if self.log.leader() == Some(node) { self.net.up_to(3) } else { self.net.up_to(40) };
-            self.net.after(delay, Event::Apply(node));
+            self.net.after(delay, AgendaEvent::Apply(node));
         }
     }
 
@@ -325,7 +325,7 @@ impl World {
         let applied = self.nodes[&id].replica.as_ref().map(|task| task.replica().shard().applied());
         if applied.is_some_and(|applied| applied < self.log.last()) {
             let delay = self.net.up_to(4);
-            self.net.after(delay, Event::Apply(id));
+            self.net.after(delay, AgendaEvent::Apply(id));
         }
         if self.net.once_in(40) {
             self.checkpoint(id);
@@ -363,7 +363,7 @@ impl World {
             let replica = node.replica.as_ref().map(|task| {
                 (task.replica().shard().applied(), task.replica().is_home(), task.replica().serves(), task.replica().in_flight())
             });
-            let edge = (node.edge.attends(), node.edge.unanswered());
+            let edge = (node.edge.is_subscribed(), node.edge.unanswered());
             lines.push(format!(
                 "node {id} alive {} replica (applied, home, serves, in flight) {replica:?} edge (attends, unanswered) {edge:?}",
                 node.alive
@@ -380,7 +380,7 @@ impl World {
         let last = self.log.last();
         let quiet = |node: &Node| {
             let has_all = node.replica.as_ref().is_none_or(|task| task.replica().shard().applied() == last);
-            !node.alive || (node.edge.attends() && node.edge.unanswered() == 0 && has_all)
+            !node.alive || (node.edge.is_subscribed() && node.edge.unanswered() == 0 && has_all)
         };
         self.nodes.values().all(quiet) && self.log.waiting() == 0
     }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::{Element, ns};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::Event;
 use crate::traffic::client::{codes, error_of, is_error};
 
 /// The answer that an IQ gives to an act; none if the IQ refuses the act.
-pub(super) fn answer(act: &Act, iq: &Element) -> Option<Answer> {
+pub(super) fn answer(act: &Act, iq: &Element) -> Option<ActResult> {
     if matches!(act, Act::Ping) {
         return ping(iq);
     }
@@ -17,19 +17,19 @@ pub(super) fn answer(act: &Act, iq: &Element) -> Option<Answer> {
         return None;
     }
     Some(match act {
-        Act::Affiliations { .. } => Answer::Jids { jids: sorted(items(iq, "jid")) },
-        Act::Configuration => Answer::Fields { fields: fields(iq) },
-        Act::Registration => Answer::Nicks { nicks: registered(iq) },
+        Act::Affiliations { .. } => ActResult::Jids { jids: sorted(items(iq, "jid")) },
+        Act::Configuration => ActResult::Fields { fields: fields(iq) },
+        Act::Registration => ActResult::Nicks { nicks: registered(iq) },
         Act::Archive { .. } => page(iq),
-        _ => Answer::Done,
+        _ => ActResult::Done,
     })
 }
 
 /// The answer to a session that enters, from its own presence (status code 110).
-pub(super) fn inside(presence: &Element) -> Answer {
+pub(super) fn inside(presence: &Element) -> ActResult {
     let item = presence.child("x", ns::MUC_USER).and_then(|x| x.child("item", ns::MUC_USER));
     let attribute = |name| item.and_then(|item| item.attribute(name)).unwrap_or("none").to_owned();
-    Answer::Inside {
+    ActResult::Inside {
         nick: nick(presence).unwrap_or_default(),
         created: codes(presence).contains(&"201"),
         affiliation: attribute("affiliation"),
@@ -64,12 +64,17 @@ fn is_tombstone(message: &Element) -> bool {
 }
 
 /// XEP-0313 §4.2: the end of a page.
-fn page(iq: &Element) -> Answer {
+fn page(iq: &Element) -> ActResult {
     let fin = iq.child("fin", ns::MAM);
     let set = fin.and_then(|fin| fin.child("set", ns::RSM));
     let text = |name| set.and_then(|set| set.child(name, ns::RSM)).map(Element::text);
     let complete = fin.and_then(|fin| fin.attribute("complete")) == Some("true");
-    Answer::Page { complete, first: text("first"), last: text("last"), count: text("count").and_then(|count| count.parse().ok()) }
+    ActResult::Page {
+        complete,
+        first: text("first"),
+        last: text("last"),
+        count: text("count").and_then(|count| count.parse().ok()),
+    }
 }
 
 /// One attribute of all items of a list.
@@ -79,14 +84,14 @@ pub(super) fn items(iq: &Element, attribute: &str) -> Vec<String> {
 }
 
 /// XEP-0410 §3.2: some errors say that the session is in the room, and one says that it is not. Any other error says nothing.
-fn ping(iq: &Element) -> Option<Answer> {
+fn ping(iq: &Element) -> Option<ActResult> {
     let joined = match (is_error(iq), error_of(iq).split_once(' ').map_or("", |(_, condition)| condition)) {
         (false, _) => true,
         (true, "not-acceptable") => false,
         (true, "service-unavailable" | "feature-not-implemented" | "item-not-found") => true,
         (true, _) => return None,
     };
-    Some(Answer::Joined { joined })
+    Some(ActResult::Joined { joined })
 }
 
 /// §7.10: the nick that the account has registered, if it has one.
@@ -124,7 +129,7 @@ mod tests {
                     <item affiliation='member' jid='b@s'/><item affiliation='member' jid='a@s' nick='N'/></query></iq>";
         let asked = Act::Affiliations { affiliation: "member".to_owned() };
         let jids = vec!["a@s".to_owned(), "b@s".to_owned()];
-        assert_eq!(answer(&asked, &stanza(list)), Some(Answer::Jids { jids }));
+        assert_eq!(answer(&asked, &stanza(list)), Some(ActResult::Jids { jids }));
 
         let form = "<iq type='result' from='r@s'><query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data'>\
                     <field var='FORM_TYPE'><value>f</value></field><field var='muc#roomconfig_roomname'><value>Hall</value></field>\
@@ -132,7 +137,7 @@ mod tests {
                     </x></query></iq>";
         let fields = [("presencebroadcast", "moderator,visitor"), ("roomname", "Hall")];
         let fields = fields.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        assert_eq!(answer(&Act::Configuration, &stanza(form)), Some(Answer::Fields { fields }));
+        assert_eq!(answer(&Act::Configuration, &stanza(form)), Some(ActResult::Fields { fields }));
     }
 
     #[test]
@@ -152,7 +157,7 @@ mod tests {
         let end = "<iq type='result' from='r@s'><fin xmlns='urn:xmpp:mam:2' complete='true'>\
                    <set xmlns='http://jabber.org/protocol/rsm'><first>7</first><last>8</last><count>9</count></set></fin></iq>";
         let asked = Act::Archive { after: None, before: None, max: 2 };
-        let page = Answer::Page { complete: true, first: Some("7".to_owned()), last: Some("8".to_owned()), count: Some(9) };
+        let page = ActResult::Page { complete: true, first: Some("7".to_owned()), last: Some("8".to_owned()), count: Some(9) };
         assert_eq!(answer(&asked, &stanza(end)), Some(page));
     }
 
@@ -160,7 +165,7 @@ mod tests {
     fn a_registration_is_at_most_one_nick() {
         let query = |inside: &str| stanza(&format!("<iq type='result'><query xmlns='jabber:iq:register'>{inside}</query></iq>"));
         let nicks = |iq: &Element| match answer(&Act::Registration, iq) {
-            Some(Answer::Nicks { nicks }) => nicks,
+            Some(ActResult::Nicks { nicks }) => nicks,
             other => panic!("{other:?}"),
         };
         assert_eq!(nicks(&query("<registered/><username>N</username>")), ["N"]);
@@ -173,7 +178,7 @@ mod tests {
             let condition = format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/>");
             stanza(&format!("<iq type='error' from='r@s/N'><error type='cancel'>{condition}</error></iq>"))
         };
-        let joined = |joined| Some(Answer::Joined { joined });
+        let joined = |joined| Some(ActResult::Joined { joined });
         assert_eq!(answer(&Act::Ping, &stanza("<iq type='result' from='r@s/N'/>")), joined(true));
         assert_eq!(answer(&Act::Ping, &error("not-acceptable")), joined(false));
         assert_eq!(answer(&Act::Ping, &error("item-not-found")), joined(true));

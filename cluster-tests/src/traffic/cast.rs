@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::kind::Kind;
+use super::kind::TrafficKind;
 use crate::traffic::client::SERVICE;
 
 /// The accounts that a cluster needs for all profiles. The password of all is "password".
@@ -14,17 +14,17 @@ pub const LOOKER: &str = "looker";
 /// The rooms and the people of a profile.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Cast {
-    pub rooms: Vec<Room>,
-    pub parts: Vec<Part>,
+    pub rooms: Vec<TrafficRoom>,
+    pub parts: Vec<Persona>,
 }
 
 /// A room of the play.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Room {
+pub struct TrafficRoom {
     /// The local part of its address.
     pub local: String,
     /// What happens in it.
-    pub kind: Kind,
+    pub kind: TrafficKind,
     /// The person who makes the room and keeps it, as an index of the parts. None if the first person who comes makes it.
     pub owner: Option<usize>,
     /// The affiliations of accounts, without the owner and the looker. They are set at the beginning, and again when the room is
@@ -34,7 +34,7 @@ pub struct Room {
 
 /// A person of the play.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Part {
+pub struct Persona {
     /// The local part of the address. If an account has several sessions, each is a part of its own.
     pub account: String,
     pub resource: String,
@@ -64,8 +64,9 @@ pub enum Habit {
 impl Cast {
     /// A cast with this number of people, who are all in all these rooms. An account gets a second person, with another resource,
     /// only when every account has one. The people own the rooms in turn.
-    pub(super) fn new(people: usize, habit: Habit, rooms: &[(&str, Kind)]) -> Cast {
-        let rooms: Vec<Room> = rooms.iter().enumerate().map(|(at, (local, kind))| room(local, *kind, at % people)).collect();
+    pub(super) fn new(people: usize, habit: Habit, rooms: &[(&str, TrafficKind)]) -> Cast {
+        let rooms: Vec<TrafficRoom> =
+            rooms.iter().enumerate().map(|(at, (local, kind))| room(local, *kind, at % people)).collect();
         let parts = (0..people).map(|at| part(at, habit, (0..rooms.len()).collect())).collect();
         Cast { rooms, parts }.with_fresh_rooms()
     }
@@ -73,29 +74,29 @@ impl Cast {
     /// If people make and destroy rooms in this play, everybody also gets a room that nobody has made before. Making it must work
     /// when the cluster is whole.
     fn with_fresh_rooms(mut self) -> Cast {
-        if self.rooms.iter().any(|room| room.kind == Kind::Race) {
+        if self.rooms.iter().any(|room| room.kind == TrafficKind::Race) {
             for (at, part) in self.parts.iter_mut().enumerate() {
                 part.rooms.push(self.rooms.len());
-                self.rooms.push(room(&format!("fresh{at}"), Kind::Fresh, at));
+                self.rooms.push(room(&format!("fresh{at}"), TrafficKind::Fresh, at));
             }
         }
         self
     }
 
     /// The account of a room's owner.
-    pub(super) fn owner_of(&self, room: &Room) -> Option<&str> {
+    pub(super) fn owner_of(&self, room: &TrafficRoom) -> Option<&str> {
         room.owner.map(|at| self.parts[at].account.as_str())
     }
 }
 
-impl Room {
+impl TrafficRoom {
     /// The bare JID of the room.
     pub fn jid(&self) -> String {
         format!("{}@{SERVICE}", self.local)
     }
 }
 
-impl Part {
+impl Persona {
     /// The full JID of the person.
     pub fn jid(&self) -> String {
         format!("{}/{}", bare(&self.account), self.resource)
@@ -107,16 +108,16 @@ pub(super) fn bare(account: &str) -> String {
     format!("{account}@localhost")
 }
 
-fn room(local: &str, kind: Kind, owner: usize) -> Room {
-    Room { local: local.to_owned(), kind, owner: (kind != Kind::Race).then_some(owner), ranks: BTreeMap::new() }
+fn room(local: &str, kind: TrafficKind, owner: usize) -> TrafficRoom {
+    TrafficRoom { local: local.to_owned(), kind, owner: (kind != TrafficKind::Race).then_some(owner), ranks: BTreeMap::new() }
 }
 
 /// The person with this index. The looker is none of the people.
-fn part(at: usize, habit: Habit, rooms: Vec<usize>) -> Part {
+fn part(at: usize, habit: Habit, rooms: Vec<usize>) -> Persona {
     let accounts = ACCOUNTS.len() - 1;
     let account = ACCOUNTS[at % accounts].to_owned();
     let round = at / accounts;
-    Part { resource: format!("talk{}", round + 1), nick: format!("{account}.{round}"), account, rooms, habit }
+    Persona { resource: format!("talk{}", round + 1), nick: format!("{account}.{round}"), account, rooms, habit }
 }
 
 #[cfg(test)]
@@ -125,8 +126,8 @@ mod tests {
 
     #[test]
     fn everybody_has_an_address_of_its_own() {
-        let cast = Cast::new(24, Habit::Steady, &[("a", Kind::Talk), ("b", Kind::Race)]);
-        let mut jids: Vec<String> = cast.parts.iter().map(Part::jid).collect();
+        let cast = Cast::new(24, Habit::Steady, &[("a", TrafficKind::Talk), ("b", TrafficKind::Race)]);
+        let mut jids: Vec<String> = cast.parts.iter().map(Persona::jid).collect();
         jids.sort();
         jids.dedup();
         assert_eq!(jids.len(), 24);

@@ -110,7 +110,7 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::judge::act::Answer;
+    use crate::judge::act::ActResult;
     use crate::judge::history::Phase;
     use crate::traffic::Profile;
     use crate::traffic::recorder::Recorder;
@@ -146,7 +146,7 @@ mod tests {
         assert_eq!((second.room, second.act.clone()), (1, Act::Ping));
         errands.begin("s2".to_owned(), second);
         assert!(errands.take_ready(&stage, |_| true).is_none());
-        errands.settled(&Event::Ok { send: "s1".to_owned(), answer: Answer::Joined { joined: true } }, &stage);
+        errands.settled(&Event::Ok { send: "s1".to_owned(), answer: ActResult::Joined { joined: true } }, &stage);
         assert_eq!(errands.take_ready(&stage, |_| true).map(|errand| errand.act), Some(Act::Leave));
         assert!(!errands.is_done() && !errands.are_done_in(1));
     }

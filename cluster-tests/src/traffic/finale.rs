@@ -3,9 +3,9 @@
 
 use tokio::time::Instant;
 
-use super::kind::Kind;
+use super::kind::TrafficKind;
 use super::person::Person;
-use super::seat::{Place, Seat};
+use super::seat::{Seat, SeatState};
 use super::session::Session;
 use crate::judge::act::Act;
 
@@ -93,7 +93,7 @@ impl Person {
     fn restore(&mut self) {
         let stage = self.stage.clone();
         for (at, room) in stage.cast.rooms.iter().enumerate() {
-            if room.owner == Some(self.at) && room.kind != Kind::Fresh {
+            if room.owner == Some(self.at) && room.kind != TrafficKind::Fresh {
                 self.errands.add(at, room.restoration(&stage.cast), 10, true);
             }
         }
@@ -101,7 +101,7 @@ impl Person {
 
     /// A person without voice gets one only if it enters again. It leaves each such room once, and must have a voice afterwards.
     fn leave_as_visitor(&mut self, session: &Session<'_>) {
-        let without_voice = |(_, seat): &(usize, &Seat)| seat.place == Place::Inside && seat.role == "visitor";
+        let without_voice = |(_, seat): &(usize, &Seat)| seat.place == SeatState::Inside && seat.role == "visitor";
         for (at, _) in session.seats.iter().enumerate().filter(without_voice) {
             if self.left_for_voice.insert(at) {
                 self.errands.add(at, vec![Act::Leave], 1, true);
@@ -114,9 +114,9 @@ impl Person {
         for at in self.part().rooms.clone() {
             let (seat, kind) = (&session.seats[at], stage.cast.rooms[at].kind);
             let nick = seat.nick.clone();
-            if kind == Kind::Fresh {
+            if kind == TrafficKind::Fresh {
                 self.errands.add(at, vec![Act::Enter { nick: nick.clone(), password: None, history: None }], 1, true);
-            } else if kind == Kind::Race || seat.place != Place::Inside {
+            } else if kind == TrafficKind::Race || seat.place != SeatState::Inside {
                 continue;
             }
             let another = seat.others.keys().next().map(String::as_str);

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::cast::{ACCOUNTS, Cast, LOOKER, Room, bare};
+use super::cast::{ACCOUNTS, Cast, LOOKER, TrafficRoom, bare};
 use super::scripts::{self, View};
 use crate::dice::Dice;
 use crate::judge::act::Act;
 
 /// What people do in a room. Each kind has a script that follows the dice.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
+pub enum TrafficKind {
     /// People talk.
     Talk,
     /// People enter, leave and change their nicks.
@@ -28,39 +28,39 @@ pub enum Kind {
     Fresh,
 }
 
-impl Kind {
+impl TrafficKind {
     /// What a person in the room does next, if anything.
     pub(super) fn wish(self, view: &View<'_>, dice: &mut Dice) -> Option<Act> {
         match self {
-            Kind::Talk => scripts::talk::wish(view, dice),
-            Kind::Churn => scripts::churn::wish(view, dice),
-            Kind::Moderation => scripts::moderation::wish(view, dice),
-            Kind::Race => scripts::race::wish(view, dice),
-            Kind::Nicks => scripts::nicks::wish(view, dice),
-            Kind::Presence => scripts::presence::wish(view, dice),
-            Kind::Whispers => scripts::whispers::wish(view, dice),
-            Kind::Fresh => None,
+            TrafficKind::Talk => scripts::talk::wish(view, dice),
+            TrafficKind::Churn => scripts::churn::wish(view, dice),
+            TrafficKind::Moderation => scripts::moderation::wish(view, dice),
+            TrafficKind::Race => scripts::race::wish(view, dice),
+            TrafficKind::Nicks => scripts::nicks::wish(view, dice),
+            TrafficKind::Presence => scripts::presence::wish(view, dice),
+            TrafficKind::Whispers => scripts::whispers::wish(view, dice),
+            TrafficKind::Fresh => None,
         }
     }
 
     /// Whether such a room exists during the whole play. Everybody is in these rooms when the cluster is whole.
     pub(super) fn is_kept(self) -> bool {
-        !matches!(self, Kind::Race | Kind::Fresh)
+        !matches!(self, TrafficKind::Race | TrafficKind::Fresh)
     }
 
     /// The password with which a person asks for entry, if it gives one.
     pub(super) fn password(self, dice: &mut Dice) -> Option<String> {
-        (self == Kind::Moderation).then(|| scripts::moderation::guess(dice)).flatten()
+        (self == TrafficKind::Moderation).then(|| scripts::moderation::guess(dice)).flatten()
     }
 
     /// What a person asks for before it enters, if anything.
     pub(super) fn wish_outside(self, dice: &mut Dice) -> Option<Act> {
-        (self == Kind::Moderation && dice.below(8) == 0).then(|| scripts::archive::newest(20))
+        (self == TrafficKind::Moderation && dice.below(8) == 0).then(|| scripts::archive::newest(20))
     }
 
     /// The nick with which a person asks for entry, if it is not the one that the person had.
     pub(super) fn nick(self, dice: &mut Dice) -> Option<String> {
-        (self == Kind::Nicks).then(|| scripts::nicks::pick(dice))
+        (self == TrafficKind::Nicks).then(|| scripts::nicks::pick(dice))
     }
 
     /// What must succeed for everybody in the room when the cluster is whole.
@@ -70,13 +70,13 @@ impl Kind {
         let mut acts = vec![Act::Say { body: None }, Act::Ping];
         match self {
             // Without an id, the person takes back what it has just said.
-            Kind::Talk => acts.extend([scripts::archive::newest(20), Act::Retract { id: String::new() }]),
-            Kind::Moderation | Kind::Race => {}
-            Kind::Churn => acts.extend(rename().into_iter().chain([Act::Leave])),
-            Kind::Nicks => acts.extend(rename()),
-            Kind::Presence => acts.push(Act::Presence { status: String::new() }),
-            Kind::Whispers => acts.extend(whisper),
-            Kind::Fresh => {
+            TrafficKind::Talk => acts.extend([scripts::archive::newest(20), Act::Retract { id: String::new() }]),
+            TrafficKind::Moderation | TrafficKind::Race => {}
+            TrafficKind::Churn => acts.extend(rename().into_iter().chain([Act::Leave])),
+            TrafficKind::Nicks => acts.extend(rename()),
+            TrafficKind::Presence => acts.push(Act::Presence { status: String::new() }),
+            TrafficKind::Whispers => acts.extend(whisper),
+            TrafficKind::Fresh => {
                 return vec![Act::Configure { fields: BTreeMap::new() }, Act::Say { body: None }, Act::Ping, Act::Destroy];
             }
         }
@@ -86,28 +86,30 @@ impl Kind {
     /// What must succeed for the owner after that.
     pub(super) fn proof_of_owner(self, another: Option<&str>) -> Vec<Act> {
         match self {
-            Kind::Moderation => scripts::moderation::proof(another),
-            Kind::Nicks => scripts::nicks::proof(),
-            Kind::Talk => {
+            TrafficKind::Moderation => scripts::moderation::proof(another),
+            TrafficKind::Nicks => scripts::nicks::proof(),
+            TrafficKind::Talk => {
                 // This person has been in all its rooms by now, so it gets the invitation.
                 let invite = Act::Invite { jid: format!("{}/talk1", bare(ACCOUNTS[0])) };
                 vec![Act::Subject { text: String::new() }, Act::Moderate { id: String::new() }, invite]
             }
-            Kind::Whispers => scripts::whispers::proof(another),
+            TrafficKind::Whispers => scripts::whispers::proof(another),
             _ => Vec::new(),
         }
     }
 
     fn fields(self) -> &'static [(&'static str, &'static str)] {
         match self {
-            Kind::Talk => &[("changesubject", "1")],
-            Kind::Moderation => &[("membersonly", "0"), ("moderatedroom", "0"), ("roomsecret", ""), ("whois", "moderators")],
+            TrafficKind::Talk => &[("changesubject", "1")],
+            TrafficKind::Moderation => {
+                &[("membersonly", "0"), ("moderatedroom", "0"), ("roomsecret", ""), ("whois", "moderators")]
+            }
             _ => &[],
         }
     }
 }
 
-impl Room {
+impl TrafficRoom {
     /// The acts with which the owner sets the room up. The room is persistent, and accounts get their ranks. `kept` is the number
     /// of messages in its history, if it is not the server's default.
     pub(super) fn setting(&self, cast: &Cast, kept: Option<usize>) -> Vec<Act> {
@@ -119,7 +121,7 @@ impl Room {
     /// The acts with which the owner puts the room in order again. They also take back all bans.
     pub(super) fn restoration(&self, cast: &Cast) -> Vec<Act> {
         let mut acts = vec![self.configuration(None)];
-        if !matches!(self.kind, Kind::Moderation | Kind::Nicks | Kind::Whispers) {
+        if !matches!(self.kind, TrafficKind::Moderation | TrafficKind::Nicks | TrafficKind::Whispers) {
             return acts;
         }
         let accounts: BTreeMap<&str, ()> = cast.parts.iter().map(|part| (part.account.as_str(), ())).collect();
@@ -150,7 +152,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::super::profile::Profile;
-    use super::super::seat::{Heard, Other, Place, Seat};
+    use super::super::seat::{Heard, Other, Seat, SeatState};
     use super::*;
 
     /// The name of an act in a history.
@@ -160,9 +162,9 @@ mod tests {
     }
 
     /// The names of all acts that an owner asks for in rooms of a kind, by chance and in the finale.
-    fn asked(kind: Kind) -> BTreeSet<String> {
+    fn asked(kind: TrafficKind) -> BTreeSet<String> {
         let mut seat = Seat::outside("Me");
-        (seat.place, seat.affiliation) = (Place::Inside, "owner".to_owned());
+        (seat.place, seat.affiliation) = (SeatState::Inside, "owner".to_owned());
         seat.others.insert("You".to_owned(), Other::default());
         let heard = |nick: &str| Heard { stanza_id: format!("by {nick}"), nick: Some(nick.to_owned()) };
         seat.heard.extend(["Me", "You"].map(heard));

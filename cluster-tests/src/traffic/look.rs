@@ -6,9 +6,9 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::{Duration, Instant};
 
-use super::cast::{LOOKER, Room, bare};
+use super::cast::{LOOKER, TrafficRoom, bare};
 use super::scripts::archive;
-use super::seat::{Place, Seat};
+use super::seat::{Seat, SeatState};
 use super::session::{Login, News, Session};
 use super::stage::Stage;
 use crate::judge::act::Act;
@@ -99,7 +99,7 @@ async fn read(session: &mut Session<'_>, room: usize, name: &str) -> Result<(), 
 }
 
 /// Enters all rooms that exist during the whole play, is shown their history, and leaves.
-async fn visit_through(door: (u32, &str), rooms: &[Room], recorder: &Recorder) -> Result<(), String> {
+async fn visit_through(door: (u32, &str), rooms: &[TrafficRoom], recorder: &Recorder) -> Result<(), String> {
     let mut session = open("visit", door, rooms, recorder).await?;
     // The session of each node has a nick of its own, so that no two sessions want the same one.
     let nick = format!("{LOOKER}{}", door.0);
@@ -108,7 +108,7 @@ async fn visit_through(door: (u32, &str), rooms: &[Room], recorder: &Recorder) -
     let kept: Vec<(usize, &str)> = kept.map(|(at, room)| (at, room.local.as_str())).collect();
     let enter = Act::Enter { nick, password: None, history: Some(HISTORY_WANTED) };
     ask_in_all(&mut session, &kept, &format!("enter{}", door.0), &enter).await?;
-    if let Some((_, room)) = kept.iter().find(|(at, _)| session.seats[*at].place < Place::Arriving) {
+    if let Some((_, room)) = kept.iter().find(|(at, _)| session.seats[*at].place < SeatState::Arriving) {
         return Err(format!("its owner is not let into {room}"));
     }
     // A room shows a newcomer everything before it answers the newcomer's next request.
@@ -127,7 +127,12 @@ async fn ask_in_all(session: &mut Session<'_>, rooms: &[(usize, &str)], name: &s
     answered(session, 0).await
 }
 
-async fn open<'a>(what: &str, door: (u32, &str), rooms: &'a [Room], recorder: &'a Recorder) -> Result<Session<'a>, String> {
+async fn open<'a>(
+    what: &str,
+    door: (u32, &str),
+    rooms: &'a [TrafficRoom],
+    recorder: &'a Recorder,
+) -> Result<Session<'a>, String> {
     let jid = format!("{}/{what}{}", bare(LOOKER), door.0);
     let seats = rooms.iter().map(|_| Seat::outside(LOOKER)).collect();
     Session::open(door, &Login { jid: &jid, life: 1, resumes: false }, (rooms, seats), recorder).await

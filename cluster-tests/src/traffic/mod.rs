@@ -1,9 +1,9 @@
 //! People who talk, come and go, and throw each other out. Dice decide what they do, and a recorder keeps all that they do and
 //! see.
 //!
-//! A [`Profile`] is a kind of traffic. It has rooms ([`cast::Room`]), each of a [`kind`](kind::Kind) with a script, and people
-//! ([`cast::Part`]), who have one connection after the other. [`Traffic::begin`] starts the people. From then on they follow the
-//! phase of the run. *Race rooms* are those of the kind [`Race`](kind::Kind::Race), which no owner keeps.
+//! A [`Profile`] is a kind of traffic. It has rooms ([`cast::TrafficRoom`]), each of a [`kind`](kind::TrafficKind) with a script, and people
+//! ([`cast::Persona`]), who have one connection after the other. [`Traffic::begin`] starts the people. From then on they follow the
+//! phase of the run. *Race rooms* are those of the kind [`Race`](kind::TrafficKind::Race), which no owner keeps.
 //!
 //! | phase | what they do |
 //! |---|---|
@@ -101,7 +101,7 @@ impl Traffic {
 
     /// The bare JIDs of all rooms, also of those that do not exist at the moment.
     pub fn rooms(&self) -> Vec<String> {
-        self.stage.cast.rooms.iter().map(cast::Room::jid).collect()
+        self.stage.cast.rooms.iter().map(cast::TrafficRoom::jid).collect()
     }
 
     /// Waits until all rooms are made and everybody is in them.

@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 use tokio::time::{Duration, Instant};
 
-use super::cast::{Habit, Part};
+use super::cast::{Habit, Persona};
 use super::errand::{Errand, Errands};
 use super::finale::Finale;
-use super::kind::Kind;
+use super::kind::TrafficKind;
 use super::scripts::{View, archive, race, say};
-use super::seat::{Place, Seat, Turn};
+use super::seat::{Seat, SeatState, Turn};
 use super::session::{Login, News, Session};
 use super::stage::Stage;
 use crate::dice::Dice;
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Phase};
 
 /// How long a person listens before it looks again whether there is something to do.
@@ -111,7 +111,7 @@ impl Person {
         }
     }
 
-    pub fn part(&self) -> &Part {
+    pub fn part(&self) -> &Persona {
         &self.stage.cast.parts[self.at]
     }
 
@@ -183,7 +183,7 @@ impl Person {
     /// Keeps the person out of some race rooms for a while. There the others must be shown that it has gone.
     fn stay_out(&mut self, seats: &mut [Seat]) {
         for (room, seat) in self.stage.cast.rooms.iter().zip(seats) {
-            if room.kind == Kind::Race && self.dice.below(3) == 0 {
+            if room.kind == TrafficKind::Race && self.dice.below(3) == 0 {
                 seat.not_before = Instant::now() + OUT;
             }
         }
@@ -261,7 +261,7 @@ impl Person {
     async fn enter_rooms(&mut self, session: &mut Session<'_>) -> Result<(), End> {
         for room in self.part().rooms.clone() {
             let seat = &session.seats[room];
-            if seat.place != Place::Outside || seat.not_before > Instant::now() || !self.may_enter(room) {
+            if seat.place != SeatState::Outside || seat.not_before > Instant::now() || !self.may_enter(room) {
                 continue;
             }
             let kind = self.stage.cast.rooms[room].kind;
@@ -285,10 +285,10 @@ impl Person {
     fn may_enter(&self, room: usize) -> bool {
         let owned = self.stage.cast.rooms[room].owner == Some(self.at);
         match self.stage.cast.rooms[room].kind {
-            Kind::Fresh => false,
+            TrafficKind::Fresh => false,
             // Nobody comes back to race rooms after the last fault. So if that fault cuts off an occupant, the others must be
             // shown that it has gone.
-            Kind::Race => self.stage.phase() == Phase::Safety,
+            TrafficKind::Race => self.stage.phase() == Phase::Safety,
             _ if self.finale.is_restoring() => false,
             _ => owned || self.stage.is_on(|board| &board.opened, room),
         }
@@ -299,9 +299,9 @@ impl Person {
             let is_ready = |errand: &Errand| {
                 let place = session.seats[errand.room].place;
                 let in_place = match errand.act {
-                    Act::Enter { .. } => place == Place::Outside,
+                    Act::Enter { .. } => place == SeatState::Outside,
                     Act::Configure { .. } | Act::Affiliation { .. } => true,
-                    _ => place == Place::Inside,
+                    _ => place == SeatState::Inside,
                 };
                 in_place && !is_busy(session, errand.room)
             };
@@ -315,8 +315,8 @@ impl Person {
     fn open_rooms(&mut self, session: &Session<'_>) {
         let stage = self.stage.clone();
         for (at, room) in stage.cast.rooms.iter().enumerate() {
-            let new = room.owner == Some(self.at) && room.kind != Kind::Fresh && !stage.is_on(|board| &board.opened, at);
-            if !new || session.seats[at].place != Place::Inside {
+            let new = room.owner == Some(self.at) && room.kind != TrafficKind::Fresh && !stage.is_on(|board| &board.opened, at);
+            if !new || session.seats[at].place != SeatState::Inside {
                 continue;
             }
             if self.opening.insert(at) {
@@ -337,7 +337,7 @@ impl Person {
     pub fn is_in_all(&self, session: &Session<'_>) -> bool {
         let rooms = &self.stage.cast.rooms;
         let kept = |room: &&usize| rooms[**room].kind.is_kept();
-        self.part().rooms.iter().filter(kept).all(|room| session.seats[*room].place == Place::Inside)
+        self.part().rooms.iter().filter(kept).all(|room| session.seats[*room].place == SeatState::Inside)
     }
 
     async fn wish(&mut self, session: &mut Session<'_>) -> Result<(), End> {
@@ -350,8 +350,8 @@ impl Person {
         let rooms = self.part().rooms.iter().copied();
         let stage = &self.stage;
         let free = |room: &usize| {
-            let is_fresh = stage.cast.rooms[*room].kind == Kind::Fresh;
-            !is_fresh && session.seats[*room].place == Place::Inside && !is_busy(session, *room)
+            let is_fresh = stage.cast.rooms[*room].kind == TrafficKind::Fresh;
+            !is_fresh && session.seats[*room].place == SeatState::Inside && !is_busy(session, *room)
         };
         let rooms: Vec<usize> = rooms.filter(free).collect();
         if rooms.is_empty() || session.sends.count() >= UNDER_WAY_MAX {
@@ -368,7 +368,7 @@ impl Person {
         let kind = self.stage.cast.rooms[room].kind;
         let only_speaks = match self.stage.phase() {
             // If somebody destroyed the room, the others would not be shown that an occupant has gone.
-            Phase::Heal => kind == Kind::Race,
+            Phase::Heal => kind == TrafficKind::Race,
             phase => phase == Phase::Liveness,
         };
         if only_speaks {
@@ -459,8 +459,8 @@ impl Person {
         match (act, event) {
             (Act::Enter { .. }, Event::Refused { .. }) => seats[room].not_before = self.later(1500),
             (Act::Enter { .. }, Event::Unknown { .. }) => return Some(End::Cut(NO_ANSWER.to_owned())),
-            (Act::Enter { .. }, Event::Ok { answer: Answer::Inside { created: true, .. }, .. })
-                if self.stage.cast.rooms[room].kind == Kind::Race =>
+            (Act::Enter { .. }, Event::Ok { answer: ActResult::Inside { created: true, .. }, .. })
+                if self.stage.cast.rooms[room].kind == TrafficKind::Race =>
             {
                 let opening = race::opening(&mut self.dice);
                 self.errands.add(room, opening, 1, false);

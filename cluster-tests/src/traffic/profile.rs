@@ -1,7 +1,7 @@
 //! The kinds of traffic that a run can have.
 
 use super::cast::{Cast, Habit};
-use super::kind::Kind;
+use super::kind::TrafficKind;
 
 /// A kind of traffic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,7 +75,7 @@ impl Profile {
             .ok_or_else(|| format!("unknown traffic profile \"{name}\"; valid profiles are: {}", names()))
     }
 
-    /// The promises that this traffic puts to the test under all faults.
+    /// The invariants that this traffic puts to the test under all faults.
     pub fn promises(self) -> &'static [&'static str] {
         match self {
             Profile::Chat | Profile::Presence => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I15", "I16", "I21"],
@@ -106,7 +106,7 @@ impl Profile {
     /// The rooms and the people of this traffic.
     pub fn cast(self) -> Cast {
         use Habit::{Greedy, Restless, Sleepy, Steady, Stormy};
-        use Kind::{Churn, Moderation, Nicks, Presence, Race, Talk, Whispers};
+        use TrafficKind::{Churn, Moderation, Nicks, Presence, Race, Talk, Whispers};
         match self {
             Profile::Chat => Cast::new(12, Steady, &[("talk1", Talk), ("talk2", Talk), ("talk3", Talk), ("talk4", Talk)]),
             Profile::Churn => Cast::new(12, Restless, &[("churn1", Churn), ("churn2", Churn), ("churn3", Churn)]),
@@ -142,17 +142,17 @@ impl Profile {
 impl Cast {
     /// In every room of the kind moderation, the account after the owner is an admin.
     fn with_admins(mut self) -> Cast {
-        self.rank(Kind::Moderation, |at, owner| (at == owner + 1).then_some("admin"));
+        self.rank(TrafficKind::Moderation, |at, owner| (at == owner + 1).then_some("admin"));
         self
     }
 
     /// In rooms of the kind nicks, all people are members, because only members may register a nick.
     fn with_members(mut self) -> Cast {
-        self.rank(Kind::Nicks, |at, owner| (at != owner).then_some("member"));
+        self.rank(TrafficKind::Nicks, |at, owner| (at != owner).then_some("member"));
         self
     }
 
-    fn rank(&mut self, kind: Kind, rank: impl Fn(usize, usize) -> Option<&'static str>) {
+    fn rank(&mut self, kind: TrafficKind, rank: impl Fn(usize, usize) -> Option<&'static str>) {
         for room in self.rooms.iter_mut().filter(|room| room.kind == kind) {
             let owner = room.owner.unwrap_or_default();
             let account = self.parts[owner].account.clone();
@@ -171,7 +171,7 @@ mod tests {
         for profile in Profile::ALL {
             assert_eq!(Profile::parse(profile.name()), Ok(profile));
             let cast = profile.cast();
-            let rooms = cast.rooms.iter().filter(|room| room.kind != Kind::Fresh).count();
+            let rooms = cast.rooms.iter().filter(|room| room.kind != TrafficKind::Fresh).count();
             assert!((2..=8).contains(&rooms), "{profile:?} has {rooms} rooms");
             assert!((8..=24).contains(&cast.parts.len()), "{profile:?} has {} people", cast.parts.len());
             assert!(!profile.promises().is_empty(), "{profile:?} is there for nothing");

@@ -19,7 +19,7 @@ const HEARD_MAX: usize = 40;
 /// Where a session is, and whom it sees.
 #[derive(Clone, Debug)]
 pub(super) struct Seat {
-    pub place: Place,
+    pub place: SeatState,
     /// The nick that the session has, or had there last, or will ask for.
     pub nick: String,
     pub affiliation: String,
@@ -43,7 +43,7 @@ pub(super) struct Heard {
 
 /// Whether a session is in a room.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Place {
+pub(super) enum SeatState {
     Outside,
     /// It has asked for entry.
     Asking,
@@ -75,7 +75,7 @@ impl Seat {
         let none = || "none".to_owned();
         let others = BTreeMap::new();
         Seat {
-            place: Place::Outside,
+            place: SeatState::Outside,
             nick: nick.to_owned(),
             affiliation: none(),
             role: none(),
@@ -98,8 +98,8 @@ impl Seat {
                 self.heard.remove(usize::from(self.heard_from(is_own).count() == 1));
             }
         }
-        if self.place == Place::Arriving && is_subject(stanza) {
-            self.place = Place::Inside;
+        if self.place == SeatState::Arriving && is_subject(stanza) {
+            self.place = SeatState::Inside;
             return Some(Turn::Joined);
         }
         None
@@ -123,7 +123,7 @@ impl Seat {
 
     /// Notes that the session is out.
     pub fn go_out(&mut self) {
-        self.place = Place::Outside;
+        self.place = SeatState::Outside;
         self.others.clear();
     }
 
@@ -150,8 +150,8 @@ impl Seat {
     }
 
     fn take_own(&mut self, nick: String, (affiliation, role, _): (String, String, Option<String>)) {
-        if self.place < Place::Arriving {
-            self.place = Place::Arriving;
+        if self.place < SeatState::Arriving {
+            self.place = SeatState::Arriving;
         }
         self.others.remove(&nick);
         (self.nick, self.affiliation, self.role) = (nick, affiliation, role);
@@ -159,7 +159,7 @@ impl Seat {
 
     fn take_end(&mut self, stanza: &Element, codes: &[&str]) -> Option<Turn> {
         // An earlier stay of the same address may end while this session asks for entry.
-        if self.place < Place::Arriving && !codes.contains(&LOST) {
+        if self.place < SeatState::Arriving && !codes.contains(&LOST) {
             return None;
         }
         self.go_out();
@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn a_stay_begins_with_the_subject() {
         let seat = inside();
-        assert_eq!((seat.place, seat.affiliation.as_str()), (Place::Inside, "member"));
+        assert_eq!((seat.place, seat.affiliation.as_str()), (SeatState::Inside, "member"));
         let other = Other { role: "moderator".to_owned(), jid: Some("a@s".to_owned()) };
         assert_eq!(seat.others, [("A".to_owned(), other)].into());
     }
@@ -231,9 +231,9 @@ mod tests {
     #[test]
     fn the_end_of_an_earlier_stay_is_not_this_ones() {
         let mut seat = Seat::outside("Me");
-        seat.place = Place::Asking;
+        seat.place = SeatState::Asking;
         assert_eq!(take(&mut seat, "Me", "unavailable", "<status code='110'/>"), None);
-        assert_eq!(seat.place, Place::Asking);
+        assert_eq!(seat.place, SeatState::Asking);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use tokio::time::{Duration, Instant};
 use super::answering;
 use super::asking::ROLES;
 use super::seat::LOST;
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::Event;
 use crate::traffic::client::{codes, error_of, is_error, is_groupchat, is_history, is_unavailable};
 
@@ -106,7 +106,7 @@ impl Sends {
             return None;
         }
         let stanza_id = stanza.child("stanza-id", ns::STANZA_ID).and_then(|id| id.attribute("id")).unwrap_or("none").to_owned();
-        self.ok(send, Answer::Reflected { stanza_id })
+        self.ok(send, ActResult::Reflected { stanza_id })
     }
 
     /// The session's own presence says that the session is in, is out, has another nick, or has another status.
@@ -151,7 +151,7 @@ impl Sends {
 
     fn ok_of_presence(&mut self, send: &str, stanza: &Element) -> Option<Settled> {
         let enters = matches!(self.0.get(send)?.act, Act::Enter { .. });
-        self.ok(send, if enters { answering::inside(stanza) } else { Answer::Done })
+        self.ok(send, if enters { answering::inside(stanza) } else { ActResult::Done })
     }
 
     fn take_iq(&mut self, stanza: &Element) -> Option<Settled> {
@@ -167,7 +167,7 @@ impl Sends {
     /// moment.
     fn take_fence(&mut self, send: &str, stanza: &Element) -> Option<Settled> {
         let undecided = is_error(stanza) && error_of(stanza).starts_with("wait ");
-        if undecided { self.unknown(send) } else { self.ok(send, Answer::Done) }
+        if undecided { self.unknown(send) } else { self.ok(send, ActResult::Done) }
     }
 
     fn take_list(&mut self, send: &str, role: &str, stanza: &Element) -> Option<Settled> {
@@ -181,7 +181,7 @@ impl Sends {
             return None;
         }
         let nicks = sent.nicks.0.iter().cloned().collect();
-        self.ok(send, Answer::Nicks { nicks })
+        self.ok(send, ActResult::Nicks { nicks })
     }
 
     fn take_answer(&mut self, send: &str, stanza: &Element) -> Option<Settled> {
@@ -192,7 +192,7 @@ impl Sends {
         }
     }
 
-    fn ok(&mut self, send: &str, answer: Answer) -> Option<Settled> {
+    fn ok(&mut self, send: &str, answer: ActResult) -> Option<Settled> {
         self.settle(send, Event::Ok { send: send.to_owned(), answer })
     }
 
@@ -272,7 +272,7 @@ mod tests {
     fn a_whisper_is_done_when_the_ping_behind_it_is_answered() {
         let whisper = Act::Whisper { to: "N".to_owned(), body: String::new() };
         let mut sends = of(&[("w1", whisper.clone()), ("w2", whisper)]);
-        let done = Event::Ok { send: "w1".to_owned(), answer: Answer::Done };
+        let done = Event::Ok { send: "w1".to_owned(), answer: ActResult::Done };
         assert_eq!(events(&mut sends, "<iq type='result' id='w1~' from='r@s/N'/>"), [done]);
         let nobody = "<iq type='error' id='w2~' from='r@s/N'><error type='wait'><resource-constraint \
                       xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>";
@@ -291,7 +291,7 @@ mod tests {
         assert_eq!(events(&mut sends, &list("visitor", "B")), []);
         assert_eq!(events(&mut sends, &list("moderator", "A")), []);
         let nicks = ["A", "B", "C"].map(str::to_owned).to_vec();
-        let all = Event::Ok { send: "o".to_owned(), answer: Answer::Nicks { nicks } };
+        let all = Event::Ok { send: "o".to_owned(), answer: ActResult::Nicks { nicks } };
         assert_eq!(events(&mut sends, &list("participant", "C")), [all]);
     }
 
@@ -312,7 +312,7 @@ mod tests {
         let mut sends = of(&[("p1", presence("away")), ("e", enter), ("p2", presence("back"))]);
         let settled = events(&mut sends, &format!("<presence from='r@s/N'>{OWN}</presence>"));
         assert_eq!(settled.len(), 2, "{settled:?}");
-        assert!(settled.contains(&Event::Ok { send: "p1".to_owned(), answer: Answer::Done }));
+        assert!(settled.contains(&Event::Ok { send: "p1".to_owned(), answer: ActResult::Done }));
         assert_eq!(sends.count(), 1, "a presence that follows the entry is shown after it");
     }
 
@@ -331,7 +331,7 @@ mod tests {
     #[test]
     fn whoever_enters_is_told_what_it_is() {
         let mut sends = of(&[("e", Act::Enter { nick: "N".to_owned(), password: None, history: None })]);
-        let answer = Answer::Inside {
+        let answer = ActResult::Inside {
             nick: "N".to_owned(),
             created: false,
             affiliation: "none".to_owned(),

@@ -8,8 +8,8 @@ use tokio::time::{Duration, Instant};
 
 use super::answering;
 use super::asking::Asking;
-use super::cast::Room;
-use super::seat::{Place, Seat, Turn};
+use super::cast::TrafficRoom;
+use super::seat::{Seat, SeatState, Turn};
 use super::sends::{Sends, Settled};
 use crate::judge::act::Act;
 use crate::judge::checkers::i17_resumed::RESUMABLE_FOR;
@@ -36,7 +36,7 @@ pub(super) struct Session<'a> {
     name: String,
     /// The node that it is connected to.
     pub node: u32,
-    rooms: &'a [Room],
+    rooms: &'a [TrafficRoom],
     recorder: &'a Recorder,
     pub sends: Sends,
     /// One seat for each room of the play.
@@ -89,7 +89,7 @@ impl<'a> Session<'a> {
     pub async fn open(
         (node, address): (u32, &str),
         login: &Login<'_>,
-        (rooms, seats): (&'a [Room], Vec<Seat>),
+        (rooms, seats): (&'a [TrafficRoom], Vec<Seat>),
         recorder: &'a Recorder,
     ) -> Result<Session<'a>, String> {
         let jid = Jid::parse(login.jid).and_then(|jid| jid.to_bare().with_resource(jid.resource().unwrap_or("talk")));
@@ -109,7 +109,7 @@ impl<'a> Session<'a> {
         let jid = self.rooms[room].jid();
         let nick = self.seats[room].nick.clone();
         if let Act::Enter { .. } = act {
-            self.seats[room].place = Place::Asking;
+            self.seats[room].place = SeatState::Asking;
         }
         self.record(room, Event::Invoke { send: send.to_owned(), act: act.clone() });
         let stanzas = Asking { send, room: &jid, nick: &nick }.stanzas(&act);
@@ -170,7 +170,7 @@ impl<'a> Session<'a> {
         let abandoned = self.sends.abandoned();
         let news = abandoned.into_iter().map(|settled| self.settle(settled)).collect();
         for room in 0..self.rooms.len() {
-            if self.seats[room].place != Place::Outside {
+            if self.seats[room].place != SeatState::Outside {
                 self.seats[room].go_out();
                 self.record(room, Event::Left { why: why.to_owned() });
             }
@@ -215,7 +215,7 @@ impl<'a> Session<'a> {
     fn settle(&mut self, settled: Settled) -> News {
         self.record(settled.room, settled.event.clone());
         let seat = &mut self.seats[settled.room];
-        if let (Act::Enter { .. }, Event::Refused { error, .. }, Place::Asking) = (&settled.act, &settled.event, seat.place) {
+        if let (Act::Enter { .. }, Event::Refused { error, .. }, SeatState::Asking) = (&settled.act, &settled.event, seat.place) {
             seat.go_out();
             let why = format!("not let in: {error}");
             self.record(settled.room, Event::Left { why });

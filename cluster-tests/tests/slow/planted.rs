@@ -1,11 +1,11 @@
-//! Every bug that can be planted is found. With the bug, a trial fails because the right promise is broken, or the judge finds
-//! that promise broken. Without the bug, the same seed finds nothing.
+//! Every bug that can be planted is found. With the bug, a trial fails because the right invariant is broken, or the judge finds
+//! that invariant broken. Without the bug, the same seed finds nothing.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use cluster_tests::judge::verdict::Verdict;
-use cluster_tests::judge::{Judgement, Outcome, judge};
+use cluster_tests::judge::verdict::InvariantVerdict;
+use cluster_tests::judge::{Judgement, RunJudgement, judge};
 use cluster_tests::planted::{PLANTED, Planted, Proof};
 use cluster_tests::simulation::Trial;
 use cluster_tests::traffic::Profile;
@@ -134,7 +134,7 @@ fn found_by_runs(name: &str) {
 #[derive(Debug)]
 struct Found {
     passes: bool,
-    /// The promises that the judge finds broken.
+    /// The invariants that the judge finds broken.
     broken: BTreeSet<String>,
     /// Everything else that is wrong.
     findings: String,
@@ -182,8 +182,8 @@ fn say(name: &str, first: u64, seed: u64) {
     }
 }
 
-/// Whether a trial says that a promise was broken. It does so with a line that begins with the number of the promise. A line that
-/// only names the promise does not count.
+/// Whether a trial says that an invariant was broken. It does so with a line that begins with the number of the invariant. A line
+/// that only names the invariant does not count.
 fn is_broken(promise: &str, why: &str) -> bool {
     let said = why.strip_prefix("assertion `left == right` failed: ").unwrap_or(why);
     let mut named = said.lines().filter_map(|line| line.strip_prefix(promise));
@@ -192,11 +192,11 @@ fn is_broken(promise: &str, why: &str) -> bool {
 
 fn judge_finds(name: &str, profile: Profile, first: u64, promise: &str) {
     let judged = |seed: u64| -> Judgement { judge(&play(&Story::of(profile, seed))) };
-    let finds = |seed: &u64| matches!(with(name, || judged(*seed)).verdict(promise), Some(Verdict::Fail(_)));
+    let finds = |seed: &u64| matches!(with(name, || judged(*seed)).verdict(promise), Some(InvariantVerdict::Fail(_)));
     let seed = (first..first + SEEDS).find(finds).unwrap_or_else(|| panic!("no seed finds {promise} broken"));
     say(name, first, seed);
     let whole = judged(seed);
-    assert!(whole.outcome == Outcome::Pass, "without the bug:\n{whole}");
+    assert!(whole.outcome == RunJudgement::Pass, "without the bug:\n{whole}");
 }
 
 /// A planted bug is process-wide, so a test that calls this runs in its own process.

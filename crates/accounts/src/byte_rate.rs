@@ -1,43 +1,43 @@
-//! The limit on the bytes that the sessions of one account send. An account may send the bytes of a minute at once.
+//! Limits the bytes that the sessions of one account send. An account may send a minute's budget in one burst.
 //!
-//! Long stanzas are refused first. Short ones count against them, but are themselves refused only if they alone exceed the limit.
-//! So a file transfer keeps nobody from talking. Leaving and replying are never refused, but lose a long content.
+//! All stanzas use up the budget for long stanzas. Short stanzas are refused only if they alone exceed the limit, so a file
+//! transfer does not block chat. Unavailable presences and replies are never refused, but lose their payload if it is long.
 
-use conclave_xmpp::{Element, Encoded, IqKind, Node, PresenceKind, Stanza, StanzaError};
+use conclave_xmpp::{Child, Element, Encoded, IqKind, PresenceKind, Stanza, StanzaError};
 
-/// A stanza up to this size in bytes is short: a few paragraphs, a presence, a query.
+/// A stanza of up to this many bytes counts as short: a few paragraphs, a presence, a query.
 const SHORT_BYTES_MAX: u64 = 2048;
 
-/// Bytes that each element, attribute and text counts beside its XML. Parsed, an empty element takes 24 times its length.
+/// Bytes charged per element, attribute and text node, on top of its XML. In memory, an empty element takes 24 times its length.
 const NODE_BYTES: usize = 32;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// What one account has sent lately.
+/// A leaky bucket of the bytes that one account has sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ByteRate {
-    /// The bytes of all stanzas that time has not yet paid for, times `MINUTE_MS`, so that no fraction is lost.
+    /// The bytes of all stanzas that have not drained yet, multiplied by `MINUTE_MS` to avoid rounding.
     all: u64,
-    /// The same for short stanzas.
+    /// Like `all`, but only for short stanzas.
     short: u64,
-    /// When these were right.
+    /// When `all` and `short` were last updated, in milliseconds.
     at: u64,
-    /// The limit at that time.
+    /// The limit in force at that update.
     per_minute: u64,
 }
 
 /// What becomes of a stanza that exceeds the limit.
 #[derive(PartialEq, Debug)]
 pub enum Excess {
-    /// Its sender gets this error.
+    /// The stanza is dropped, and its sender gets this error.
     Refused(Option<Encoded>),
-    /// This goes on in its place.
+    /// This stanza, without the original payload, is routed instead.
     Shortened(Box<Stanza>),
 }
 
 impl ByteRate {
-    /// Counts a stanza of this [`size`], or says after how many milliseconds it would pass. `now` is in milliseconds of a clock that
-    /// never goes back. `per_minute` is above 0.
+    /// Counts a stanza of this [`size`]. If it exceeds the limit, returns the milliseconds until it would pass. `now` is
+    /// monotonic time in milliseconds. `per_minute` must be above 0.
     pub fn count(&mut self, stanza: &Stanza, size: u64, per_minute: u64, now: u64) -> Result<(), u64> {
         let is_short = size <= SHORT_BYTES_MAX;
         if is_short && !may_be_refused(stanza) {
@@ -60,7 +60,7 @@ impl ByteRate {
 
     fn later(self, per_minute: u64, now: u64) -> ByteRate {
         let paid = now.saturating_sub(self.at).saturating_mul(per_minute);
-        // What was sent under a higher limit would silence the account for many minutes.
+        // When the limit is lowered, cap the debt. Otherwise it would block the account for many minutes.
         let max = if per_minute < self.per_minute { per_minute * MINUTE_MS } else { u64::MAX };
         let [all, short] = [self.all, self.short].map(|bytes| bytes.saturating_sub(paid).min(max));
         ByteRate { all, short, at: now.max(self.at), per_minute }
@@ -68,7 +68,7 @@ impl ByteRate {
 }
 
 impl Excess {
-    /// For a stanza that would pass after `wait_ms`.
+    /// Refuses or shortens a stanza that exceeds the limit. It would pass after `wait_ms`.
     pub fn of(mut stanza: Stanza, per_minute: u64, wait_ms: u64) -> Excess {
         let limit = format!("an account may send at most {per_minute} bytes a minute");
         if may_be_refused(&stanza) {
@@ -87,15 +87,15 @@ impl Excess {
     }
 }
 
-/// The bytes that a stanza counts as. They are those that the server writes, because escapes and namespaces can make that many times
-/// what the client wrote.
+/// The bytes charged for a stanza. The stanza is measured as the server writes it, because escapes and namespaces can make that
+/// many times longer than the client's input.
 pub fn size(stanza: &Stanza) -> u64 {
     let to = stanza.head().to.as_ref().map_or(0, |to| to.as_str().len());
     (stanza.relayed_from("").len_with(to) + NODE_BYTES * stanza.payloads().iter().map(nodes).sum::<usize>()) as u64
 }
 
 fn nodes(element: &Element) -> usize {
-    let inner = element.nodes().iter().map(|node| if let Node::Element(child) = node { nodes(child) } else { 1 });
+    let inner = element.nodes().iter().map(|node| if let Child::Element(child) = node { nodes(child) } else { 1 });
     1 + element.attributes().len() + inner.sum::<usize>()
 }
 

@@ -1,5 +1,4 @@
-//! The credentials of all accounts. Each request is judged once, the log holds the decision, and every replica folds it to the
-//! same state.
+//! The credentials of all accounts. The leader decides each request once and logs the decision; every replica applies it.
 
 use std::fmt;
 use std::ops::Bound;
@@ -9,7 +8,7 @@ use conclave_xmpp::{BareJid, Credentials};
 use rpds::RedBlackTreeMapSync;
 use sha2::{Digest, Sha256};
 
-/// All accounts, as committed. A clone shares all memory that neither side changes later.
+/// The committed state of all accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, Debug, Default)]
 pub struct Accounts {
     secret: Option<Secret>,
@@ -19,32 +18,32 @@ pub struct Accounts {
 /// One account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Account {
-    /// What proves who logs in.
+    /// The salt and the SCRAM keys that a login is checked against.
     pub credentials: Arc<Credentials>,
-    /// Tells it from the deleted accounts of the same name, which had lower numbers. Sessions carry it. It is 0 for accounts from
-    /// before feature level 6.
+    /// Distinguishes the account from deleted accounts of the same name, which had lower generations. Sessions carry it. It is 0
+    /// for accounts created before feature level 6.
     pub generation: u64,
 }
 
 /// A request of an administrator. The caller has checked the JID: it has a localpart, and the domain is the service's.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AccountRequest {
-    /// A new account.
+    /// Creates an account.
     Add(BareJid, Credentials),
-    /// Another password for an existing account.
+    /// Changes the password of an existing account.
     SetPassword(BareJid, Credentials),
-    /// The end of an account.
+    /// Deletes an account.
     Delete(BareJid),
 }
 
-/// A decision, as the log holds it.
+/// A decision about accounts, as stored in the log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AccountChange {
-    /// The service begins. This change comes once, before any account.
+    /// Sets the service's secret. It is logged once, before the first account.
     Begin(Secret),
-    /// The account is like this from now on, whether or not it existed.
+    /// Creates or replaces the account.
     Put(BareJid, Account),
-    /// The account is gone.
+    /// Removes the account.
     Delete(BareJid),
 }
 
@@ -55,16 +54,16 @@ pub enum AccountRefusal {
     Exists(BareJid),
     /// The account does not exist.
     Absent(BareJid),
-    /// The account was deleted, and some rooms still know it.
+    /// The account was deleted, and some rooms still hold its affiliations.
     BeingDeleted(BareJid),
 }
 
-/// 32 random bytes that never change for the life of the service.
+/// The service's master secret: 32 random bytes that never change.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(pub [u8; 32]);
 
 impl Accounts {
-    /// Judges a request. A new account gets the generation `next`.
+    /// Decides a request. A new account gets the generation `next`.
     pub fn decide(&self, request: &AccountRequest, next: u64) -> Result<AccountChange, AccountRefusal> {
         let (AccountRequest::Add(jid, _) | AccountRequest::SetPassword(jid, _) | AccountRequest::Delete(jid)) = request;
         let put = |credentials: &Credentials, generation| {
@@ -72,7 +71,7 @@ impl Accounts {
         };
         match (request, self.accounts.get(jid)) {
             (AccountRequest::Add(_, credentials), None) => put(credentials, next),
-            // The salt is the same, so this is a repeat: the account was added, but the answer was lost.
+            // Equal credentials include an equal salt, so this is a retry: the account was added, but the reply was lost.
             (AccountRequest::Add(_, credentials), Some(account)) if *account.credentials == *credentials => {
                 put(credentials, account.generation)
             }
@@ -83,7 +82,7 @@ impl Accounts {
         }
     }
 
-    /// Folds a change. There are no rules here.
+    /// Applies a logged change, without checking any rule.
     pub fn apply(&mut self, change: &AccountChange) {
         match change {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
@@ -104,14 +103,14 @@ impl Accounts {
         self.accounts.get(account)
     }
 
-    /// Puts all accounts into a generation that is above all present ones. No session may exist.
+    /// Sets the generation of all accounts. It must be higher than all current ones, and no session may exist.
     pub fn raise_generations(&mut self, generation: u64) {
         self.accounts =
             self.accounts.iter().map(|(jid, account)| (jid.clone(), Account { generation, ..account.clone() })).collect();
     }
 
-    /// The accounts after this one in the order of addresses; all accounts if it is `None`.
-    pub fn behind(&self, account: Option<&BareJid>) -> impl Iterator<Item = &BareJid> {
+    /// The accounts that sort after `account` by JID; all accounts if it is `None`.
+    pub fn after(&self, account: Option<&BareJid>) -> impl Iterator<Item = &BareJid> {
         let start = account.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.accounts.range::<BareJid, _>((start, Bound::Unbounded)).map(|(jid, _)| jid)
     }
@@ -122,18 +121,18 @@ impl Accounts {
         self.beginning().into_iter().chain(self.accounts.iter().map(put))
     }
 
-    /// The change with which these accounts began.
+    /// The `Begin` change that set the secret; `None` if none was applied yet.
     pub fn beginning(&self) -> Option<AccountChange> {
         self.secret.clone().map(AccountChange::Begin)
     }
 
-    /// Whether the service has begun.
+    /// Whether the `Begin` change has been applied.
     pub fn has_begun(&self) -> bool {
         self.secret.is_some()
     }
 
-    /// The secret for one purpose, which never changes; `None` before the service has begun. It reveals nothing about the secrets
-    /// for other purposes.
+    /// Derives a stable secret for one purpose. It reveals nothing about the secrets for other purposes. `None` until the `Begin`
+    /// change has been applied.
     pub fn secret(&self, purpose: &str) -> Option<[u8; 32]> {
         let secret = self.secret.as_ref()?;
         Some(Sha256::new().chain_update(secret.0).chain_update(purpose).finalize().into())
@@ -210,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_folded() {
+    fn a_change_is_applied() {
         let mut accounts = with(&["a@localhost", "b@localhost"]);
         accounts.apply(&AccountChange::Put(jid("a@localhost"), account("new", 3)));
         accounts.apply(&AccountChange::Delete(jid("b@localhost")));
@@ -221,14 +220,14 @@ mod tests {
     #[test]
     fn accounts_are_listed_by_address_from_anywhere() {
         let accounts = with(&["c@localhost", "a@localhost", "b@localhost"]);
-        let behind = |from: Option<&str>| {
+        let after = |from: Option<&str>| {
             let from = from.map(jid);
-            accounts.behind(from.as_ref()).map(BareJid::to_string).collect::<Vec<_>>().join(" ")
+            accounts.after(from.as_ref()).map(BareJid::to_string).collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(behind(None), "a@localhost b@localhost c@localhost");
-        assert_eq!(behind(Some("a@localhost")), "b@localhost c@localhost");
-        assert_eq!(behind(Some("aa@localhost")), "b@localhost c@localhost");
-        assert_eq!(behind(Some("c@localhost")), "");
+        assert_eq!(after(None), "a@localhost b@localhost c@localhost");
+        assert_eq!(after(Some("a@localhost")), "b@localhost c@localhost");
+        assert_eq!(after(Some("aa@localhost")), "b@localhost c@localhost");
+        assert_eq!(after(Some("c@localhost")), "");
     }
 
     #[test]

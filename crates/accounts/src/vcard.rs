@@ -1,26 +1,26 @@
-//! XEP-0054, the vCard of an account: its own sessions replace it, and everybody may read it.
+//! The vCard of an account (XEP-0054). Only the account's own sessions may replace it; any user may read it.
 
 use conclave_xmpp::{BareJid, Condition, Element, Encoded, ErrorKind, Fragment, Iq, Photo, Stanza, StanzaError, ns, stanza_text};
 use rpds::RedBlackTreeMapSync;
 
-/// The feature level from which nodes can read vCards of accounts.
+/// The first feature level that supports account vCards.
 pub const SINCE_LEVEL: u32 = 4;
 
-/// Bytes of a vCard as XML, at most. Every replica of the account's shard has them in memory. A picture of 95 KiB fits, and
+/// The maximum size of a vCard as XML, because every replica of the account's shard keeps it in memory. A picture of 95 KiB fits;
 /// XEP-0153 asks clients for less than 8 KiB.
 pub const BYTES_MAX: usize = 128 * 1024;
 
-/// The element `vCard` of each account of a shard that has one. A clone shares all memory.
+/// The `<vCard/>` element of each account in a shard that has one. Clones share their data.
 pub type VCards = RedBlackTreeMapSync<BareJid, Fragment>;
 
-/// The way by which a session asks for a vCard.
+/// Who requests a vCard, which determines how much of it is shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Reader {
-    /// The session is one of the account.
+pub enum VCardRoute {
+    /// A session of the account itself.
     Owner,
-    /// The session knows the account's address.
+    /// Another user, who addresses the account's JID.
     Other,
-    /// The session knows only a nick in a room.
+    /// An occupant who addresses the account by its nick in a room.
     Occupant,
 }
 
@@ -32,7 +32,7 @@ pub fn request(stanza: &Stanza) -> Option<&Iq> {
     }
 }
 
-/// §3.2: judges a set, and returns the vCard that the account is to keep. An empty vCard takes the former one away.
+/// Validates a vCard set (§3.2), and returns the vCard to store. `None` if the vCard is empty, which removes the stored one.
 pub fn to_keep(set: &Iq, is_own: bool) -> Result<Option<Fragment>, StanzaError> {
     if !is_own {
         return Err(StanzaError::new(Condition::Forbidden).text("only the account itself may change its vCard"));
@@ -58,17 +58,17 @@ pub fn to_keep(set: &Iq, is_own: bool) -> Result<Option<Fragment>, StanzaError> 
     Ok(Some(vcard))
 }
 
-/// The result of a get. It comes from the address that the client has asked.
-pub fn show(get: &Iq, kept: Option<&Fragment>, reader: Reader) -> Result<Encoded, StanzaError> {
+/// Builds the result of a vCard get. Its `from` is the address that the client queried.
+pub fn show(get: &Iq, kept: Option<&Fragment>, reader: VCardRoute) -> Result<Encoded, StanzaError> {
     match (kept, reader) {
-        // Clients need the name and the picture. Other parts, such as JABBERID and EMAIL, show the address that the room hides.
-        (Some(vcard), Reader::Occupant) => {
+        // Clients need only the name and the picture. Fields such as JABBERID and EMAIL would reveal the JID that the room hides.
+        (Some(vcard), VCardRoute::Occupant) => {
             let parts = stanza_text::element(vcard.as_str().as_bytes()).into_iter().flat_map(Element::into_children);
             Ok(get.result(Some(&empty().with_children(parts.filter(|part| matches!(part.name(), "FN" | "NICKNAME" | "PHOTO"))))))
         }
         (Some(vcard), _) => Ok(get.result_of(vcard)),
-        (None, Reader::Owner) => Ok(get.result(Some(&empty()))),
-        // §3.3: the answer does not tell whether the account exists.
+        (None, VCardRoute::Owner) => Ok(get.result(Some(&empty()))),
+        // §3.3: the reply must not reveal whether the account exists.
         (None, _) => Err(StanzaError::new(Condition::ServiceUnavailable).text("there is no vCard at this address")),
     }
 }

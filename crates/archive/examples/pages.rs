@@ -8,7 +8,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_archive::{Archive, Query, Reader, Record};
+use conclave_archive::{Archive, ArchiveReader, Record, RecordQuery};
 use conclave_preload::Dice;
 
 const ROOM: u64 = 1;
@@ -27,16 +27,16 @@ fn main() -> std::io::Result<()> {
     println!("opening {} segments: {:.1?}, {}", archive.segments().len(), start.elapsed(), memory());
     let (reader, mut dice) = (archive.reader(), Dice::new(1));
     assert_eq!(reader.count(ROOM), messages);
-    let newest = Query { owner: ROOM, backwards: true, max: PAGE, ..Query::default() };
+    let newest = RecordQuery { owner: ROOM, backwards: true, max: PAGE, ..RecordQuery::default() };
     measure("the newest page", || turn(&reader, &newest));
-    measure("the oldest page", || turn(&reader, &Query { backwards: false, ..newest.clone() }));
+    measure("the oldest page", || turn(&reader, &RecordQuery { backwards: false, ..newest.clone() }));
     measure("a page from the middle", || {
-        turn(&reader, &Query { before: Some((dice.below(messages) * 2 + 200, 0)), ..newest.clone() });
+        turn(&reader, &RecordQuery { before: Some((dice.below(messages) * 2 + 200, 0)), ..newest.clone() });
     });
     measure("a page since some time", || {
-        turn(&reader, &Query { start_ms: Some(dice.below(messages) * 1000), backwards: false, ..newest.clone() });
+        turn(&reader, &RecordQuery { start_ms: Some(dice.below(messages) * 1000), backwards: false, ..newest.clone() });
     });
-    measure("the newest page of a quiet room", || turn(&reader, &Query { owner: QUIET_ROOM, ..newest.clone() }));
+    measure("the newest page of a quiet room", || turn(&reader, &RecordQuery { owner: QUIET_ROOM, ..newest.clone() }));
     println!("afterwards: {}", memory());
     Ok(())
 }
@@ -65,7 +65,7 @@ fn fill(archive: &mut Archive, messages: u64) -> std::io::Result<()> {
     Ok(())
 }
 
-fn turn(reader: &Reader, query: &Query) {
+fn turn(reader: &ArchiveReader, query: &RecordQuery) {
     let page = reader.page(query).expect("the archive is whole");
     assert!(!page.records.is_empty() || query.start_ms.is_some());
 }

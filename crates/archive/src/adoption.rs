@@ -1,8 +1,8 @@
-//! Segments go from one replica to another.
+//! Adopts segments that were fetched from another replica.
 //!
-//! A segment that arrives may reach into others here: a new replica begins in the middle of one. Then the records behind the new
-//! segment are appended again, so that all later segments begin and end where they do on the other replicas. Each step leaves
-//! files from which the next start can go on.
+//! An adopted segment may partly overlap local ones, because a new replica starts in the middle of a segment. The local records
+//! after the adopted segment are then appended again, so that all later segment boundaries match those of the other replicas. If
+//! the node crashes at any step, the next start completes the adoption.
 
 use std::io;
 use std::path::Path;
@@ -11,20 +11,21 @@ use std::sync::Arc;
 use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::{self, File};
-use crate::index::Summary;
+use crate::index::SegmentSummary;
 use crate::index::live::Live;
-use crate::salvaging::read_what_is_left;
-use crate::segment::{Index, Segment};
+use crate::salvage::read_what_is_left;
+use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::Scan;
 use crate::shared::writing;
-use crate::synced::Synced;
+use crate::sync_mark::Synced;
 use crate::{Position, names};
 
 impl Archive {
-    /// Checks a segment that came from another replica, and moves the file into its place. The file must be on the same file
-    /// system. Replaces what the archive has of these records, also if that is damaged. Adopt the newest segment first.
+    /// Verifies a segment from another replica, and moves its file into the archive. The file must be on the same file system. It
+    /// replaces the local copies of its records, even damaged ones. Adopt the newest segment first.
     ///
-    /// The new segment may end within one of this archive. Damage behind its end is [`missing`](Self::missing) afterwards.
+    /// The adopted segment may end inside a local one. Damaged local records after its end then count as
+    /// [`missing`](Self::missing).
     pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
         let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
         let shared = Arc::clone(&self.shared);
@@ -44,7 +45,7 @@ impl Archive {
         self.place(&summary).inspect_err(|_| self.is_unfinished = true)
     }
 
-    /// Finishes what a crash interrupted.
+    /// Completes an adoption that a crash interrupted.
     pub(crate) fn finish_adopting(&mut self) -> io::Result<()> {
         for first in names::list(&self.dir, names::GOT)? {
             let got = names::path(&self.dir, first, names::GOT);
@@ -59,14 +60,14 @@ impl Archive {
         self.append_old(None)
     }
 
-    fn place(&mut self, new: &Summary) -> io::Result<()> {
+    fn place(&mut self, new: &SegmentSummary) -> io::Result<()> {
         self.mark(Synced::default())?;
         let view = self.shared.view();
         let touched = self.touched(&view.segments, new);
         if touched.iter().all(|segment| self.is_covered(segment, new)) {
             touched.iter().try_for_each(|segment| self.remove(segment.first))?;
         } else {
-            // The newest first: what is left is always the beginning of the archive.
+            // Move the newest segment aside first, so that a crash leaves a prefix of the archive.
             for segment in view.segments.iter().rev().take_while(|segment| segment.first >= touched[0].first) {
                 disk::remove(&segment.path.with_extension(names::INDEX))?;
                 disk::rename(&segment.path, &segment.path.with_extension(names::OLD))?;
@@ -84,7 +85,7 @@ impl Archive {
         self.sync()
     }
 
-    /// Appends what was moved aside: all of it, or only what is in front of a position.
+    /// Appends the records of the segments that were moved aside: those before the position `before`, or all if it is `None`.
     fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
         let (old, mut is_damaged) = (names::list(&self.dir, names::OLD)?, false);
         for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
@@ -120,7 +121,7 @@ impl Archive {
         Ok(())
     }
 
-    /// The records that the open segment does not have.
+    /// Scans a segment that was moved aside. It may skip records that the open segment already has.
     fn scan_rest(&self, path: &Path, first: u64) -> io::Result<Scan> {
         match self.tail.as_ref().filter(|tail| tail.segment.first == first) {
             Some(tail) => scan_behind(path, first, tail.bytes),
@@ -128,8 +129,9 @@ impl Archive {
         }
     }
 
-    /// Up to which index records will be missing because they have to be appended again and cannot be read.
-    fn lost_on_the_way(&self, new: &Summary) -> io::Result<Option<u64>> {
+    /// The highest index that adopting `new` would lose, because a segment that must be appended again is damaged. `None` if
+    /// nothing would be lost.
+    fn lost_on_the_way(&self, new: &SegmentSummary) -> io::Result<Option<u64>> {
         let view = self.shared.view();
         let touched = self.touched(&view.segments, new);
         let mut lost = None;
@@ -150,21 +152,21 @@ impl Archive {
         Ok(lost)
     }
 
-    /// The segments that share records with the new one.
-    fn touched<'a>(&self, segments: &'a [Arc<Segment>], new: &Summary) -> Vec<&'a Arc<Segment>> {
+    /// The local segments that overlap `new`.
+    fn touched<'a>(&self, segments: &'a [Arc<ArchiveSegment>], new: &SegmentSummary) -> Vec<&'a Arc<ArchiveSegment>> {
         segments.iter().filter(|segment| segment.begin() <= new.last && self.end(segment) >= new.first).collect()
     }
 
-    fn is_covered(&self, segment: &Segment, new: &Summary) -> bool {
+    fn is_covered(&self, segment: &ArchiveSegment, new: &SegmentSummary) -> bool {
         let is_open = self.tail.as_ref().is_some_and(|tail| tail.segment.first == segment.first);
         let is_same = segment.first == new.first.0;
         let is_lost = matches!(segment.index, Index::Lost { .. });
-        // Other replicas close a segment where this one did.
+        // All replicas close a segment at the same record, so `new` replaces a closed one with the same start.
         is_same && is_lost && !is_open || segment.begin() >= new.first && self.end(segment) <= new.last
     }
 
-    /// The last record of a segment, as far as anybody knows.
-    fn end(&self, segment: &Segment) -> Position {
+    /// The position of a segment's last record; an upper bound if the segment is damaged.
+    fn end(&self, segment: &ArchiveSegment) -> Position {
         match (&segment.index, &self.tail, self.last) {
             (Index::Lost { .. }, Some(tail), Some(last)) if tail.segment.first == segment.first => last,
             _ => segment.last(),
@@ -172,8 +174,8 @@ impl Archive {
     }
 }
 
-/// Two segments with the same first record have the same bytes, up to the end of the shorter one. So damage in front of that does
-/// no harm.
+/// Scans a segment, and skips its first `bytes` if it is damaged. The caller has an intact copy of those, because segments with
+/// the same first record are identical up to the end of the shorter one.
 fn scan_behind(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
     match Live::scan(path, first) {
         (_, Ok(())) => Scan::new(path, first),

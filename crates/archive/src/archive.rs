@@ -1,4 +1,4 @@
-//! The writer.
+//! The archive's writer: appends records, closes full segments, and syncs.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,63 +7,63 @@ use std::sync::{Arc, RwLock};
 use crate::disk::{self, File};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
-use crate::reader::Reader;
-use crate::record::{BODY_BYTES_MAX, Head};
-use crate::segment::{Index, Segment};
+use crate::reader::ArchiveReader;
+use crate::record::{BODY_BYTES_MAX, RecordHeader};
+use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::{HEADER_BYTES, header};
-use crate::shared::{Shared, reading};
-use crate::synced::Synced;
+use crate::shared::{SharedArchive, reading};
+use crate::sync_mark::Synced;
 use crate::{Damage, Position, Record, names};
 
-/// In bytes. Large enough that a busy day has few files, small enough to fetch one again in a second or two.
+/// Large enough that a busy day needs few files, small enough to fetch a segment in a second or two.
 pub const SEGMENT_BYTES_MAX: u64 = 32 << 20;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// A segment has the records of one day. Only whole segments are forgotten, so those of a quiet shard must end, too.
+/// A segment holds the records of one day. Expiry deletes only whole segments, so even a quiet shard must close its segments.
 pub(crate) fn day_of(time_ms: u64) -> u64 {
     time_ms / DAY_MS
 }
 
-/// All segments of one shard. There is one writer for a directory.
+/// The writer of one shard's segments. A directory must have only one writer.
 #[derive(Debug)]
 pub struct Archive {
     pub(crate) dir: PathBuf,
     pub(crate) segment_bytes_max: u64,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<SharedArchive>,
     pub(crate) tail: Option<Tail>,
     pub(crate) last: Option<Position>,
-    /// The mark on disk.
+    /// The sync mark as it was last written to disk.
     pub(crate) synced: Synced,
-    /// Whether a change of the files failed half way. The next start finishes it, and until then nothing may be appended.
+    /// Whether an adoption failed halfway. The next start completes it; until then, appends and syncs fail.
     pub(crate) is_unfinished: bool,
-    /// Grows whenever the offset of a record may have become invalid.
+    /// A counter that increases whenever record offsets may have become invalid.
     pub(crate) layout: u64,
 }
 
 /// The segment to which records are appended.
 #[derive(Debug)]
 pub(crate) struct Tail {
-    pub segment: Arc<Segment>,
+    pub segment: Arc<ArchiveSegment>,
     pub file: File,
-    /// Where the next record begins.
+    /// The offset of the next record.
     pub bytes: u64,
     pub day: u64,
 }
 
 impl Archive {
-    /// Opens the directory, or makes it. Cuts off what a crash left of records that were not synced. Damage is not fatal:
-    /// [`damaged`](Self::damaged) names it. Fails if a newer version of this program wrote here, and then changes nothing.
+    /// Opens or creates the directory, and truncates any torn tail that a crash left. Damage is not fatal:
+    /// [`damaged`](Self::damaged) reports it. Fails without changing anything if a newer version of this program wrote the files.
     pub fn open(dir: &Path) -> io::Result<Self> {
         Self::open_with(dir, SEGMENT_BYTES_MAX)
     }
 
-    /// The position of the last record, None if there was none. It stays when the record is forgotten.
+    /// The position of the last appended record, even if it has expired since. `None` if no record was ever appended.
     pub fn last(&self) -> Option<(u64, u32)> {
         self.last
     }
 
-    /// Appends the record, unless the archive has it: after a start, the log repeats entries. Does not sync.
+    /// Appends the record without syncing. Ignores a record at or before the last position, because a restart replays the log.
     ///
     /// After an error, open the archive again.
     pub fn append(&mut self, record: &Record) -> io::Result<()> {
@@ -72,11 +72,11 @@ impl Archive {
                 format!("the body of record {} has {} bytes; the limit is {BODY_BYTES_MAX}", record.index, record.body.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
-        self.write(&Head::of(record), &record.body)
+        self.write(&RecordHeader::of(record), &record.body)
     }
 
-    /// Appends a record with the body as it is in the file, which is zeros if it was wiped.
-    pub(crate) fn write(&mut self, head: &Head, body: &[u8]) -> io::Result<()> {
+    /// Appends a record in its stored form: the body of a wiped record is zeros.
+    pub(crate) fn write(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
         self.check_finished()?;
         if self.last.is_some_and(|last| head.position() <= last) {
             return Ok(());
@@ -97,21 +97,21 @@ impl Archive {
         if self.is_unfinished { Err(Damage::new(&self.dir, 0, what).into()) } else { Ok(()) }
     }
 
-    /// Whether this record has to begin another segment.
-    fn ends_before(&self, head: &Head) -> bool {
+    /// Whether the open segment must be closed before this record.
+    fn ends_before(&self, head: &RecordHeader) -> bool {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
         let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max;
-        // Segments with the same first record have the same bytes on all replicas, so none has a gap.
+        // No segment may span a gap, because segments with the same first record must be identical on all replicas.
         let is_behind_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
         // All records of an entry are in one segment, so that no two segments have the same name.
         last.0 < head.index && (is_full || is_behind_gap || day_of(head.time_ms) != tail.day)
     }
 
-    fn begin(&mut self, head: &Head, body: &[u8]) -> io::Result<()> {
+    fn begin(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
         let path = names::path(&self.dir, head.index, names::SEGMENT);
         let file = File::create(&path)?;
         file.write(&header(head.index), 0)?;
-        let segment = Arc::new(Segment { first: head.index, path, index: Index::Live(RwLock::new(Live::new())) });
+        let segment = Arc::new(ArchiveSegment { first: head.index, path, index: Index::Live(RwLock::new(Live::new())) });
         let mut tail = Tail { segment: Arc::clone(&segment), file, bytes: HEADER_BYTES as u64, day: day_of(head.time_ms) };
         tail.append(head, body)?;
         self.tail = Some(tail);
@@ -119,18 +119,18 @@ impl Archive {
         Ok(())
     }
 
-    /// Syncs the segment and writes its index. Only then the next one may begin: a segment with a successor is whole.
+    /// Syncs the open segment and writes its index. The next one starts only then, so a segment with a successor is complete.
     fn close(&mut self) -> io::Result<()> {
         let Some(tail) = self.tail.take() else { return Ok(()) };
         tail.file.sync()?;
-        let Segment { first, path, index } = &*tail.segment;
+        let ArchiveSegment { first, path, index } = &*tail.segment;
         let index = match index {
             Index::Live(live) => Index::Stored(Stored::write(&path.with_extension(names::INDEX), &reading(live))?),
             Index::Stored(stored) => Index::Stored(stored.clone()),
             Index::Lost { damage, .. } => Index::Lost { damage: damage.clone(), last: self.last.map_or(0, |last| last.0) },
         };
         disk::sync_dir(&self.dir)?;
-        self.shared.change_view(|view| view.replace(Segment { first: *first, path: path.clone(), index }));
+        self.shared.change_view(|view| view.replace(ArchiveSegment { first: *first, path: path.clone(), index }));
         Ok(())
     }
 
@@ -156,19 +156,19 @@ impl Archive {
         Ok(())
     }
 
-    /// What other threads use to read meanwhile.
-    pub fn reader(&self) -> Reader {
-        Reader { shared: Arc::clone(&self.shared) }
+    /// A handle through which other threads can query the archive while it is written.
+    pub fn reader(&self) -> ArchiveReader {
+        ArchiveReader { shared: Arc::clone(&self.shared) }
     }
 
-    /// All damage that was met since the archive was opened, and that is still there.
+    /// The unrepaired damage that was found since the archive was opened.
     pub fn damaged(&self) -> Vec<Damage> {
         self.shared.damaged()
     }
 }
 
 impl Tail {
-    fn append(&mut self, head: &Head, body: &[u8]) -> io::Result<()> {
+    fn append(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
         if self.bytes > u64::from(u32::MAX) {
             let what = format!("the records of index {} exceed the maximum segment size", head.index);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));

@@ -1,18 +1,18 @@
-//! Everything that an archive has, in the order of the log, for a backup.
+//! Reads all records of an archive in log order, for a backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::damage::Damage;
-use crate::reader::Reader;
-use crate::salvaging::{read_around_damage, read_what_is_left};
+use crate::reader::ArchiveReader;
+use crate::salvage::{read_around_damage, read_what_is_left};
 use crate::segment_file::Scan;
 use crate::shared::reading;
-use crate::synced::Synced;
+use crate::sync_mark::Synced;
 use crate::{Position, Record, names};
 
-impl Reader {
+impl ArchiveReader {
     /// The names of the segments that [`segments`](Self::segments) leaves out, because they are damaged.
     pub fn damaged_segments(&self) -> Vec<String> {
         let _files = reading(&self.shared.files);
@@ -27,7 +27,7 @@ impl Reader {
             let segment = view.by_name(name);
             let segment =
                 segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("segment {name:?} does not exist")))?;
-            // A record may be behind it that is just being written.
+            // Stop at the indexed length: the writer may be in the middle of appending a record.
             let bytes = segment.summary().map_or(u64::MAX, |summary| summary.bytes);
             read_all(Scan::new(&segment.path, segment.first)?.upto(bytes))
         })
@@ -59,28 +59,29 @@ fn read_all(mut scan: Scan) -> io::Result<Vec<Record>> {
     Ok(records)
 }
 
-/// Everything that can still be read in the directories of nodes that do not run, each record once. No file is changed.
+/// Iterates in log order over the readable records in the archives of stopped nodes, without duplicates. Changes no file.
 #[derive(Debug, Default)]
 pub struct Remains {
     files: BTreeSet<(u64, PathBuf)>,
-    /// Read, and perhaps not yet in their order.
+    /// Records that were read but not yet returned. An unread file may still hold earlier ones.
     read: BTreeMap<Position, Record>,
-    /// Files that have damage among their records. Another directory may have those.
+    /// Files with damaged records. Another directory may have intact copies of those records.
     pub damaged: Vec<PathBuf>,
-    /// Up to which entry all directories may lack records, because their nodes began in the middle.
+    /// The log index up to which all directories may lack records, because their replicas started from a snapshot. `None` if at
+    /// least one directory has no gap.
     pub missing: Option<u64>,
-    /// The entry of the newest record that was ever in one of the directories, also if it was too old to be kept.
+    /// The log index of the newest record that any of the directories ever synced, even if it has expired since.
     pub newest: u64,
 }
 
 impl Remains {
-    /// Of the archives of one shard. One that is not there has nothing.
+    /// Lists the files in these archive directories of one shard. A missing directory counts as empty.
     pub fn of(dirs: impl IntoIterator<Item = PathBuf>) -> io::Result<Self> {
         let (mut files, mut missing, mut newest) = (BTreeSet::new(), Vec::new(), 0);
         for dir in dirs.into_iter().filter(|dir| dir.exists()) {
-            // A damaged mark says nothing.
+            // A damaged sync mark is ignored.
             newest = newest.max(Synced::read(&dir).ok().and_then(|synced| synced.last).map_or(0, |(index, _)| index));
-            missing.push(crate::missing::in_directory(&dir)?);
+            missing.push(crate::gap::in_directory(&dir)?);
             for extension in [names::SEGMENT, names::OLD, names::GOT] {
                 let firsts = names::list(&dir, extension)?.into_iter();
                 files.extend(firsts.map(|first| (first, names::path(&dir, first, extension))));
@@ -90,10 +91,10 @@ impl Remains {
         Ok(Self { files, missing, newest, ..Self::default() })
     }
 
-    /// Adds a record that is elsewhere.
+    /// Adds a record, which may also come from outside the directories.
     pub fn add(&mut self, record: Record) {
         let known = self.read.entry((record.index, record.part)).or_insert_with(|| record.clone());
-        // What was wiped on one node was to be wiped on all.
+        // The wiped copy wins, because a wipe on one node was meant for all nodes.
         if record.body.is_empty() {
             *known = record;
         }
@@ -105,7 +106,7 @@ impl Iterator for Remains {
 
     fn next(&mut self) -> Option<io::Result<Record>> {
         loop {
-            // Only segments that begin later can hold what is behind this.
+            // Unread segments start at `unread` or later, so any record before that index is safe to return.
             let unread = self.files.first().map(|(first, _)| *first);
             if let Some(next) = self.read.first_entry().filter(|next| unread.is_none_or(|unread| next.key().0 < unread)) {
                 return Some(Ok(next.remove()));

@@ -1,4 +1,4 @@
-//! Makes room: the oldest records of several archives go.
+//! Frees disk space by evicting the oldest records across several archives.
 
 use std::io;
 use std::sync::Arc;
@@ -6,25 +6,26 @@ use std::sync::Arc;
 use crate::archive::{Archive, DAY_MS, day_of};
 use crate::disk::{BLOCK_BYTES, File};
 use crate::filler::{Filler, NOBODY};
-use crate::record::Head;
-use crate::segment::Segment;
+use crate::record::RecordHeader;
+use crate::segment::ArchiveSegment;
 use crate::segment_file::HEADER_BYTES;
 
-/// The records that one step reads, at most, so that the writer soon does other work.
+/// The most records that one step reads, so that eviction does not block the writer for long.
 const STEP_RECORDS_MAX: usize = 100_000;
 
-/// In bytes. A shorter hole may not cover a whole block.
+/// A shorter hole may not cover a whole block, and then frees no space.
 const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
 
 /// One step towards freeing `bytes`, the oldest records first. Returns whether anything was deleted.
 ///
-/// A closed segment that is no larger than `bytes` goes as a whole, although other archives may keep older records of its day.
+/// A closed segment no larger than `bytes` is deleted whole, even if other archives still keep older records of that day.
 pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Result<bool> {
     let closed = archives.iter().enumerate().filter_map(|(at, archive)| Some((archive.oldest_closed()?, at)));
     match closed.min() {
         Some(((newest_ms, size), at)) if size <= bytes => {
             archives[at].forget_oldest(1)?;
-            // The segment of a quiet shard stays open beyond its day. A date in the future must not take today's with it.
+            // Also delete all segments of earlier days, including open ones of quiet shards. The cap at `now_ms` keeps a
+            // timestamp in the future from deleting today's segments.
             archives
                 .iter_mut()
                 .try_for_each(|archive| archive.forget_before(day_of(newest_ms.min(now_ms)) * DAY_MS).map(drop))?;
@@ -34,7 +35,7 @@ pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Resu
     }
 }
 
-/// Merges the oldest segments of all archives by time, until enough records are passed, and cuts each segment there.
+/// Walks the oldest segments of all archives in time order until it has passed `bytes`, then evicts the records that it passed.
 fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
     let mut fronts = Vec::new();
     for archive in archives {
@@ -55,29 +56,29 @@ fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
     }
     fronts.retain(|(_, front)| front.passed >= HOLE_BYTES_MIN);
     for (archive, front) in &mut fronts {
-        let head = Head { owner: NOBODY, time_ms: front.head.time_ms, ..front.first.clone() };
+        let head = RecordHeader { owner: NOBODY, time_ms: front.head.time_ms, ..front.first.clone() };
         archive.write_fillers(&front.segment, &[Filler { offset: HEADER_BYTES as u64, head, end: front.offset }])?;
         archive.shared.note_forgotten(front.segment.first.saturating_sub(1));
     }
     Ok(has_deleted || !fronts.is_empty())
 }
 
-/// The oldest segment of an archive, and the first record in it that is to stay.
+/// A cursor in an archive's oldest segment. It points at the first record to keep.
 struct Front {
-    segment: Arc<Segment>,
+    segment: Arc<ArchiveSegment>,
     file: File,
     length: u64,
     later_ms: u64,
-    first: Head,
+    first: RecordHeader,
     offset: u64,
-    head: Head,
-    /// The bytes on disk of the records in front of it.
+    head: RecordHeader,
+    /// The disk space of the records before the cursor, in bytes.
     passed: u64,
     is_at_end: bool,
 }
 
 impl Front {
-    /// None if the archive has no segment, or if that is damaged.
+    /// `None` if the archive has no segment, or if its oldest segment is damaged.
     fn of(archive: &Archive) -> io::Result<Option<Front>> {
         let view = archive.shared.view();
         let oldest = view.segments.first().filter(|segment| archive.shared.damage_of(&segment.path).is_none());
@@ -100,7 +101,8 @@ impl Front {
         if self.offset + bytes >= self.length {
             return Ok(false);
         }
-        // Older versions wiped by writing zeros. What an earlier eviction has covered never counts, so that each one advances.
+        // A wiped body may still take space, because older versions wiped by writing zeros. The filler of an earlier eviction
+        // always counts as freed, so that each eviction makes progress.
         let is_freed = || self.head.owner == NOBODY || self.file.is_hole(self.offset + bytes / 2);
         let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN && is_freed();
         self.head = self.segment.head(&self.file, self.offset + bytes)?;
@@ -111,7 +113,7 @@ impl Front {
 }
 
 impl Archive {
-    /// The time of the newest record of the oldest segment, and its bytes on disk, if it is closed.
+    /// The oldest segment's newest timestamp and its bytes on disk. `None` unless a later segment exists.
     fn oldest_closed(&self) -> Option<(u64, u64)> {
         let view = self.shared.view();
         let [oldest, _, ..] = &view.segments[..] else { return None };
@@ -119,7 +121,7 @@ impl Archive {
         Some((newest_ms.into_iter().chain(self.later_ms()).min().unwrap_or(0), oldest.disk_bytes()))
     }
 
-    /// The earliest time in all segments but the oldest. That one counts as no later, even if a wrong clock has dated it.
+    /// The earliest timestamp outside the oldest segment. It caps that segment's timestamps, in case a wrong clock set them.
     fn later_ms(&self) -> Option<u64> {
         self.shared.view().segments.iter().skip(1).filter_map(|segment| Some(segment.summary()?.oldest_ms)).min()
     }

@@ -1,31 +1,31 @@
-//! The newest records of an owner, by age and by count. Only indexes are read for that.
+//! Finds an owner's newest records within an age limit and a count limit. Reads only indexes.
 
 use std::io;
 
 use crate::damage::Damage;
-use crate::reader::Reader;
-use crate::shared::View;
+use crate::reader::ArchiveReader;
+use crate::shared::SegmentsSnapshot;
 
-/// The records of an owner that are within some limits.
+/// The range of an owner's records that is within the limits on age and count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Extent {
-    /// The position of the last record that is beyond the limits.
+pub struct RecordExtent {
+    /// The position of the newest record outside the limits; `None` if all records are within them.
     pub after: Option<(u64, u32)>,
-    /// How many records follow it. None if a gap or damage may hide some.
+    /// How many records are within the limits. `None` if a gap or damage may hide some.
     pub count: Option<u64>,
 }
 
-impl Reader {
-    /// The newest `max` records of an owner that are from `start_ms` or later. Their times must not go back, except
-    /// after segments that a wrong clock has dated after `now_ms`.
-    pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<Extent, Damage> {
+impl ArchiveReader {
+    /// The newest `max` records of an owner that are dated `start_ms` or later. Timestamps must not decrease, except after a
+    /// segment that a wrong clock dated later than `now_ms`.
+    pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<RecordExtent, Damage> {
         let is_whole = self.missing().is_none();
         let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;
-        Ok(Extent { count: extent.count.filter(|_| is_whole), ..extent })
+        Ok(RecordExtent { count: extent.count.filter(|_| is_whole), ..extent })
     }
 }
 
-fn extent(view: &View, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> io::Result<Extent> {
+fn extent(view: &SegmentsSnapshot, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> io::Result<RecordExtent> {
     let (mut after, mut count) = (None, view.count(owner));
     for segment in &view.segments {
         let Some(summary) = segment.summary() else { continue };
@@ -42,5 +42,5 @@ fn extent(view: &View, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> 
         })?;
     }
     let is_counted = !view.is_uncounted && view.segments.last().is_none_or(|open| open.summary().is_some());
-    Ok(Extent { after, count: is_counted.then_some(count) })
+    Ok(RecordExtent { after, count: is_counted.then_some(count) })
 }

@@ -1,4 +1,4 @@
-//! Where the records of each owner are in a segment: in memory for the open segment, in a file of its own for a closed one.
+//! A segment's index, which locates each owner's records. It is in memory for the open segment, and in a file for a closed one.
 
 pub mod live;
 pub mod stored;
@@ -7,24 +7,24 @@ use std::io;
 
 use crate::Position;
 
-/// Where a record is, and what a query asks of it before reading it.
+/// A record's offset, and the fields by which a query filters before it reads the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Entry {
+pub struct IndexEntry {
     pub index: u64,
     pub time_ms: u64,
     pub part: u32,
     pub offset: u32,
 }
 
-impl Entry {
+impl IndexEntry {
     pub fn position(&self) -> Position {
         (self.index, self.part)
     }
 }
 
-/// What is known of all records of a segment.
+/// The bounds, the size and the hash of a segment's records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Summary {
+pub struct SegmentSummary {
     pub first: Position,
     pub last: Position,
     pub oldest_ms: u64,
@@ -32,17 +32,17 @@ pub struct Summary {
     /// The length of the segment's file.
     pub bytes: u64,
     pub records: u32,
-    /// Of all heads, without the marks of wiped bodies. Equal on all replicas.
+    /// SHA-256 of all record headers, without their checksums and wipe markers. It is equal on all replicas.
     pub hash: [u8; 32],
 }
 
 /// The entries of one owner in one segment, in the order of their positions.
-pub trait Run {
+pub trait OwnerEntries {
     fn length(&self) -> u32;
-    fn entry(&mut self, at: u32) -> io::Result<Entry>;
+    fn entry(&mut self, at: u32) -> io::Result<IndexEntry>;
 
-    /// How many entries stand before the first one for which this does not hold.
-    fn count_while(&mut self, holds: &dyn Fn(&Entry) -> bool) -> io::Result<u32> {
+    /// The number of leading entries for which `holds` is true, found by binary search.
+    fn count_while(&mut self, holds: &dyn Fn(&IndexEntry) -> bool) -> io::Result<u32> {
         let (mut low, mut high) = (0, self.length());
         while low < high {
             let middle = low + (high - low) / 2;
@@ -56,12 +56,12 @@ pub trait Run {
     }
 }
 
-impl Run for &[Entry] {
+impl OwnerEntries for &[IndexEntry] {
     fn length(&self) -> u32 {
         self.len() as u32
     }
 
-    fn entry(&mut self, at: u32) -> io::Result<Entry> {
+    fn entry(&mut self, at: u32) -> io::Result<IndexEntry> {
         Ok(self[at as usize])
     }
 }

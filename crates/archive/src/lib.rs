@@ -1,117 +1,119 @@
-//! The archive of one shard: the records of all its rooms and accounts, in files. Every replica feeds it from the same log, so the
-//! files are equal byte for byte, and a replica can take a damaged one from another.
+//! The message archive of one shard: the records of all its rooms and accounts, in segment files. Every replica writes it from
+//! the same log, so the files are identical, and a replica can replace a damaged file with another replica's copy.
 //!
-//! This crate knows no XMPP. The user decides what a record's body means, and when it is synced, wiped or forgotten.
+//! This crate knows nothing of XMPP. The caller decides what a record's body means, and when to sync, wipe or delete it.
 //!
-//! * [`Archive`] is the one writer. [`Reader`]s answer queries on other threads.
-//! * A record is in the open segment until that has 32 MiB, or its day is over. Then an index of the segment is written, and the next one begins.
-//! * Each byte that is read has a checksum. Damage is named with file and byte, and only queries that touch it fail.
+//! * [`Archive`] is the one writer. [`ArchiveReader`]s answer queries on other threads.
+//! * Records are appended to the open segment until it reaches 32 MiB or its day ends. Then the writer stores the segment's index
+//!   and starts the next segment.
+//! * Checksums cover every byte that is read. Damage is reported with file and offset, and only queries that touch it fail.
 //!
-//! A replica that began in the middle of the log becomes whole in three steps:
+//! A replica that started from a snapshot lacks the earlier records. It fills this gap in three steps:
 //!
-//! 1. Before it appends, it says up to where records are [missing](Archive::set_missing).
-//! 2. It compares its [segments](Archive::segments) with those of a whole replica, the newest first.
-//!    [It reads](Reader::read_segment) the ones that differ over there, and [adopts](Archive::adopt_segment) them.
-//! 3. When all are equal, nothing is missing any more.
+//! 1. Before it appends, it declares up to which index records are [missing](Archive::set_missing).
+//! 2. It compares its [segments](Archive::segments) with those of a complete replica, the newest first. It
+//!    [reads](ArchiveReader::read_segment) those that differ from that replica, and [adopts](Archive::adopt_segment) them.
+//! 3. When all segments match, it closes the gap.
 //!
-//! A damaged segment is replaced in the same way. A node without another replica can only [accept the loss](Archive::accept_loss).
+//! A damaged segment is replaced in the same way. Without another replica, a node can only [accept the
+//! loss](Archive::accept_loss).
 //!
-//! Measure it: `cargo run --release -p conclave-archive --example pages`.
+//! Benchmark: `cargo run --release -p conclave-archive --example pages`.
 
-mod adopting;
+mod adoption;
 mod archive;
-mod copying;
-mod cutting;
+mod copy;
 mod damage;
 mod disk;
-mod evicting;
+mod eviction;
 mod extent;
 mod filler;
+mod gap;
 mod index;
-mod missing;
 mod names;
-mod opening;
+mod open;
 mod page;
 mod reader;
 mod record;
-mod salvaging;
+mod salvage;
 mod segment;
 mod segment_file;
 mod shared;
-mod synced;
+mod sync_mark;
 #[cfg(test)]
 mod tests;
+mod truncation;
 mod usage;
-mod verifying;
-mod wiping;
+mod verification;
+mod wipe;
 
 pub use archive::Archive;
-pub use copying::{Remains, records_in};
+pub use copy::{Remains, records_in};
 pub use damage::Damage;
 pub use disk::write_sparse;
-pub use evicting::evict;
-pub use extent::Extent;
+pub use eviction::evict;
+pub use extent::RecordExtent;
 pub use filler::NOBODY;
-pub use reader::Reader;
-pub use usage::{Usage, usage_by_owner};
-pub use wiping::OwnerWipe;
+pub use reader::ArchiveReader;
+pub use usage::{OwnerUsage, usage_by_owner};
+pub use wipe::OwnerWipe;
 
-/// The index of the log's entry, and the number of the record among those of the entry.
+/// A record's log index, and its number among the records of that log entry.
 type Position = (u64, u32);
 
-/// One message, or whatever else the user keeps.
+/// One message, or any other item that the caller archives.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {
-    /// Of the entry in the log. (index, part) grows strictly from record to record.
+    /// The index of the log entry. `(index, part)` increases strictly from record to record.
     pub index: u64,
     pub part: u32,
     pub time_ms: u64,
-    /// Whose archive it is in. [`NOBODY`] stands in the place of records that were evicted.
+    /// The room or account that the record belongs to. [`NOBODY`] marks a filler for evicted records.
     pub owner: u64,
     pub kind: u8,
-    /// What the user needs to recognise the public id of the record.
+    /// Defined by the caller, for example the hash in the record's public id.
     pub id_hash: u64,
-    /// Empty if it was wiped.
+    /// Empty if the record was wiped.
     pub body: Vec<u8>,
 }
 
-/// What a page has to hold.
+/// A query for one page of an owner's records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Query {
+pub struct RecordQuery {
     pub owner: u64,
-    /// Only records behind this position.
+    /// Only records after this position.
     pub after: Option<(u64, u32)>,
-    /// Only records in front of this position.
+    /// Only records before this position.
     pub before: Option<(u64, u32)>,
     /// Only records of this time or later.
     pub start_ms: Option<u64>,
     /// Only records of this time or earlier.
     pub end_ms: Option<u64>,
-    /// The last records instead of the first.
+    /// Whether to return the last matching records instead of the first.
     pub backwards: bool,
     pub max: usize,
 }
 
-/// Some records, the oldest first.
+/// The result of a query, with the oldest record first.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Page {
+pub struct RecordPage {
     pub records: Vec<Record>,
     /// Whether the query has no more records in its direction.
     pub complete: bool,
 }
 
-/// What replicas compare. The same name and hash mean the same records.
+/// The description of a segment that replicas compare. Segments with equal names and hashes have equal records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentInfo {
-    /// Of its file.
+    /// The segment's file name.
     pub name: String,
     /// The index of its first record.
     pub first: u64,
     /// The index of its last record.
     pub last: u64,
     pub bytes: u64,
-    /// Whether nothing more will be appended.
+    /// Whether the segment is closed to appends.
     pub closed: bool,
-    /// SHA-256 of the heads of all records. Wiping a body does not change it, but a filler does.
+    /// SHA-256 of all record headers. Wiping a body does not change it, but a filler does.
     pub hash: [u8; 32],
 }

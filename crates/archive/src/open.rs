@@ -1,4 +1,4 @@
-//! Opening: what the last run left, whole, torn or damaged.
+//! Opens an archive, and recovers from torn writes and damaged files.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,15 +10,15 @@ use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
-use crate::segment::{Index, Segment};
-use crate::shared::{Shared, View, writing};
-use crate::synced::Synced;
+use crate::segment::{ArchiveSegment, Index};
+use crate::shared::{SegmentsSnapshot, SharedArchive, writing};
+use crate::sync_mark::Synced;
 use crate::{Position, names, segment_file};
 
-/// What the last segment turned out to be.
+/// The result of loading the last segment.
 enum Last {
     Open(Tail, Position),
-    /// The crash came before its first record was on disk.
+    /// The segment was removed, because a crash came before its first record reached the disk.
     Removed,
 }
 
@@ -29,7 +29,7 @@ impl Archive {
             segment_file::check_format(&names::path(dir, first, names::SEGMENT), first)?;
         }
         names::remove_unfinished(dir)?;
-        let (shared, synced) = (Arc::new(Shared::default()), Synced::default());
+        let (shared, synced) = (Arc::new(SharedArchive::default()), Synced::default());
         let dir = dir.to_owned();
         let mut archive =
             Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
@@ -39,7 +39,7 @@ impl Archive {
         Ok(archive)
     }
 
-    /// Reads the directory. The caller holds `files`, or nobody reads yet.
+    /// Loads all segments from the directory. The caller holds the `files` lock, unless no reader exists yet.
     pub(crate) fn load(&mut self) -> io::Result<()> {
         self.layout += 1;
         let mut damaged = Vec::new();
@@ -67,14 +67,14 @@ impl Archive {
             _ => None,
         }));
         damaged.into_iter().for_each(|damage| self.shared.note(damage));
-        self.shared.set_view(View::new(segments));
+        self.shared.set_view(SegmentsSnapshot::new(segments));
         Ok(())
     }
 
-    /// The first indexes of all segments that should be here.
+    /// The first indexes of all segments that should exist, including those whose file is lost.
     fn expected(&self) -> io::Result<BTreeSet<u64>> {
         let mut firsts = names::list(&self.dir, names::SEGMENT)?;
-        // An index is removed before its segment.
+        // An index file is removed before its segment, so an index without a segment means that the segment was lost.
         firsts.extend(names::list(&self.dir, names::INDEX)?);
         let (open, bytes) = self.synced.open;
         firsts.extend((bytes > 0).then_some(open));
@@ -82,7 +82,7 @@ impl Archive {
         Ok(firsts)
     }
 
-    /// The last segment is open, whatever it was before. So it closes where it does on all replicas.
+    /// Loads the last segment as open, even if it was closed before. It then closes at the same record as on all other replicas.
     fn load_last(&self, first: u64) -> io::Result<Last> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         let (synced_bytes, synced_last) = self.synced_of(first);
@@ -92,7 +92,7 @@ impl Archive {
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
             let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
-            // Go on behind it as other replicas do. One of them has the segment whole.
+            // Keep appending at the synced length, so that offsets match the other replicas, which supply an intact copy.
             (bytes, last) = (synced_bytes, synced_last);
             if !path.exists() {
                 File::create(&path)?;
@@ -109,11 +109,11 @@ impl Archive {
             file.cut(bytes)?;
             file.sync()?;
         }
-        let segment = Arc::new(Segment { first, path, index });
+        let segment = Arc::new(ArchiveSegment { first, path, index });
         Ok(Last::Open(Tail { segment, file, bytes, day }, last))
     }
 
-    /// How much of this segment was on disk for certain, and the last record of that.
+    /// How many bytes of this segment are known to have been synced, and the last record within them.
     fn synced_of(&self, first: u64) -> (u64, Position) {
         let (open, bytes) = self.synced.open;
         let marked = self.synced.last.filter(|_| open == first).map_or((0, (0, 0)), |last| (bytes, last));
@@ -122,7 +122,7 @@ impl Archive {
         index.map_or((0, (0, 0)), |index| (index.summary.bytes, index.summary.last)).max(marked)
     }
 
-    /// Removes the files of a segment.
+    /// Removes a segment and its index file.
     pub(crate) fn remove(&self, first: u64) -> io::Result<()> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         disk::remove(&path.with_extension(names::INDEX))?;
@@ -131,15 +131,15 @@ impl Archive {
         Ok(())
     }
 
-    /// `next` is the first index of the next segment.
-    fn load_closed(&self, first: u64, next: u64, damaged: &mut Vec<Damage>) -> io::Result<Segment> {
+    /// Loads a closed segment, and rebuilds its index if necessary. `next` is the first index of the following segment.
+    fn load_closed(&self, first: u64, next: u64, damaged: &mut Vec<Damage>) -> io::Result<ArchiveSegment> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         let index_path = path.with_extension(names::INDEX);
         let length = match File::open(&path).and_then(|file| file.length()) {
             Ok(length) => Ok(length),
             Err(error) => Err(Damage::lasting(error)?),
         };
-        // The owners will be counted, so a damaged row would be met now in any case.
+        // Verify the owner rows now, since the snapshot reads them all anyway to count records.
         if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
             let bytes = stored.summary.bytes;
             let damage = match &length {
@@ -149,29 +149,29 @@ impl Archive {
                 Ok(_) => None,
                 Err(damage) => Some(damage.clone()),
             };
-            // The index still tells whose records are lost.
+            // Keep the index of a damaged segment: it shows which owners are affected.
             if damage.is_some() || length.is_ok_and(|length| length == bytes) {
                 damaged.extend(damage);
-                return Ok(Segment { first, path, index: Index::Stored(stored) });
+                return Ok(ArchiveSegment { first, path, index: Index::Stored(stored) });
             }
         }
         let index = match Live::of_whole(&path, first) {
             Ok(live) => Index::Stored(Stored::write(&index_path, &live)?),
             Err(error) => Index::Lost { damage: Damage::lasting(error)?, last: next - 1 },
         };
-        Ok(Segment { first, path, index })
+        Ok(ArchiveSegment { first, path, index })
     }
 }
 
-impl Shared {
-    /// Makes the index of a closed segment again. The caller does not hold `files`.
+impl SharedArchive {
+    /// Rebuilds the index of a closed segment. The caller must not hold the `files` lock.
     pub fn mend(&self, first: u64) -> io::Result<()> {
         let _files = writing(&self.files);
         let view = self.view();
         let Some(segment) = view.by_first(first).filter(|segment| !segment.is_open()) else { return Ok(()) };
         let live = Live::of_whole(&segment.path, first)?;
         let stored = Stored::write(&segment.path.with_extension(names::INDEX), &live)?;
-        let mended = Segment { first, path: segment.path.clone(), index: Index::Stored(stored) };
+        let mended = ArchiveSegment { first, path: segment.path.clone(), index: Index::Stored(stored) };
         self.change_view(|view| view.replace(mended));
         Ok(())
     }

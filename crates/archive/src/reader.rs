@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use crate::damage::Damage;
 use crate::disk::File;
-use crate::shared::{Shared, View, reading};
-use crate::{Page, Query, Record, SegmentInfo, names, page};
+use crate::shared::{SegmentsSnapshot, SharedArchive, reading};
+use crate::{Record, RecordPage, RecordQuery, SegmentInfo, names, page};
 
-/// Answers queries while the [`Archive`](crate::Archive) is written to. A clone costs nothing. It sees all that was appended
-/// before the call.
+/// Answers queries while the [`Archive`](crate::Archive) is being written. A query sees every record appended before it started.
+/// Clones are cheap.
 #[derive(Debug, Clone)]
-pub struct Reader {
-    pub(crate) shared: Arc<Shared>,
+pub struct ArchiveReader {
+    pub(crate) shared: Arc<SharedArchive>,
 }
 
-impl Reader {
-    /// Reads no more than the page. If the page would touch a damaged record, the error names the file.
-    pub fn page(&self, query: &Query) -> Result<Page, Damage> {
+impl ArchiveReader {
+    /// Reads one page. If the page needs a damaged record, the error names the file.
+    pub fn page(&self, query: &RecordQuery) -> Result<RecordPage, Damage> {
         self.read(|view| page::page(&self.shared, view, query))
     }
 
@@ -25,23 +25,23 @@ impl Reader {
         self.read(|view| page::get(&self.shared, view, owner, (index, part)))
     }
 
-    /// As [`get`](Self::get), and also before a gap. None if the record is damaged.
+    /// Like [`get`](Self::get), but ignores a gap. `None` if the record is absent or damaged.
     pub fn find(&self, owner: u64, index: u64, part: u32) -> io::Result<Option<Record>> {
         self.read_if_whole(|view| page::find_record(view, owner, (index, part)))
     }
 
-    /// How many records this owner has. What only a damaged segment knows is not in it.
+    /// How many records this owner has. Records in a damaged segment may not be counted.
     pub fn count(&self, owner: u64) -> u64 {
         let _files = reading(&self.shared.files);
         self.shared.view().count(owner)
     }
 
-    /// Up to which index records may be missing, as [`Archive::missing`](crate::Archive::missing) says.
+    /// The index up to which records may be missing; see [`Archive::missing`](crate::Archive::missing).
     pub fn missing(&self) -> Option<u64> {
         self.shared.missing().map(|missing| missing.upto)
     }
 
-    /// Up to which index records were deleted for their age since the archive was opened; 0: none were.
+    /// The index up to which records have expired or been evicted since the archive was opened; 0 if none have.
     pub fn forgotten(&self) -> u64 {
         self.shared.forgotten()
     }
@@ -54,7 +54,7 @@ impl Reader {
         good.filter_map(|segment| segment.info()).collect()
     }
 
-    /// Some bytes of a segment, for another replica. None are left when fewer than `max` come back.
+    /// Reads a chunk of a segment for another replica. A result shorter than `max` marks the end of the segment.
     pub fn read_segment(&self, name: &str, offset: u64, max: usize) -> io::Result<Vec<u8>> {
         let _files = reading(&self.shared.files);
         let view = self.shared.view();
@@ -64,13 +64,13 @@ impl Reader {
         if let Some(damage) = self.shared.damage_of(&segment.path) {
             return Err(damage.into());
         }
-        // A record may be behind it that is just being written.
+        // Stop at the indexed length: the writer may be in the middle of appending a record.
         let bytes = segment.summary().map_or(0, |summary| summary.bytes);
         let left = usize::try_from(bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
         File::open(&segment.path)?.read(offset, max.min(left))
     }
 
-    pub(crate) fn read<T>(&self, read: impl Fn(&View) -> io::Result<T>) -> Result<T, Damage> {
+    pub(crate) fn read<T>(&self, read: impl Fn(&SegmentsSnapshot) -> io::Result<T>) -> Result<T, Damage> {
         let attempt = || {
             let _files = reading(&self.shared.files);
             read(&self.shared.view())
@@ -78,15 +78,15 @@ impl Reader {
         attempt().or_else(|error| if self.mend(&error) { attempt() } else { Err(error) }).map_err(|error| self.name(&error))
     }
 
-    /// Returns nothing for corrupt data. A transient failure stays an error, because no repair will follow it.
-    pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&View) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
+    /// Returns `Ok(None)` for corrupt data. A transient failure stays an error, because no repair will follow it.
+    pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&SegmentsSnapshot) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
         self.read(read).or_else(|failure| match self.shared.damage_of(&failure.file) {
             Some(_) => Ok(None),
             None => Err(io::Error::other(failure)),
         })
     }
 
-    /// Makes the index of a segment again, if the index was at fault.
+    /// If the error is about an index file, rebuilds that index. Returns whether it did.
     fn mend(&self, error: &io::Error) -> bool {
         let index = Damage::within(error).filter(|damage| damage.file.extension().is_some_and(|end| end == names::INDEX));
         let first = index.and_then(|damage| names::first_of(&damage.file));
@@ -99,7 +99,7 @@ impl Reader {
         })
     }
 
-    /// Remembers damage, so that `Archive::damaged` names it. Other failures may pass.
+    /// Converts the error, and records permanent damage so that `Archive::damaged` reports it.
     fn name(&self, error: &io::Error) -> Damage {
         if let Some(damage) = Damage::within(error) {
             self.shared.note(damage.clone());

@@ -1,34 +1,34 @@
-//! A record in its file: a head, and the body behind it.
+//! The stored form of a record: a header, followed by the body.
 //!
 //! ```text
 //! checksum u32 | wiped u32 | length u32 | body's checksum u32 | index u64 | time u64 | owner u64 | id hash u64 | part u32 | kind u8 | zeros 3
 //! ```
-//! The head's checksum begins with the segment and the place, so a head is valid only where it was written. It leaves out the
-//! mark of a wiped body. So the head of a wiped record stays valid, and equal on all replicas.
+//! The header's checksum is seeded with the segment and the offset, so a header is valid only where it was written. The checksum
+//! excludes the wipe marker, so it stays valid and equal on all replicas after a wipe.
 //!
-//! The frames of `conclave-segments` do not fit: one checksum covers head and body, and it binds them to one node.
+//! The frames of `conclave-segments` are unsuitable here: one checksum covers both header and body, and binds them to one node.
 
 use crate::{Position, Record};
 
 pub const HEAD_BYTES: usize = 56;
 
-/// In bytes. Four times as long as the longest entry of the log.
+/// Four times the size of the largest log entry.
 pub const BODY_BYTES_MAX: usize = 4 << 20;
 
-/// What stands in the place of the wiped mark while the body is there.
+/// The value of the wipe marker while the body is intact.
 const WHOLE: u32 = 0;
 
-/// "gone". No single damaged byte makes it of [`WHOLE`].
+/// The value of the wipe marker after a wipe. No single corrupt byte can turn [`WHOLE`] into it.
 pub const WIPED: [u8; 4] = *b"gone";
 
-/// Where the wiped mark is in the head.
+/// The offset of the wipe marker in the header.
 pub const WIPED_AT: u64 = 4;
 
-/// Where the part begins that is equal on all replicas, whether the body is wiped or not.
+/// The offset from which a header is equal on all replicas, whether or not the body is wiped.
 const LASTING_AT: usize = 8;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Head {
+pub struct RecordHeader {
     pub wiped: bool,
     pub length: u32,
     pub body_sum: u32,
@@ -40,7 +40,7 @@ pub struct Head {
     pub kind: u8,
 }
 
-impl Head {
+impl RecordHeader {
     /// The caller has checked that the body is not longer than [`BODY_BYTES_MAX`].
     pub fn of(record: &Record) -> Self {
         Self {
@@ -60,7 +60,7 @@ impl Head {
         (self.index, self.part)
     }
 
-    /// The length of the record in its file.
+    /// The stored length of the record: header and body.
     pub fn whole_bytes(&self) -> u64 {
         HEAD_BYTES as u64 + u64::from(self.length)
     }
@@ -105,7 +105,7 @@ impl Head {
         })
     }
 
-    /// Whether this is the body that was written. Of a wiped one nothing is asked: the power may have gone in between.
+    /// Verifies the body's length and checksum. A wiped body may hold anything, because a power loss can interrupt the wipe.
     pub fn check(&self, body: &[u8]) -> Result<(), &'static str> {
         if body.len() < self.length as usize {
             return Err("the file is truncated in a record body");
@@ -116,7 +116,7 @@ impl Head {
         Ok(())
     }
 
-    /// A wiped body comes back empty.
+    /// Combines the header and the body into a record. A wiped record gets an empty body.
     pub fn with(self, body: Vec<u8>) -> Record {
         Record {
             index: self.index,
@@ -130,7 +130,7 @@ impl Head {
     }
 }
 
-/// The part of a head that is equal on all replicas.
+/// The part of a header that is equal on all replicas.
 pub fn lasting(head: &[u8; HEAD_BYTES]) -> &[u8] {
     &head[LASTING_AT..]
 }

@@ -1,4 +1,4 @@
-//! Going on with less, when a person has decided so.
+//! Drops damaged records for good, when an operator accepts their loss.
 
 use std::io;
 use std::path::Path;
@@ -8,15 +8,15 @@ use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::names;
-use crate::record::{HEAD_BYTES, Head};
-use crate::segment::Segment;
+use crate::record::{HEAD_BYTES, RecordHeader};
+use crate::segment::ArchiveSegment;
 use crate::segment_file::{HEADER_BYTES, header};
 use crate::shared::writing;
-use crate::synced::Synced;
+use crate::sync_mark::Synced;
 
 impl Archive {
-    /// Gives up what is damaged or missing, and keeps each record that can still be read. Gives the damage that there was. Only
-    /// for a node without another replica that has the segments whole: afterwards they differ from those of others.
+    /// Drops all damaged and missing records, and keeps every readable one. Returns the damage that it cleared. Use it only if no
+    /// other replica has intact copies, because the rewritten segments differ from those of other replicas.
     pub fn accept_loss(&mut self) -> io::Result<Vec<Damage>> {
         let damaged = self.damaged();
         if damaged.is_empty() {
@@ -29,15 +29,15 @@ impl Archive {
             self.salvage(segment)?;
         }
         disk::sync_dir(&self.dir)?;
-        // Until now, a start would take the open segment for damaged, and it could be given up again.
+        // After a crash before this mark, the open segment still looks damaged, and the operator can accept the loss again.
         self.mark(Synced { last: self.last, ..Synced::default() })?;
         self.load()?;
         self.close_gap()?;
         Ok(damaged)
     }
 
-    /// Writes the segment again, with what can be read of it.
-    fn salvage(&self, segment: &Segment) -> io::Result<()> {
+    /// Rewrites the segment with only its readable records.
+    fn salvage(&self, segment: &ArchiveSegment) -> io::Result<()> {
         let records = read_what_is_left(&segment.path, segment.first)?;
         let Some((first, _)) = records.first() else { return self.remove(segment.first) };
         let first = first.index;
@@ -58,15 +58,16 @@ impl Archive {
     }
 }
 
-/// A head, and the body that belongs to it.
-type Whole = (Head, Vec<u8>);
+/// An intact record: its header and its body.
+type Whole = (RecordHeader, Vec<u8>);
 
-/// All records of a segment that are whole, wherever they are.
+/// All intact records of a segment, including those after damage.
 pub fn read_what_is_left(path: &Path, first: u64) -> io::Result<Vec<Whole>> {
     Ok(read_around_damage(path, first)?.0)
 }
 
-/// The same, and whether there is damage in front of the last of them. What is behind it may be no more than a write that the power cut short.
+/// Like `read_what_is_left`, and also returns whether there is damage before the last intact record. Damage after it is not
+/// reported, because it may be just a torn write.
 pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bool)> {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -76,8 +77,8 @@ pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bo
     let (mut records, mut at) = (Vec::<Whole>::new(), HEADER_BYTES);
     let mut end = HEADER_BYTES as u64;
     while at + HEAD_BYTES <= bytes.len() {
-        // A head has a checksum of its place, so a message cannot look like one.
-        let Ok(head) = Head::read(&bytes[at..], first, at as u64) else {
+        // A header's checksum covers its offset, so the bytes of a message are not mistaken for a header.
+        let Ok(head) = RecordHeader::read(&bytes[at..], first, at as u64) else {
             at += 1;
             continue;
         };
@@ -86,7 +87,7 @@ pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bo
         if head.check(body).is_ok() {
             at += body.len();
             end = at as u64;
-            // A wipe may have been cut short after its mark.
+            // A crash may have interrupted the wipe after the marker was written, so zero the body here.
             let body = if head.wiped { vec![0; body.len()] } else { body.to_vec() };
             records.push((head, body));
         }

@@ -1,4 +1,4 @@
-//! One segment as queries see it.
+//! Lookups and reads within one segment.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,16 +8,16 @@ use crate::damage::Damage;
 use crate::disk::File;
 use crate::index::live::Live;
 use crate::index::stored::Stored;
-use crate::index::{Entry, Run, Summary};
-use crate::record::{HEAD_BYTES, Head};
+use crate::index::{IndexEntry, OwnerEntries, SegmentSummary};
+use crate::record::{HEAD_BYTES, RecordHeader};
 use crate::shared::{reading, writing};
-use crate::{Position, Query, Record, SegmentInfo, names};
+use crate::{Position, Record, RecordQuery, SegmentInfo, names};
 
-/// How much is read of a record at first, in bytes: most messages are shorter.
+/// How many bytes of a body are read together with its header. Most messages are shorter.
 const FIRST_READ_BYTES: usize = 1024;
 
 #[derive(Debug)]
-pub struct Segment {
+pub struct ArchiveSegment {
     /// The index of its first record.
     pub first: u64,
     pub path: PathBuf,
@@ -26,28 +26,28 @@ pub struct Segment {
 
 #[derive(Debug)]
 pub enum Index {
-    /// Of the open segment, to which records are appended.
+    /// The in-memory index of the open segment.
     Live(RwLock<Live>),
     Stored(Stored),
-    /// The segment is damaged, and nobody knows what is in it.
+    /// The segment is damaged and has no usable index, so its content is unknown.
     Lost {
         damage: Damage,
-        /// No record in it has a higher index.
+        /// An upper bound on the log indexes in the segment.
         last: u64,
     },
 }
 
-/// The entries of a query in one segment, in the order in which the query goes.
+/// The index entries that match a query in one segment, in the query's direction.
 #[derive(Default)]
 pub struct Selected {
-    pub entries: Vec<Entry>,
+    pub entries: Vec<IndexEntry>,
     /// How many entries the owner has in this segment.
     pub run: u32,
 }
 
-impl Segment {
-    /// None if nobody knows what is in it.
-    pub fn summary(&self) -> Option<Summary> {
+impl ArchiveSegment {
+    /// `None` if the index is lost.
+    pub fn summary(&self) -> Option<SegmentSummary> {
         match &self.index {
             Index::Live(live) => Some(reading(live).summary()),
             Index::Stored(stored) => Some(stored.summary.clone()),
@@ -55,7 +55,7 @@ impl Segment {
         }
     }
 
-    /// None if nobody knows what is in it.
+    /// `None` if the index is lost.
     pub fn info(&self) -> Option<SegmentInfo> {
         let summary = self.summary()?;
         Some(SegmentInfo {
@@ -68,12 +68,12 @@ impl Segment {
         })
     }
 
-    /// No record in it is in front of this position.
+    /// A lower bound on the positions in the segment; exact unless the index is lost.
     pub fn begin(&self) -> Position {
         self.summary().map_or((self.first, 0), |summary| summary.first)
     }
 
-    /// No record in it is behind this position.
+    /// An upper bound on the positions in the segment; exact unless the index is lost.
     pub fn last(&self) -> Position {
         match &self.index {
             Index::Live(live) => reading(live).last(),
@@ -86,13 +86,13 @@ impl Segment {
         matches!(self.index, Index::Live(_))
     }
 
-    pub fn add(&self, offset: u64, head: &Head, head_bytes: &[u8; HEAD_BYTES]) {
+    pub fn add(&self, offset: u64, head: &RecordHeader, head_bytes: &[u8; HEAD_BYTES]) {
         if let Index::Live(live) = &self.index {
             writing(live).add(offset, head, head_bytes);
         }
     }
 
-    /// How many records each owner has. None if nobody knows.
+    /// How many records each owner has; `None` if the index is lost.
     pub fn owners(&self) -> io::Result<Option<Vec<(u64, u32)>>> {
         match &self.index {
             Index::Live(live) => {
@@ -107,8 +107,8 @@ impl Segment {
         self.with_run(owner, |run| Ok(run.length()))
     }
 
-    /// Whether a record of this query may be in this segment.
-    pub fn concerns(&self, query: &Query) -> bool {
+    /// Whether this segment may hold records that match the query.
+    pub fn concerns(&self, query: &RecordQuery) -> bool {
         let is_behind = query.after.is_none_or(|after| self.last() > after);
         let is_before = query.before.is_none_or(|before| (self.first, 0) < before);
         let in_time = match &self.index {
@@ -121,8 +121,8 @@ impl Segment {
         is_behind && is_before && in_time
     }
 
-    /// So many records of the query at most, the first ones in its direction.
-    pub fn select(&self, query: &Query, max: usize) -> io::Result<Selected> {
+    /// The first `max` entries that match the query, in the query's direction.
+    pub fn select(&self, query: &RecordQuery, max: usize) -> io::Result<Selected> {
         self.with_run(query.owner, |run| {
             let from = run.count_while(&|entry| query.after.is_some_and(|after| entry.position() <= after))?;
             let to = run.count_while(&|entry| query.before.is_none_or(|before| entry.position() < before))?;
@@ -139,7 +139,7 @@ impl Segment {
         })
     }
 
-    pub fn find(&self, owner: u64, position: Position) -> io::Result<Option<Entry>> {
+    pub fn find(&self, owner: u64, position: Position) -> io::Result<Option<IndexEntry>> {
         self.with_run(owner, |run| {
             let at = run.count_while(&|entry| entry.position() < position)?;
             let entry = if at < run.length() { Some(run.entry(at)?) } else { None };
@@ -147,29 +147,29 @@ impl Segment {
         })
     }
 
-    pub fn with_run<T>(&self, owner: u64, read: impl FnOnce(&mut dyn Run) -> io::Result<T>) -> io::Result<T> {
+    pub fn with_run<T>(&self, owner: u64, read: impl FnOnce(&mut dyn OwnerEntries) -> io::Result<T>) -> io::Result<T> {
         match &self.index {
             Index::Live(live) => read(&mut reading(live).owners.get(&owner).map(Vec::as_slice).unwrap_or_default()),
             Index::Stored(stored) => match stored.run(owner)? {
                 Some(mut run) => read(&mut run),
-                None => read(&mut <&[Entry]>::default()),
+                None => read(&mut <&[IndexEntry]>::default()),
             },
             Index::Lost { damage, .. } => Err(damage.clone().into()),
         }
     }
 
-    /// Reads the head of the record at this offset.
-    pub fn head(&self, file: &File, offset: u64) -> io::Result<Head> {
-        let head = Head::read(&file.read(offset, HEAD_BYTES)?, self.first, offset);
+    /// Reads the record header at this offset.
+    pub fn head(&self, file: &File, offset: u64) -> io::Result<RecordHeader> {
+        let head = RecordHeader::read(&file.read(offset, HEAD_BYTES)?, self.first, offset);
         Ok(head.map_err(|what| Damage::new(&self.path, offset, what))?)
     }
 
-    /// Reads a record that the index of this segment named.
-    pub fn read(&self, file: &File, owner: u64, entry: &Entry) -> io::Result<Record> {
+    /// Reads and verifies the record that an index entry points to.
+    pub fn read(&self, file: &File, owner: u64, entry: &IndexEntry) -> io::Result<Record> {
         let offset = u64::from(entry.offset);
         let damage = |what: &str| Damage::new(&self.path, offset, what);
         let mut body = file.read(offset, HEAD_BYTES + FIRST_READ_BYTES)?;
-        let head = Head::read(&body, self.first, offset).map_err(damage)?;
+        let head = RecordHeader::read(&body, self.first, offset).map_err(damage)?;
         body.drain(..HEAD_BYTES);
         let length = head.length as usize;
         if length > body.len() {

@@ -1,9 +1,9 @@
-//! The file of a segment: a header, and records one behind the other.
+//! The format of a segment file: a header, followed by records.
 //!
 //! ```text
 //! magic 8 | version u32 | checksum u32 | records
 //! ```
-//! The header's checksum begins with the first index, which is in the file's name.
+//! The header's checksum is seeded with the segment's first index, which binds the file to its name.
 
 use std::fs;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
@@ -12,16 +12,16 @@ use std::path::{Path, PathBuf};
 use crate::Position;
 use crate::damage::Damage;
 use crate::disk::File;
-use crate::record::{HEAD_BYTES, Head, word};
+use crate::record::{HEAD_BYTES, RecordHeader, word};
 
 pub const HEADER_BYTES: usize = 16;
 
 const MAGIC: &[u8; 8] = b"archive\n";
 
-/// The number of this format. A later format has another number at the same place, and the same checksum.
+/// The format version. Later formats must keep this field's offset and the header's checksum.
 const VERSION: u32 = 1;
 
-/// How much of a file one call reads, in bytes.
+/// The size of a scan's read buffer.
 const CHUNK_BYTES: usize = 256 << 10;
 
 pub fn header(first: u64) -> [u8; HEADER_BYTES] {
@@ -33,7 +33,6 @@ pub fn header(first: u64) -> [u8; HEADER_BYTES] {
     bytes
 }
 
-/// Why a header is not accepted.
 enum BadHeader {
     Damaged(&'static str),
     Newer(u32),
@@ -51,7 +50,7 @@ fn check_header(bytes: &[u8], first: u64) -> Result<(), BadHeader> {
     }
 }
 
-/// Fails if a newer version of this program wrote the segment. Damage is found later.
+/// Fails if a newer version of this program wrote the segment. Ignores damage, which loading detects later.
 pub fn check_format(path: &Path, first: u64) -> io::Result<()> {
     let header = File::open(path).and_then(|file| file.read(0, HEADER_BYTES)).unwrap_or_default();
     match check_header(&header, first) {
@@ -73,29 +72,29 @@ fn header_sum(header: &[u8; HEADER_BYTES], first: u64) -> u32 {
     sum.finalize()
 }
 
-/// A record as it is in the file.
+/// A record in its stored form.
 pub struct Scanned {
     pub offset: u64,
-    pub head: Head,
+    pub head: RecordHeader,
     pub head_bytes: [u8; HEAD_BYTES],
-    /// Zeros, if it was wiped.
+    /// Zeros if the record was wiped.
     pub body: Vec<u8>,
 }
 
-/// Reads a segment from one end to the other, and checks each byte.
+/// Reads a segment's records in order, and verifies their checksums.
 pub struct Scan {
     reader: BufReader<fs::File>,
     path: PathBuf,
     first: u64,
-    /// Where the next record begins.
+    /// The offset of the next record.
     pub offset: u64,
     length: u64,
-    /// None in front of the first record of the segment.
+    /// The position of the previous record; `None` at the start of the segment.
     last: Option<Position>,
 }
 
 impl Scan {
-    /// The file may have another name than the segment.
+    /// Starts at the segment's header. `first` is the segment's first index; the file may have any name.
     pub fn new(path: &Path, first: u64) -> io::Result<Self> {
         let mut scan = Self::behind(path, first, 0)?;
         let header = scan.read(HEADER_BYTES)?;
@@ -107,7 +106,7 @@ impl Scan {
         Ok(scan)
     }
 
-    /// Only the records from this offset on, at which one begins.
+    /// Starts at `offset`, which must be the start of a record.
     pub fn behind(path: &Path, first: u64, offset: u64) -> io::Result<Self> {
         let mut file = fs::File::open(path).map_err(Damage::failed("open", path, 0))?;
         file.seek(SeekFrom::Start(offset)).map_err(Damage::failed("read", path, offset))?;
@@ -116,19 +115,19 @@ impl Scan {
         Ok(Self { reader, path: path.to_owned(), first, offset, length, last: Some((0, 0)) })
     }
 
-    /// Takes this place for the end of the file.
+    /// Makes the scan stop at the offset `bytes`.
     pub fn upto(mut self, bytes: u64) -> Self {
         self.length = self.length.min(bytes);
         self
     }
 
-    /// The next record, or None at the end of the file.
+    /// The next record, or `None` at the end of the file.
     pub fn next(&mut self) -> io::Result<Option<Scanned>> {
         if self.offset >= self.length {
             return Ok(None);
         }
         let bytes = self.read(HEAD_BYTES)?;
-        let head = Head::read(&bytes, self.first, self.offset).map_err(|what| self.damage(what))?;
+        let head = RecordHeader::read(&bytes, self.first, self.offset).map_err(|what| self.damage(what))?;
         let body = self.read(head.length as usize)?;
         head.check(&body).map_err(|what| self.damage(what))?;
         let follows = self.last.map_or(head.index == self.first, |last| head.position() > last);
@@ -143,7 +142,7 @@ impl Scan {
         Ok(Some(scanned))
     }
 
-    /// Reads all that is left.
+    /// Verifies all remaining records.
     pub fn finish(mut self) -> io::Result<()> {
         while self.next()?.is_some() {}
         Ok(())
@@ -153,7 +152,7 @@ impl Scan {
         Damage::new(&self.path, self.offset, what)
     }
 
-    /// Fewer bytes come back if the file ends before.
+    /// Reads `length` bytes, or fewer at the end of the file.
     fn read(&mut self, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(length.min(CHUNK_BYTES));
         let read = self.reader.by_ref().take(length as u64).read_to_end(&mut bytes);

@@ -1,4 +1,4 @@
-//! What the writer and the readers share.
+//! The state that the writer shares with the readers.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use crate::damage::Damage;
-use crate::missing::Missing;
+use crate::gap::Missing;
 use crate::names;
-use crate::segment::Segment;
+use crate::segment::ArchiveSegment;
 
 #[derive(Debug, Default)]
-pub struct Shared {
-    /// Each query holds this, and so does the writer while it changes or removes what is in a file. Appending needs no lock.
+pub struct SharedArchive {
+    /// Queries hold the read lock. The writer holds the write lock while it overwrites or removes data, but not to append.
     pub files: RwLock<()>,
-    view: RwLock<Arc<View>>,
+    view: RwLock<Arc<SegmentsSnapshot>>,
     damaged: Mutex<BTreeMap<PathBuf, Damage>>,
     pub missing: RwLock<Option<Arc<Missing>>>,
     forgotten: AtomicU64,
@@ -22,16 +22,16 @@ pub struct Shared {
 
 /// All segments at one moment, the oldest first.
 #[derive(Debug, Clone, Default)]
-pub struct View {
-    pub segments: Vec<Arc<Segment>>,
+pub struct SegmentsSnapshot {
+    pub segments: Vec<Arc<ArchiveSegment>>,
     /// How many records each owner has in closed segments.
     pub closed: Arc<HashMap<u64, u64>>,
-    /// Whether the counts lack a segment, because it is damaged.
+    /// Whether `closed` omits a damaged segment.
     pub is_uncounted: bool,
 }
 
-impl View {
-    pub fn new(segments: Vec<Arc<Segment>>) -> Self {
+impl SegmentsSnapshot {
+    pub fn new(segments: Vec<Arc<ArchiveSegment>>) -> Self {
         let mut view = Self { segments, ..Self::default() };
         for at in 0..view.segments.len() {
             view.count_closed(&Arc::clone(&view.segments[at]));
@@ -40,7 +40,7 @@ impl View {
     }
 
     /// Adds the records of this segment to the counts, if it is closed.
-    fn count_closed(&mut self, segment: &Segment) {
+    fn count_closed(&mut self, segment: &ArchiveSegment) {
         if segment.is_open() {
             return;
         }
@@ -52,8 +52,8 @@ impl View {
         owners.into_iter().for_each(|(owner, count)| *closed.entry(owner).or_default() += u64::from(count));
     }
 
-    /// Puts the segment in the place of the one that begins with the same record.
-    pub fn replace(&mut self, segment: Segment) {
+    /// Replaces the segment that has the same first index.
+    pub fn replace(&mut self, segment: ArchiveSegment) {
         let Ok(at) = self.place(segment.first) else { return };
         let segment = Arc::new(segment);
         let former = std::mem::replace(&mut self.segments[at], Arc::clone(&segment));
@@ -72,11 +72,11 @@ impl View {
         self.closed.get(&owner).copied().unwrap_or(0) + u64::from(open)
     }
 
-    pub fn by_name(&self, name: &str) -> Option<&Arc<Segment>> {
+    pub fn by_name(&self, name: &str) -> Option<&Arc<ArchiveSegment>> {
         self.by_first(names::segment_first(name)?)
     }
 
-    pub fn by_first(&self, first: u64) -> Option<&Arc<Segment>> {
+    pub fn by_first(&self, first: u64) -> Option<&Arc<ArchiveSegment>> {
         self.place(first).ok().map(|at| &self.segments[at])
     }
 
@@ -85,18 +85,18 @@ impl View {
     }
 }
 
-impl Shared {
-    pub fn view(&self) -> Arc<View> {
+impl SharedArchive {
+    pub fn view(&self) -> Arc<SegmentsSnapshot> {
         Arc::clone(&reading(&self.view))
     }
 
-    pub fn set_view(&self, view: View) {
+    pub fn set_view(&self, view: SegmentsSnapshot) {
         *writing(&self.view) = Arc::new(view);
     }
 
-    pub fn change_view(&self, change: impl FnOnce(&mut View)) {
+    pub fn change_view(&self, change: impl FnOnce(&mut SegmentsSnapshot)) {
         let mut lock = writing(&self.view);
-        let mut view = View::clone(&lock);
+        let mut view = SegmentsSnapshot::clone(&lock);
         change(&mut view);
         *lock = Arc::new(view);
     }
@@ -125,7 +125,7 @@ impl Shared {
         self.lock_damaged().values().cloned().collect()
     }
 
-    /// The file is gone, or good.
+    /// Clears a file's damage, after the file was removed or repaired.
     pub fn forget_damage(&self, file: &Path) {
         self.lock_damaged().remove(file);
     }
@@ -135,7 +135,7 @@ impl Shared {
     }
 }
 
-/// No code panics while it holds a lock of this crate with half a change behind it.
+/// Ignores poisoning: no code in this crate panics halfway through a change under a lock.
 pub fn reading<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }

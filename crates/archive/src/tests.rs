@@ -10,7 +10,7 @@ use std::{fs, io};
 
 use tempfile::TempDir;
 
-use crate::{Archive, Damage, Page, Query, Record, SegmentInfo, names};
+use crate::{Archive, Damage, Record, RecordPage, RecordQuery, SegmentInfo, names};
 
 /// Some five records.
 const SEGMENT_BYTES: u64 = 600;
@@ -43,7 +43,7 @@ fn feed(archive: &mut Archive, records: &[Record]) {
     records.iter().for_each(|record| archive.append(record).unwrap());
 }
 
-/// A synced archive with so many records.
+/// A synced archive with this many records.
 fn example(count: u64) -> (TempDir, Archive) {
     let dir = temp_dir();
     let mut archive = open(dir.path());
@@ -52,11 +52,11 @@ fn example(count: u64) -> (TempDir, Archive) {
     (dir, archive)
 }
 
-fn all(owner: u64) -> Query {
-    Query { owner, max: usize::MAX, ..Query::default() }
+fn all(owner: u64) -> RecordQuery {
+    RecordQuery { owner, max: usize::MAX, ..RecordQuery::default() }
 }
 
-fn page(archive: &Archive, query: &Query) -> Result<Page, Damage> {
+fn page(archive: &Archive, query: &RecordQuery) -> Result<RecordPage, Damage> {
     archive.reader().page(query)
 }
 
@@ -88,7 +88,7 @@ fn a_new_archive_is_empty() {
     let dir = temp_dir();
     let mut archive = open(&dir.path().join("a/b"));
     assert_eq!((archive.last(), archive.segments(), archive.damaged()), (None, vec![], vec![]));
-    let empty = Page { records: vec![], complete: true };
+    let empty = RecordPage { records: vec![], complete: true };
     assert_eq!(page(&archive, &all(1)), Ok(empty));
     assert_eq!(archive.reader().get(1, 5, 0), Ok(None));
     assert!(!archive.wipe(1, 5, 0).unwrap());
@@ -105,7 +105,7 @@ fn pages_go_both_ways() {
     assert!(archive.segments().len() > 5);
     let (mut after, mut seen) = (None, 0);
     loop {
-        let found = page(&archive, &Query { owner: 1, after, max: 4, ..Query::default() }).unwrap();
+        let found = page(&archive, &RecordQuery { owner: 1, after, max: 4, ..RecordQuery::default() }).unwrap();
         let end = (seen + 4).min(own.len());
         assert_eq!(found.records, own[seen..end]);
         assert_eq!(found.complete, end == own.len());
@@ -114,10 +114,10 @@ fn pages_go_both_ways() {
             break;
         }
     }
-    let newest = page(&archive, &Query { owner: 1, backwards: true, max: 3, ..Query::default() }).unwrap();
+    let newest = page(&archive, &RecordQuery { owner: 1, backwards: true, max: 3, ..RecordQuery::default() }).unwrap();
     assert_eq!(newest.records, own[own.len() - 3..]);
     assert!(!newest.complete);
-    let none = page(&archive, &Query { owner: 1, max: 0, ..Query::default() }).unwrap();
+    let none = page(&archive, &RecordQuery { owner: 1, max: 0, ..RecordQuery::default() }).unwrap();
     assert_eq!((none.records.len(), none.complete), (0, false));
     assert_eq!(archive.reader().count(1), own.len() as u64);
 }
@@ -142,7 +142,8 @@ fn a_reader_on_another_thread_sees_all_that_was_appended() {
     let (told, hears) = std::sync::mpsc::channel();
     let thread = std::thread::spawn(move || {
         for count in hears {
-            let page = reader.page(&Query { owner: 1, backwards: true, max: usize::MAX, ..Query::default() }).unwrap();
+            let page =
+                reader.page(&RecordQuery { owner: 1, backwards: true, max: usize::MAX, ..RecordQuery::default() }).unwrap();
             let expected: Vec<_> = records(count).into_iter().filter(|record| record.owner == 1).collect();
             assert_eq!(page.records[..expected.len()], expected);
         }
@@ -276,7 +277,7 @@ fn the_extent_has_the_newest_records_by_age_and_by_count() {
         let after = own.iter().rev().nth(count).map(|record| (record.index, record.part));
         assert_eq!(
             archive.reader().extent(1, (start_ms, u64::MAX), max as u64),
-            Ok(crate::Extent { after, count: Some(count as u64) })
+            Ok(crate::RecordExtent { after, count: Some(count as u64) })
         );
     }
     archive.set_missing(Some(5)).unwrap();

@@ -1,4 +1,4 @@
-//! What goes at one end: records that the log lost, and old segments.
+//! Removes records at either end of the archive: new ones that the log has lost, and expired ones.
 
 use std::io;
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::names;
-use crate::segment::Segment;
+use crate::segment::ArchiveSegment;
 use crate::segment_file::Scan;
-use crate::shared::{View, writing};
-use crate::synced::Synced;
+use crate::shared::{SegmentsSnapshot, writing};
+use crate::sync_mark::Synced;
 
 impl Archive {
     /// Removes all records from this index on: the log lost them, and will use their indexes again.
@@ -24,7 +24,7 @@ impl Archive {
         let view = shared.view();
         let (kept, removed) = view.segments.split_at(view.segments.partition_point(|segment| segment.first < index));
         let cut = kept.last().map(|last| find_cut(last, index)).transpose()?;
-        // From now on, what will be missing is not taken for damage.
+        // Write the mark first, so that recovery does not mistake the removed records for damage.
         self.mark(cut.as_ref().map_or(Synced::default(), |cut| cut.synced.clone()))?;
         for segment in removed.iter().rev() {
             self.remove(segment.first)?;
@@ -41,19 +41,19 @@ impl Archive {
         self.load()
     }
 
-    /// Removes the oldest segments, as long as all their records are older than this. Gives the number of segments.
+    /// Removes the oldest segments whose records are all older than `time_ms`. Returns how many it removed.
     pub fn forget_before(&mut self, time_ms: u64) -> io::Result<u64> {
         self.expire(time_ms, u64::MAX)
     }
 
-    /// The same, but segments that a wrong clock has dated after `now_ms` do not protect the later ones.
+    /// Like `forget_before`, but a segment that a wrong clock dated after `now_ms` does not keep later segments from expiring.
     pub fn expire(&mut self, time_ms: u64, now_ms: u64) -> io::Result<u64> {
         let mut count = 0;
         for (at, segment) in self.shared.view().segments.iter().enumerate() {
             match segment.summary() {
                 Some(summary) if summary.newest_ms < time_ms => count = at + 1,
                 Some(summary) if summary.newest_ms <= now_ms => break,
-                // It is damaged or misdated, and goes with the next one.
+                // A damaged or misdated segment is removed when a later one expires.
                 _ => {}
             }
         }
@@ -80,21 +80,21 @@ impl Archive {
             shared.note_forgotten(segment.last().0);
         }
         disk::sync_dir(&self.dir)?;
-        shared.set_view(View::new(kept.to_vec()));
+        shared.set_view(SegmentsSnapshot::new(kept.to_vec()));
         Ok(())
     }
 }
 
-/// Where a segment has to be cut.
+/// Where to truncate a segment.
 struct Cut {
     path: std::path::PathBuf,
-    /// What the mark says then.
+    /// The sync mark after the truncation.
     synced: Synced,
-    /// Whether the place was found. If not, the damaged segment stays as it is until another replica gives a good one.
+    /// False if damage hides the offset to truncate at. The segment then stays unchanged until an intact copy is adopted.
     is_whole: bool,
 }
 
-fn find_cut(segment: &Segment, index: u64) -> io::Result<Cut> {
+fn find_cut(segment: &ArchiveSegment, index: u64) -> io::Result<Cut> {
     let path = segment.path.clone();
     let mut last = None;
     let found = Scan::new(&path, segment.first).and_then(|mut scan| {

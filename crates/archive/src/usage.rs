@@ -1,4 +1,4 @@
-//! What an archive takes of the disk.
+//! The disk usage of an archive.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,13 +9,13 @@ use crate::disk::allocated;
 use crate::index::live::Live;
 use crate::index::stored::Stored;
 use crate::names;
-use crate::segment::Segment;
+use crate::segment::ArchiveSegment;
 
-/// The records of one owner.
+/// The number and size of one owner's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Usage {
+pub struct OwnerUsage {
     pub records: u64,
-    /// With heads, and with wiped bodies.
+    /// Includes headers and wiped bodies.
     pub bytes: u64,
 }
 
@@ -31,16 +31,15 @@ impl Archive {
     }
 }
 
-impl Segment {
+impl ArchiveSegment {
     pub fn disk_bytes(&self) -> u64 {
         allocated(&self.path) + allocated(&self.path.with_extension(names::INDEX))
     }
 }
 
-/// What each owner has in the archive in this directory. Changes no file, so the writer may run meanwhile. Leaves out what
-/// cannot be read.
-pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, Usage>> {
-    let mut owners: BTreeMap<u64, Usage> = BTreeMap::new();
+/// The usage of each owner in an archive's directory. Skips unreadable records. Changes no file, so the writer may run meanwhile.
+pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, OwnerUsage>> {
+    let mut owners: BTreeMap<u64, OwnerUsage> = BTreeMap::new();
     for first in names::list(dir, names::SEGMENT)? {
         let (mut offsets, mut end) = offsets(dir, first);
         offsets.sort_unstable();

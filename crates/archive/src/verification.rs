@@ -1,4 +1,4 @@
-//! Reading everything, to find damage before a query does.
+//! Scrubs segments, to find damage before a query does.
 
 use std::fs;
 use std::io;
@@ -9,7 +9,7 @@ use crate::damage::Damage;
 use crate::disk::is_zero;
 use crate::filler::NOBODY;
 use crate::index::live::Live;
-use crate::segment::{Index, Segment};
+use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::Scan;
 use crate::shared::writing;
 use crate::{SegmentInfo, names};
@@ -18,12 +18,12 @@ use crate::{SegmentInfo, names};
 const VERIFIED: &str = "verified";
 
 impl Archive {
-    /// As [`Reader::segments`](crate::Reader::segments).
+    /// See [`ArchiveReader::segments`](crate::ArchiveReader::segments).
     pub fn segments(&self) -> Vec<SegmentInfo> {
         self.reader().segments()
     }
 
-    /// As [`Reader::read_segment`](crate::Reader::read_segment).
+    /// See [`ArchiveReader::read_segment`](crate::ArchiveReader::read_segment).
     pub fn read_segment(&self, name: &str, offset: u64, max: usize) -> io::Result<Vec<u8>> {
         self.reader().read_segment(name, offset, max)
     }
@@ -43,7 +43,7 @@ impl Archive {
         let view = self.shared.view();
         let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("segment {name:?} does not exist")))?;
         let verified = self.check(segment);
-        // If this is lost, the round begins again.
+        // Not synced: if this write is lost, the scrub merely verifies some segments again.
         drop(fs::write(self.dir.join(VERIFIED), name));
         match &verified {
             Ok(()) => self.shared.forget_damage(&segment.path),
@@ -52,7 +52,7 @@ impl Archive {
         verified.map_err(|error| Damage::of(&error, &segment.path))
     }
 
-    fn check(&mut self, segment: &Segment) -> io::Result<()> {
+    fn check(&mut self, segment: &ArchiveSegment) -> io::Result<()> {
         let live = read_strictly(segment)?;
         if let Some(known) = segment.summary().filter(|known| *known != live.summary()) {
             let is_cut = live.bytes() < known.bytes;
@@ -78,10 +78,10 @@ impl Archive {
     }
 }
 
-fn read_strictly(segment: &Segment) -> io::Result<Live> {
+fn read_strictly(segment: &ArchiveSegment) -> io::Result<Live> {
     let (mut live, mut scan) = (Live::new(), Scan::new(&segment.path, segment.first)?);
     while let Some(record) = scan.next()? {
-        // A crash may leave evicted records in their filler, until the next eviction.
+        // After a crash, an eviction's filler may still contain the evicted records. The next eviction zeroes them.
         if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
             return Err(Damage::new(&segment.path, record.offset, "a wiped body is not empty").into());
         }

@@ -1,4 +1,4 @@
-//! Bodies that nobody may read any more.
+//! Erases the bodies of records, so that they cannot be recovered from the disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -9,42 +9,42 @@ use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::{File, is_zero};
 use crate::filler::Runs;
-use crate::index::Entry;
+use crate::index::IndexEntry;
 use crate::record::{HEAD_BYTES, WIPED, WIPED_AT};
-use crate::segment::Segment;
+use crate::segment::ArchiveSegment;
 use crate::shared::writing;
-use crate::{Position, Query, Reader, Record, page};
+use crate::{ArchiveReader, Position, Record, RecordQuery, page};
 
-/// The records of one slice of a wipe, which then takes some milliseconds.
+/// How many records one slice of a wipe handles. A slice takes a few milliseconds.
 const SLICE_RECORDS: usize = 2048;
 
-/// Fillers must free this many bytes, and a 64th of their segment, because all of it is read again for its index.
+/// Fillers must free at least this many bytes and a 64th of their segment, because reindexing rereads the whole segment.
 const GAIN_BYTES_MIN: u64 = 64 * 1024;
 
-/// The wipe of all records of an owner, while it is under way.
+/// The progress of wiping all records of one owner.
 #[derive(Debug)]
 pub struct OwnerWipe {
     owner: u64,
-    /// The first indexes of the segments that are left. Each is passed twice: for fillers, and then for the bodies that remain.
+    /// The first indexes of the remaining segments. Each gets two passes: one writes fillers, the other wipes what is left.
     segments: VecDeque<u64>,
-    /// The last record of the current pass.
+    /// The last record that the current pass has handled; `None` at the start of a pass.
     after: Option<Position>,
-    /// What the first pass has found, and in which layout of the archive. None in the second pass.
+    /// The runs that the first pass has found, and the archive's `layout` for which they are valid. `None` in the second pass.
     runs: Option<(Runs, u64)>,
     wiped: u64,
 }
 
 impl Archive {
-    /// Overwrites the body of a record with zeros. When this returns, they are on disk. False if there is no such record. Wiping
-    /// again does nothing, so repeat it after a start, and after adopting a segment that holds the record.
+    /// Overwrites a record's body with zeros, and syncs. Returns false if there is no such record. The call is idempotent, so
+    /// repeat it after a restart, and after adopting a segment that holds the record.
     pub fn wipe(&mut self, owner: u64, index: u64, part: u32) -> io::Result<bool> {
         Ok(self.wipe_all(&[(owner, index, part)])? == 1)
     }
 
-    /// The same for many records, each with its owner, index and part. The disk is waited for once for each of their segments. Gives the number of those that
-    /// there are.
+    /// Like `wipe`, for many records given as `(owner, index, part)`. The records of one segment share their syncs. Returns how
+    /// many of the records exist.
     pub fn wipe_all(&mut self, records: &[(u64, u64, u32)]) -> io::Result<usize> {
-        let mut found: BTreeMap<u64, (Arc<Segment>, Vec<Entry>)> = BTreeMap::new();
+        let mut found: BTreeMap<u64, (Arc<ArchiveSegment>, Vec<IndexEntry>)> = BTreeMap::new();
         for (owner, index, part) in records {
             if let Some((segment, entry)) = self.reader().read(|view| page::locate(view, *owner, (*index, *part)))? {
                 found.entry(segment.first).or_insert_with(|| (segment, Vec::new())).1.push(entry);
@@ -54,30 +54,30 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of an owner that has none outside of these indexes, and frees their space. Gives the number of those
-    /// that keep their heads. Damage is passed over, so repeat it as [`wipe`](Self::wipe).
+    /// Wipes all records of an owner, and frees their space. All of them must have indexes in `within`. Returns how many records
+    /// keep their headers. Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
         let mut wipe = self.begin_wipe(owner, within);
         while !self.wipe_slice(&mut wipe)? {}
         Ok(wipe.wiped)
     }
 
-    /// The same in [slices](Self::wipe_slice), between which the archive can do other work.
+    /// Starts a `wipe_owner` that runs in [slices](Self::wipe_slice), so that the writer can do other work in between.
     pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
         let segments = self.segments_within(within).iter().map(|segment| segment.first).collect();
         OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
     }
 
-    /// Does a part of a wipe. Returns whether all of it is done, and on disk.
+    /// Runs one slice of a wipe. Returns true once the whole wipe is complete and on disk.
     pub fn wipe_slice(&mut self, wipe: &mut OwnerWipe) -> io::Result<bool> {
         let Some(&first) = wipe.segments.front() else { return Ok(true) };
         if wipe.runs.as_ref().is_some_and(|(_, layout)| *layout != self.layout) {
             (wipe.after, wipe.runs) = (None, Some((Runs::default(), self.layout)));
         }
-        let slice = Query { owner: wipe.owner, after: wipe.after, max: SLICE_RECORDS, ..Query::default() };
+        let slice = RecordQuery { owner: wipe.owner, after: wipe.after, max: SLICE_RECORDS, ..RecordQuery::default() };
         let entries = entries(&self.reader(), first, &slice)?;
         let is_last = entries.len() < SLICE_RECORDS;
-        wipe.after = entries.last().filter(|_| !is_last).map(Entry::position);
+        wipe.after = entries.last().filter(|_| !is_last).map(IndexEntry::position);
         match (self.shared.view().by_first(first), wipe.runs.take()) {
             (Some(segment), Some((mut runs, layout))) if !entries.is_empty() || slice.after.is_some() => {
                 self.passing_damage(add_heads(segment, &entries, &mut runs))?;
@@ -101,8 +101,7 @@ impl Archive {
         Ok(wipe.segments.is_empty())
     }
 
-    /// The records of these owners, one segment at a time, in the segments that have any of these indexes. Gaps and damage are
-    /// passed over.
+    /// The records of these owners in the segments that overlap `within`, one segment per item. Skips gaps and damage.
     pub fn records_of_owners(
         &self,
         owners: RangeInclusive<u64>,
@@ -113,7 +112,7 @@ impl Archive {
             let all = reader.read_if_whole(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()))?;
             let mut records = Vec::new();
             for (owner, _) in all.into_iter().flatten().filter(|(owner, _)| owners.contains(owner)) {
-                for entry in entries(&reader, segment.first, &Query { owner, max: usize::MAX, ..Query::default() })? {
+                for entry in entries(&reader, segment.first, &RecordQuery { owner, max: usize::MAX, ..RecordQuery::default() })? {
                     records.extend(reader.find(owner, entry.index, entry.part)?);
                 }
             }
@@ -121,12 +120,12 @@ impl Archive {
         })
     }
 
-    fn segments_within(&self, indexes: RangeInclusive<u64>) -> Vec<Arc<Segment>> {
-        let overlaps = |segment: &&Arc<Segment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
+    fn segments_within(&self, indexes: RangeInclusive<u64>) -> Vec<Arc<ArchiveSegment>> {
+        let overlaps = |segment: &&Arc<ArchiveSegment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
         self.shared.view().segments.iter().filter(overlaps).cloned().collect()
     }
 
-    /// Damage is noted, so that the segment is fetched again. Other failures stay errors.
+    /// Records damage, so that the segment is fetched again, and returns the default value. Transient errors are passed on.
     pub(crate) fn passing_damage<T: Default>(&self, result: io::Result<T>) -> io::Result<T> {
         result.or_else(|error| {
             self.shared.note(Damage::lasting(error)?);
@@ -134,7 +133,7 @@ impl Archive {
         })
     }
 
-    fn wipe_in(&self, segment: &Segment, entries: &[Entry]) -> io::Result<()> {
+    fn wipe_in(&self, segment: &ArchiveSegment, entries: &[IndexEntry]) -> io::Result<()> {
         if entries.is_empty() {
             return Ok(());
         }
@@ -146,7 +145,7 @@ impl Archive {
         if bodies.is_empty() {
             return Ok(());
         }
-        // The marks come first, or a power loss in between would look like damage.
+        // Sync the wipe markers before zeroing. After a power loss, a zeroed body without its marker would look like damage.
         self.overwrite(&file, &bodies, |body| file.write(&WIPED, body.offset - HEAD_BYTES as u64 + WIPED_AT))?;
         self.overwrite(&file, &bodies, |body| file.zero(body.offset, body.length))
     }
@@ -160,13 +159,13 @@ impl Archive {
     }
 }
 
-/// The entries of a query in the segment that begins with `first`; none if it is gone, or if its index is lost.
-fn entries(reader: &Reader, first: u64, query: &Query) -> io::Result<Vec<Entry>> {
+/// The entries that match a query in the segment `first`. Empty if that segment was removed, or if its index is lost.
+fn entries(reader: &ArchiveReader, first: u64, query: &RecordQuery) -> io::Result<Vec<IndexEntry>> {
     let selected = reader.read_if_whole(|view| view.by_first(first).map(|segment| segment.select(query, query.max)).transpose());
     Ok(selected?.unwrap_or_default().entries)
 }
 
-fn add_heads(segment: &Segment, entries: &[Entry], runs: &mut Runs) -> io::Result<()> {
+fn add_heads(segment: &ArchiveSegment, entries: &[IndexEntry], runs: &mut Runs) -> io::Result<()> {
     let file = File::open(&segment.path)?;
     for offset in entries.iter().map(|entry| u64::from(entry.offset)) {
         runs.add(offset, segment.head(&file, offset)?);
@@ -180,7 +179,7 @@ struct Body {
     length: usize,
 }
 
-fn find_body(segment: &Segment, file: &File, entry: &Entry) -> io::Result<Option<Body>> {
+fn find_body(segment: &ArchiveSegment, file: &File, entry: &IndexEntry) -> io::Result<Option<Body>> {
     let at = u64::from(entry.offset);
     let head = segment.head(file, at)?;
     let body = Body { offset: at + HEAD_BYTES as u64, length: head.length as usize };

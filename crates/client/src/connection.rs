@@ -1,22 +1,22 @@
-//! A client that reads and writes elements.
+//! A client connection that sends and receives parsed elements.
 //!
 //! It sends no initial presence, and answers no IQs. It reads from its socket only while the caller waits for a stanza.
 
-mod resuming;
+mod resumption;
 
 use std::io;
 
 use conclave_xmpp::parser::NAMESPACES_MAX;
-use conclave_xmpp::{Element, Event, FullJid, Jid, Limits, Parser, ns};
+use conclave_xmpp::{Element, FullJid, Jid, Parser, ParserLimits, XmlEvent, ns};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use crate::login;
 
-/// What a server may send. The limits keep a test from eating the machine's memory. They are wide, because the tests judge the
-/// server, and the parser should not.
-pub const LIMITS: Limits = Limits {
+/// The parser's limits on what a server sends. They keep a test from exhausting memory, but are generous, so that the test and
+/// not the parser judges the server.
+pub const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: 16 * 1024 * 1024,
     depth_max: 256,
     attributes_max: 1024,
@@ -24,7 +24,6 @@ pub const LIMITS: Limits = Limits {
     stream_bytes_max: None,
 };
 
-/// How much is read from the socket at once, in bytes.
 const READ_BYTES: usize = 16 * 1024;
 
 /// A client that is logged in.
@@ -34,69 +33,58 @@ pub struct Connection {
     jid: FullJid,
     /// Whether the server has closed its stream or the connection.
     closed: bool,
-    /// Only with stream management.
-    counts: Option<resuming::Counts>,
-    /// Bytes that a dropped future has not written.
+    /// `Some` once stream management is enabled.
+    counts: Option<resumption::Counts>,
+    /// Queued bytes that are not written yet, for example because a future was dropped.
     unwritten: io::Cursor<Vec<u8>>,
 }
 
 /// What went wrong between a client and the server.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
-    /// There is no connection to this address.
     #[error("cannot connect to {address}: {source}")]
     Unreachable {
         /// Host and port.
         address: String,
         source: io::Error,
     },
-    /// The connection broke.
     #[error("the connection was lost: {0}")]
     Broken(#[from] io::Error),
     /// The server closed its stream or the connection.
     #[error("the server closed the stream")]
     Closed,
-    /// The server sent something that is no XMPP stream.
     #[error("the server sent invalid XML: {0}")]
     Xml(String),
-    /// The server let the client wait for too long.
+    /// A deadline passed. The string names what the server should have done.
     #[error("the server did not {0} in time")]
     Late(&'static str),
-    /// The server does not offer PLAIN.
     #[error("the server does not offer SASL PLAIN without TLS; it offers: {offered}")]
     NoPlain {
-        /// The mechanisms that it offers.
+        /// The mechanisms that the server offers.
         offered: String,
     },
-    /// The server refused a step of the login.
     #[error("the server refused {what}: {answer}")]
     Refused {
-        /// The step.
+        /// The step of the login that failed.
         what: &'static str,
-        /// The server's answer.
         answer: String,
     },
-    /// The server has no session for the client any more.
+    /// The server no longer has the client's session.
     #[error("the server refused to resume the session")]
     NotResumed,
-    /// The server's count of the client's stanzas goes back, or is too high (XEP-0198).
+    /// The server's count of handled stanzas has decreased, or exceeds the number sent (XEP-0198).
     #[error("the server reports {said} handled stanzas, but had acknowledged {acknowledged} and was sent {sent}")]
     Miscount {
-        /// The count.
+        /// The `h` attribute that the server sent.
         said: String,
         /// The server's highest count so far.
         acknowledged: usize,
         /// How many stanzas the client has sent.
         sent: usize,
     },
-    /// The server may bind another resource than the client asks for (RFC 6120 §7.7).
+    /// A server may bind a different resource from the requested one (RFC 6120 §7.7).
     #[error("the server bound `{bound}` instead of `{wished}`")]
-    OtherAddress {
-        /// What the server bound.
-        bound: String,
-        /// What the client asked for.
-        wished: String,
-    },
+    OtherAddress { bound: String, wished: String },
 }
 
 impl Connection {
@@ -127,12 +115,11 @@ impl Connection {
         Ok(connection)
     }
 
-    /// The address that this connection has bound.
+    /// The full JID that this connection has bound.
     pub fn jid(&self) -> &FullJid {
         &self.jid
     }
 
-    /// Sends a stanza.
     pub async fn send(&mut self, stanza: &Element, deadline: Instant) -> Result<(), ConnectionError> {
         let text = match &mut self.counts {
             Some(counts) => counts.sent(stanza),
@@ -141,19 +128,19 @@ impl Connection {
         self.write(&text, deadline).await
     }
 
-    /// The next stanza, or nothing if the deadline passes first. Dropping the future loses nothing.
+    /// The next stanza, or `None` if the deadline passes first. This method is cancel safe.
     pub async fn next(&mut self, deadline: Instant) -> Result<Option<Element>, ConnectionError> {
         while !self.closed {
             match self.parser.next().map_err(|error| ConnectionError::Xml(error.to_string()))? {
-                Some(Event::Element(element)) => match self.count(element)? {
+                Some(XmlEvent::Element(element)) => match self.count(element)? {
                     Some(stanza) => return Ok(Some(stanza)),
                     None => continue,
                 },
-                Some(Event::StreamClose) => break,
-                Some(Event::StreamOpen(_)) => continue,
+                Some(XmlEvent::StreamClose) => break,
+                Some(XmlEvent::StreamOpen(_)) => continue,
                 None => {}
             }
-            // The stanzas before a break are still to be read.
+            // Ignore write errors: stanzas that arrived before the connection broke must still be read.
             let _ = self.write("", deadline).await;
             let mut bytes = [0; READ_BYTES];
             match timeout_at(deadline, self.socket.read(&mut bytes)).await {
@@ -166,10 +153,9 @@ impl Connection {
         Err(ConnectionError::Closed)
     }
 
-    /// Closes the stream, and waits until the server has closed its own. By then the server has done everything that follows from
-    /// the end of the stream.
+    /// Closes the stream, and waits until the server has closed its own. By then, the server has finished ending the session.
     pub async fn close(mut self, deadline: Instant) -> Result<(), ConnectionError> {
-        // The server may have closed the connection already. Then it needs no farewell.
+        // A failed write means that the server has already closed the connection.
         if self.write("</stream:stream>", deadline).await.is_err() {
             return Ok(());
         }

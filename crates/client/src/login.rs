@@ -1,27 +1,27 @@
-//! What a client says to log in with SASL PLAIN (RFC 4616) and to bind a resource (RFC 6120 §7).
+//! What a client sends to log in with SASL PLAIN (RFC 4616) and to bind a resource (RFC 6120 §7).
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use conclave_xmpp::element::escape_attribute;
 use conclave_xmpp::{Element, FullJid, Jid, ns};
 
-/// One exchange of a login, for clients that do not read elements.
-pub struct Step {
-    /// What the client says.
+/// One round trip of a login, for clients that do not parse XML.
+pub struct LoginStep {
+    /// The XML that the client sends.
     pub say: String,
-    /// The server has agreed when it has said this. No refusal contains it.
+    /// A substring of the server's reply that signals success. No refusal contains it.
     pub mark: &'static str,
 }
 
-/// A whole login: a stream, the password, a new stream, the resource. A client may stop after any of the four.
-pub fn steps(jid: &FullJid, password: &str) -> [Step; 4] {
-    let stream = || Step { say: header(jid), mark: "</stream:features>" };
-    let auth = Step { say: auth(jid, password).to_string(), mark: "<success" };
-    let bind = Step { say: bind(jid).to_string(), mark: "</bind></iq>" };
+/// The four steps of a login: open a stream, authenticate, restart the stream, bind. A client may stop after any step.
+pub fn steps(jid: &FullJid, password: &str) -> [LoginStep; 4] {
+    let stream = || LoginStep { say: header(jid), mark: "</stream:features>" };
+    let auth = LoginStep { say: auth(jid, password).to_string(), mark: "<success" };
+    let bind = LoginStep { say: bind(jid).to_string(), mark: "</bind></iq>" };
     [stream(), auth, stream(), bind]
 }
 
-/// Opens a stream to the JID's domain.
+/// The header that opens a stream to the JID's domain.
 pub fn header(jid: &Jid) -> String {
     let mut header = String::from("<?xml version='1.0'?><stream:stream xmlns='jabber:client'");
     header.push_str(" xmlns:stream='http://etherx.jabber.org/streams' to='");

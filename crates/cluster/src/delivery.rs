@@ -1,6 +1,6 @@
-//! What the home sends to edges, in three forms. A [`Frame`] says what an entry means for sessions. An [`EncodedFrame`] has its
-//! stanzas encoded, once for each view that a receiver needs. A [`SharedFrame`] has the whole delivery as bytes, encoded once for
-//! all other nodes.
+//! What the home sends to edges, in three stages. A [`Frame`] holds the effects of an entry on sessions. An [`EncodedFrame`] has
+//! the stanzas encoded as XML, once for each view that a receiver needs. A [`SharedFrame`] adds the bytes of the whole frame,
+//! encoded once for all other nodes.
 
 pub mod answer;
 pub mod frame;
@@ -19,7 +19,7 @@ use crate::delivery::view_set::ViewSet;
 use crate::incarnation::Incarnation;
 use crate::wire::delivery::encode_frame;
 
-/// A frame with encoded stanzas. The edge folds it into its seating, and sends the stanzas to its sessions.
+/// A frame with encoded stanzas. The edge applies it to its seats, and sends the stanzas to its sessions.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct EncodedFrame {
     /// As in [`Frame`].
@@ -27,7 +27,7 @@ pub struct EncodedFrame {
     /// As in [`Frame`].
     pub time: Timestamp,
     /// The events in rooms, in the order of sending.
-    pub sections: Vec<(BareJid, Vec<Part>)>,
+    pub sections: Vec<(BareJid, Vec<RoomEvent>)>,
     /// Stanzas and notices for single sessions, outside of rooms.
     pub direct: Vec<Direct>,
     /// The answers to requests.
@@ -50,21 +50,21 @@ impl SharedFrame {
         Arc::new(SharedFrame { encoded, bytes: OnceLock::new() })
     }
 
-    /// The frame without the stanzas for single sessions of other nodes. The queue to a slow edge would otherwise hold the
-    /// history that every newcomer at a fast edge gets, and no budget counts that.
+    /// The frame without the stanzas addressed to single sessions on other nodes. Otherwise the queue to a slow edge would hold
+    /// the room history sent for every join at a faster edge, and no budget counts that memory.
     pub fn narrowed_to(self: &Arc<Self>, node: u32) -> Arc<SharedFrame> {
-        let is_foreign = |part: &Part| matches!(part, Part::Send { only: Some(only), .. } if *only != node);
+        let is_foreign = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(only), .. } if *only != node);
         let EncodedFrame { index, time, sections, direct, answers, unseated } = &self.encoded;
         if !sections.iter().any(|(_, parts)| parts.iter().any(is_foreign)) {
             return self.clone();
         }
-        let own = |parts: &[Part]| parts.iter().filter(|part| !is_foreign(part)).cloned().collect();
+        let own = |parts: &[RoomEvent]| parts.iter().filter(|part| !is_foreign(part)).cloned().collect();
         let sections = sections.iter().map(|(room, parts)| (room.clone(), own(parts))).collect();
         let (index, time, unseated) = (*index, *time, *unseated);
         SharedFrame::new(EncodedFrame { index, time, sections, direct: direct.clone(), answers: answers.clone(), unseated })
     }
 
-    /// The bytes that another node gets.
+    /// The encoded frame for the edge on `node`.
     pub fn for_node(&self, node: u32) -> Bytes {
         if self.encoded.is_for_all() {
             return self.bytes.get_or_init(|| encode_frame(&self.encoded, None).into()).clone();
@@ -81,14 +81,14 @@ impl PartialEq for SharedFrame {
 
 /// An event in a room.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Part {
-    /// The room's seating changes.
+pub enum RoomEvent {
+    /// A change of the room's seats.
     Seat(SeatChange),
     /// A stanza is sent.
     Send {
         /// The receivers.
         to: Audience,
-        /// The nick that the stanza shows. The sessions of that nick get the view [`View::Own`].
+        /// The nick that the stanza is about. The sessions of that nick get the view [`View::Own`].
         shown_nick: Option<Nick>,
         /// The stanza in the views of its receivers.
         views: Views,
@@ -97,12 +97,12 @@ pub enum Part {
     },
 }
 
-/// A stanza in the views that its receivers need.
+/// A stanza, encoded once for each view that a receiver needs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Views {
     /// It looks the same in all views.
     Same(Encoded),
-    /// One place for each [`View`]; `None` if no receiver has this view.
+    /// One slot for each [`View`]; `None` if no receiver has this view.
     Each([Option<Encoded>; 3]),
 }
 
@@ -115,7 +115,7 @@ impl Views {
         }
     }
 
-    /// The stanza for the only receiver. The home has encoded just the view that this receiver has.
+    /// The stanza, if it has a single receiver. The home has then encoded only that receiver's view.
     pub fn single(&self) -> Option<&Encoded> {
         match self {
             Views::Same(encoded) => Some(encoded),
@@ -147,24 +147,24 @@ impl EncodedFrame {
         }
     }
 
-    /// Whether the delivery has a private message or a stanza between users. No history repeats these, so the edge acknowledges
-    /// them at once.
+    /// Whether this is a logged frame with a private message or a stanza between users. A client cannot recover those from a
+    /// room's history, so the edge acknowledges the frame at once.
     pub fn is_for_one(&self) -> bool {
-        let whisper = |part: &Part| matches!(part, Part::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
+        let whisper = |part: &RoomEvent| matches!(part, RoomEvent::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
         self.index.is_some() && (!self.direct.is_empty() || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))
     }
 
     /// Whether all edges get the same bytes.
     pub fn is_for_all(&self) -> bool {
-        let single = |part: &Part| matches!(part, Part::Send { only: Some(_), .. });
+        let single = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(_), .. });
         !self.sections.iter().any(|(_, parts)| parts.iter().any(single))
     }
 }
 
-fn part(routed: &Routed) -> Part {
+fn part(routed: &Routed) -> RoomEvent {
     match &routed.effect {
-        Effect::Seat(change) => Part::Seat(change.clone()),
-        Effect::Send { to, what } => Part::Send {
+        Effect::Seat(change) => RoomEvent::Seat(change.clone()),
+        Effect::Send { to, what } => RoomEvent::Send {
             to: to.clone(),
             shown_nick: what.shown_nick().cloned(),
             views: Views::of(what, routed.views),

@@ -1,5 +1,5 @@
-//! A node's side of one shard. The edge sends the requests of its sessions to the home, and repeats them until they are answered.
-//! It folds the home's frames into its seating, and sends their stanzas to the sessions.
+//! A node's client-facing side of one shard. The edge sends the requests of its sessions to the home, and retries them until they
+//! are answered. It applies the home's frames to its seats, and sends their stanzas to the sessions.
 
 mod astray;
 pub mod driver;
@@ -15,31 +15,30 @@ use conclave_xmpp::{BareJid, Condition, Encoded, Session, StanzaError, StanzaNam
 
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
-use crate::delivery::request::{Ask, Request};
-use crate::delivery::{EncodedFrame, Part, Views};
+use crate::delivery::request::{Request, RequestKind};
+use crate::delivery::{EncodedFrame, RoomEvent, Views};
 use crate::planted;
 use astray::Astray;
 use replies::Reply;
 pub use replies::crowded;
 pub use sessions::Sessions;
 
-/// Milliseconds for which an edge waits for the answer to a request. Then it tells the session itself that the outcome is
-/// unknown.
+/// The timeout of a request, in milliseconds. After it, the edge tells the session that the outcome is unknown.
 pub const PATIENCE_MS: u64 = 4_500;
 
-/// Entries after which an edge acknowledges its frames, so that replicas need not keep them.
+/// The edge acknowledges its frames after this many entries, so that replicas can drop them.
 const ACKNOWLEDGE_EVERY: u64 = 64;
 
 /// Tasks for the edge's driver, which carries them out in this order.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Output {
+pub enum EdgeOutput {
     /// Send a request to the home.
     Ask(Request),
     /// Tell the home that the edge has all frames up to an index.
     Acknowledge(u64),
     /// Send a stanza between users back to its sender.
     Bounce(Bounce),
-    /// Note that a request is over.
+    /// A request has been answered, or the edge has given up on it.
     Answered {
         /// The session's id.
         session: u64,
@@ -50,18 +49,18 @@ pub enum Output {
     },
 }
 
-/// A stanza between users that the receiver did not take.
+/// A stanza between users that could not be delivered.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Bounce {
     /// The receiver.
     pub session: Session,
-    /// The stanza, as the receiver would have got it.
+    /// The stanza's XML, as addressed to the receiver.
     pub stanza: Vec<u8>,
-    /// Why the receiver did not take it.
+    /// Why the delivery failed.
     pub why: Undelivered,
 }
 
-/// Why a session did not take a stanza.
+/// Why a stanza could not be delivered to a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Undelivered {
     /// Its queue is full, because its client reads too slowly.
@@ -70,12 +69,12 @@ pub enum Undelivered {
     Gone,
 }
 
-/// Frames are missing before the one that has just come. The edge has to attend again to get them.
+/// A gap before the frame that has just arrived. The edge must subscribe again to get the missing frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Hole {
-    /// The entry of the last frame that the edge has.
+    /// The index of the last frame that the edge has.
     pub have: u64,
-    /// The entry of the frame before the new one.
+    /// The index that the new frame names as its predecessor.
     pub previous: u64,
 }
 
@@ -84,21 +83,21 @@ pub struct Hole {
 pub struct Edge<H> {
     node: u32,
     rooms: BTreeMap<BareJid, Seats<H>>,
-    /// Set while frames are lost for good, and sessions have yet to be told that they were removed.
+    /// Set from a permanent loss of frames until the sessions have been told of their removal from the rooms.
     astray: Option<Astray<H>>,
-    /// The entry of the last frame that is folded; `None` before the first.
+    /// The index of the last applied frame; `None` before the first.
     have: Option<u64>,
     acknowledged: u64,
-    /// The epoch of the last home that the edge attended.
+    /// The epoch of the last home that the edge subscribed to.
     epoch: u64,
-    /// Whether the edge attends a home.
-    attends: bool,
-    /// Unanswered requests, in the order in which they came.
+    /// Whether the edge is subscribed to a home.
+    is_subscribed: bool,
+    /// Unanswered requests, in arrival order.
     waiting: BTreeMap<u64, Waiting>,
     next: u64,
-    /// The places in `waiting`, by session and number.
+    /// The keys of `waiting`, by session id and request number.
     places: BTreeMap<(u64, u64), u64>,
-    /// IQs that the home has passed on to another session, which has yet to answer.
+    /// IQs that the home has relayed to another session, which has not replied yet.
     relayed: BTreeMap<(u64, u64), Request>,
 }
 
@@ -106,7 +105,7 @@ pub struct Edge<H> {
 struct Waiting {
     request: Request,
     since: u64,
-    /// Whether frames were lost for good since then.
+    /// Whether the edge has permanently missed frames while this request was waiting.
     has_missed_frames: bool,
 }
 
@@ -120,7 +119,7 @@ impl<H: Clone> Edge<H> {
             have: None,
             acknowledged: 0,
             epoch: 0,
-            attends: false,
+            is_subscribed: false,
             waiting: BTreeMap::new(),
             next: 0,
             places: BTreeMap::new(),
@@ -128,19 +127,19 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// The entry of the last frame that is folded. The edge attends from there on.
+    /// The index of the last applied frame. The edge subscribes to the frames after it.
     pub fn have(&self) -> Option<u64> {
         self.have
     }
 
-    /// Whether frames are lost for good, and the frame of the entry that removes the edge's occupants has not come yet.
+    /// Whether the edge has permanently missed frames, and still waits for the frame that removes its occupants.
     pub fn is_astray(&self) -> bool {
         self.astray.is_some()
     }
 
-    /// Whether the edge attends a home.
-    pub fn attends(&self) -> bool {
-        self.attends
+    /// Whether the edge is subscribed to a home.
+    pub fn is_subscribed(&self) -> bool {
+        self.is_subscribed
     }
 
     /// How many requests are unanswered.
@@ -148,10 +147,10 @@ impl<H: Clone> Edge<H> {
         self.waiting.len()
     }
 
-    /// Takes a request of a session. The edge sends it now, or as soon as there is a home. `now` is in milliseconds of this
-    /// node's own clock.
-    pub fn ask(&mut self, request: Request, now: u64, out: &mut Vec<Output>) {
-        if let Ask::Session(SessionRequest::Unbind { session }) = &request.ask {
+    /// Queues a request of a session. The edge sends it now, or as soon as it has a home. `now` is this node's monotonic time in
+    /// milliseconds.
+    pub fn ask(&mut self, request: Request, now: u64, out: &mut Vec<EdgeOutput>) {
+        if let RequestKind::Session(SessionRequest::Unbind { session }) = &request.ask {
             self.forget_rebinding(session, out);
         }
         let key = (request.session.id, request.number);
@@ -159,61 +158,61 @@ impl<H: Clone> Edge<H> {
         self.next += 1;
         self.places.insert(key, place);
         self.waiting.insert(place, Waiting { request, since: now, has_missed_frames: false });
-        if self.attends {
+        if self.is_subscribed {
             self.send(place, out);
         }
     }
 
-    /// Drops all requests of a session that has gone to another node. Its client sends them again there.
-    pub fn let_go(&mut self, session: u64, out: &mut Vec<Output>) {
+    /// Drops all requests of a session that has moved to another node. Its client resends them there.
+    pub fn let_go(&mut self, session: u64, out: &mut Vec<EdgeOutput>) {
         self.relayed.retain(|(asker, _), _| *asker != session);
         for request in self.take_waiting(session, u64::MAX, |_| true) {
-            out.push(Output::Answered { session, number: request.number, verdict: Some(Verdict::Moved) });
+            out.push(EdgeOutput::Answered { session, number: request.number, verdict: Some(Verdict::Moved) });
         }
     }
 
-    /// A replica lets this edge attend, as the incarnation with the number `life`. The replica is the home if it names an
-    /// `epoch`.
-    pub fn joined(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<Output>) {
+    /// Handles a replica's acceptance of the subscription. `life` is the number of the edge's incarnation. `epoch` is `None` if
+    /// the replica is not the home.
+    pub fn joined(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<EdgeOutput>) {
         if reset {
-            // An edge without any frame has no session to tell.
+            // An edge that never had a frame has no occupants to notify.
             if self.have.is_some() {
                 self.astray.get_or_insert_with(Astray::new).take(&mut self.rooms);
                 self.waiting.values_mut().for_each(|waiting| waiting.has_missed_frames = true);
             }
             self.rooms.clear();
-            // Another replica may have sent later frames meanwhile. They must not be folded again.
+            // Another replica may have sent later frames meanwhile. They must not be applied twice.
             self.have = self.have.max(Some(from));
         }
         if let Some(astray) = &mut self.astray {
-            astray.attends(life);
+            astray.note_subscription(life);
         }
         self.have = self.have.or(Some(from));
         let Some(epoch) = epoch else { return };
         self.epoch = epoch;
-        self.attends = true;
+        self.is_subscribed = true;
         let places: Vec<u64> = self.waiting.keys().copied().collect();
         places.into_iter().for_each(|place| self.send(place, out));
     }
 
-    /// The home is out of reach, or is the home no more. The answers to IQs that it has passed on may be lost, so their senders
-    /// get an error.
-    pub fn left(&mut self, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
-        self.attends = false;
+    /// Handles the loss of the home: it is unreachable, or no longer leads. Replies to the IQs that it relayed may be lost, so
+    /// their senders get an error.
+    pub fn left(&mut self, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
+        self.is_subscribed = false;
         for request in std::mem::take(&mut self.relayed).into_values() {
             give_up(&request, &StanzaError::wait("the connection to the room's server was lost; try again"), sessions, out);
             sessions.find(&request.session).inspect(|handle| sessions.settled(handle, request.number));
         }
     }
 
-    /// Folds a frame into the seating, sends its stanzas in their order, and notes the requests that it answers. `previous` is
-    /// the entry of the frame before it.
+    /// Applies a frame to the seats, sends its stanzas in order, and completes the requests that it answers. `previous` is the
+    /// index of the preceding frame.
     pub fn deliver(
         &mut self,
         previous: u64,
         frame: &EncodedFrame,
         sessions: &impl Sessions<Handle = H>,
-        out: &mut Vec<Output>,
+        out: &mut Vec<EdgeOutput>,
     ) -> Result<(), Hole> {
         if let Some(index) = frame.index {
             let have = self.have.unwrap_or(previous);
@@ -224,7 +223,7 @@ impl<H: Clone> Edge<H> {
                 return Err(Hole { have, previous });
             }
             self.have = Some(index);
-            // Only in tests with bugs on purpose.
+            // A planted bug; active only in tests.
             if planted::loses_frame() {
                 return Ok(());
             }
@@ -250,22 +249,22 @@ impl<H: Clone> Edge<H> {
         Ok(())
     }
 
-    /// The edge has all its frames up to an index. The entries since the last frame do not concern it.
-    pub fn nothing_until(&mut self, index: u64, out: &mut Vec<Output>) {
+    /// Advances the edge to `index`. The entries between its last frame and that index do not concern it.
+    pub fn nothing_until(&mut self, index: u64, out: &mut Vec<EdgeOutput>) {
         if self.have < Some(index) {
             self.have = Some(index);
             self.acknowledge(ACKNOWLEDGE_EVERY, out);
         }
     }
 
-    /// When `tick` has to answer the next request, if no home answers it before.
+    /// When the oldest request times out, so that `tick` must be called; `None` if no request can time out.
     pub fn patience_ends_at(&self) -> Option<u64> {
         let oldest = self.waiting.values().find(|waiting| !waiting.request.ask.is_repeated_until_answered());
         oldest.map(|waiting| waiting.since + PATIENCE_MS)
     }
 
-    /// Answers the sessions whose requests no home has answered in time.
-    pub fn tick(&mut self, now: u64, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
+    /// Gives up on the requests that have timed out, and sends their sessions an error.
+    pub fn tick(&mut self, now: u64, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let late = |waiting: &Waiting| waiting.since + PATIENCE_MS <= now && !waiting.request.ask.is_repeated_until_answered();
         let late: Vec<u64> = self.waiting.iter().filter(|(_, waiting)| late(waiting)).map(|(place, _)| *place).collect();
         for place in late {
@@ -276,16 +275,22 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    fn send(&mut self, place: u64, out: &mut Vec<Output>) {
+    fn send(&mut self, place: u64, out: &mut Vec<EdgeOutput>) {
         let Some(waiting) = self.waiting.get(&place) else { return };
         let mut request = waiting.request.clone();
         let session = request.session.id;
         let lowest = self.places.range((session, 0)..=(session, u64::MAX)).next();
         request.floor = lowest.map_or(request.number, |((_, number), _)| *number).min(request.floor);
-        out.push(Output::Ask(request));
+        out.push(EdgeOutput::Ask(request));
     }
 
-    fn deliver_direct(&self, all: &[Direct], reply: Option<Reply>, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
+    fn deliver_direct(
+        &self,
+        all: &[Direct],
+        reply: Option<Reply>,
+        sessions: &impl Sessions<Handle = H>,
+        out: &mut Vec<EdgeOutput>,
+    ) {
         for direct in all {
             let of_reply = reply.and_then(|reply| {
                 let (asker, bytes) = reply.outside(direct)?;
@@ -303,11 +308,11 @@ impl<H: Clone> Edge<H> {
                     let why = match sessions.find(session) {
                         Some(handle) if send(sessions, &handle, bytes) => continue,
                         Some(_) => Undelivered::Crowded,
-                        // The stanza waits in the ring until the session is resumed, or the home gives it back.
+                        // The stanza waits in the ring until the session is resumed or the home bounces the stanza.
                         None if *node == Direct::NO_NODE => continue,
                         None => Undelivered::Gone,
                     };
-                    out.push(Output::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why }));
+                    out.push(EdgeOutput::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why }));
                 }
                 Direct::Replaced(session) => sessions.find(session).iter().for_each(|handle| sessions.replaced(handle)),
                 Direct::Ended(session) => sessions.find(session).iter().for_each(|handle| sessions.ended(handle)),
@@ -321,7 +326,7 @@ impl<H: Clone> Edge<H> {
     fn deliver_room<'a>(
         &mut self,
         room: &BareJid,
-        parts: impl Iterator<Item = &'a Part>,
+        parts: impl Iterator<Item = &'a RoomEvent>,
         logged: bool,
         sessions: &impl Sessions<Handle = H>,
     ) {
@@ -329,8 +334,8 @@ impl<H: Clone> Edge<H> {
         for part in parts {
             match part {
                 // Do not seat a session again until it has been told that it was removed.
-                Part::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
-                Part::Seat(change) => {
+                RoomEvent::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
+                RoomEvent::Seat(change) => {
                     let (former, is_here) = match change {
                         SeatChange::Left(jid) => (seats.find(jid), false),
                         SeatChange::Taken { session, attachment, .. } => (seats.get(session), attachment.node() == self.node),
@@ -338,16 +343,16 @@ impl<H: Clone> Edge<H> {
                     };
                     former.into_iter().for_each(|handle| sessions.seated(handle, room, false));
                     let find = |session: &Session| sessions.find(session).filter(|_| is_here);
-                    seats.fold(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, true)));
+                    seats.apply(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, true)));
                 }
-                // The session was at another node then.
-                Part::Send { only: Some(node), .. } if *node != self.node => {}
-                Part::Send { to, shown_nick, views, .. } => {
+                // The receiver was on another node when the frame was made.
+                RoomEvent::Send { only: Some(node), .. } if *node != self.node => {}
+                RoomEvent::Send { to, shown_nick, views, .. } => {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()
                     {
-                        // The session has no seat here. It still gets answers, and the notice that it was removed. If that notice
-                        // has yet to come, a logged frame brings the session nothing else before it than IQs.
+                        // The session has no seat here, but still gets replies and the notice of its removal. While that notice
+                        // is pending, it gets only the IQs of logged frames.
                         let found = sessions.find(session).zip(views.single());
                         let lacks = logged && self.is_to_hear(room, session);
                         if let Some((handle, stanza)) = found.filter(|(_, stanza)| !lacks || stanza.name == StanzaName::Iq) {
@@ -368,14 +373,14 @@ impl<H: Clone> Edge<H> {
         self.astray.as_ref().is_some_and(|astray| astray.believes(room, session))
     }
 
-    /// Whether this is the frame of the entry that removes the last occupants of this edge.
+    /// Handles a frame that may remove this edge's occupants. Returns whether it is the last removal that the edge waits for.
     fn hears_that_it_is_unseated(&mut self, frame: &EncodedFrame) -> bool {
         let unseated = frame.unseated.filter(|unseated| unseated.node == self.node);
         let heard = self.astray.as_mut().zip(unseated).map(|(astray, unseated)| astray.hears(frame, unseated.number));
         heard.unwrap_or(false)
     }
 
-    /// Tells the sessions that the entry's frame has not told: they had lost their seats in frames that this edge missed.
+    /// Sends the pending removal notices. They are for sessions that lost their seats in frames that this edge missed.
     fn begin_again(&mut self, sessions: &impl Sessions<Handle = H>) {
         for (session, handle, farewell) in self.astray.take().into_iter().flat_map(Astray::untold) {
             // A session that has ended needs no notice.
@@ -385,7 +390,7 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    fn answered(&mut self, answer: &Answer, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
+    fn answered(&mut self, answer: &Answer, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let Answer { session, number, mut verdict } = answer.clone();
         let key = (session, number);
         let waiting = self.places.remove(&key).and_then(|place| self.waiting.remove(&place));
@@ -397,7 +402,7 @@ impl<H: Clone> Edge<H> {
                 self.relayed.insert(key, waiting.request);
                 None
             }
-            // The request was repeated before its first answer came.
+            // A duplicate answer: the request was retried before its first answer arrived.
             (None, Verdict::Relayed) => return,
             (Some(waiting), _) => Some(waiting.request),
             (None, _) => match self.relayed.remove(&key) {
@@ -405,7 +410,7 @@ impl<H: Clone> Edge<H> {
                     sessions.find(&request.session).inspect(|handle| sessions.settled(handle, number));
                     Some(request)
                 }
-                // The session has had an answer, if only that the outcome is unknown.
+                // The session already has an answer, possibly a timeout error.
                 None => return,
             },
         };
@@ -415,7 +420,9 @@ impl<H: Clone> Edge<H> {
                 self.nothing_until(*upto, out);
             }
             (Verdict::Reply(reply), Some(request)) => replies::relay(&request, reply, sessions),
-            (_, Some(request)) if matches!(request.ask, Ask::LeaveRooms(_)) => self.forget_before(&request, sessions, out),
+            (_, Some(request)) if matches!(request.ask, RequestKind::LeaveRooms(_)) => {
+                self.forget_before(&request, sessions, out)
+            }
             (Verdict::Unreadable, Some(request)) => {
                 let error =
                     StanzaError::new(Condition::InternalServerError).text("the room's server could not decode the request");
@@ -423,30 +430,29 @@ impl<H: Clone> Edge<H> {
             }
             _ => {}
         }
-        out.push(Output::Answered { session, number, verdict: Some(verdict) });
+        out.push(EdgeOutput::Answered { session, number, verdict: Some(verdict) });
     }
 
-    /// Drops the requests of a session to be bound again, because the session ends. A repeat after its end would bind it for
-    /// ever.
-    fn forget_rebinding(&mut self, of: &Session, out: &mut Vec<Output>) {
-        let is_rebinding = |ask: &Ask| matches!(ask, Ask::Session(SessionRequest::Rebind { .. }));
+    /// Drops the pending `Rebind` requests of a session that ends. A retry after the end would leave the session bound forever.
+    fn forget_rebinding(&mut self, of: &Session, out: &mut Vec<EdgeOutput>) {
+        let is_rebinding = |ask: &RequestKind| matches!(ask, RequestKind::Session(SessionRequest::Rebind { .. }));
         for request in self.take_waiting(of.id, u64::MAX, is_rebinding) {
-            out.push(Output::Answered { session: of.id, number: request.number, verdict: None });
+            out.push(EdgeOutput::Answered { session: of.id, number: request.number, verdict: None });
         }
     }
 
-    /// Gives up what a session asked before it left all rooms. The home has decided these requests, and their answers are lost. A
-    /// repeat would be carried out after the session has left.
-    fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
-        let is_of_node = |ask: &Ask| ask.is_repeated_until_answered() && !matches!(ask, Ask::LeaveRooms(_));
+    /// Gives up on the requests that a session made before it left all rooms. The home has decided them, but their answers were
+    /// lost. A retry would take effect after the session has left.
+    fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
+        let is_of_node = |ask: &RequestKind| ask.is_repeated_until_answered() && !matches!(ask, RequestKind::LeaveRooms(_));
         for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {
             let text = "the response was lost before you left; it is not known whether the request was carried out";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }
     }
 
-    /// Takes out those unanswered requests of a session that have a number below `below` and for which `which` is true.
-    fn take_waiting(&mut self, session: u64, below: u64, which: impl Fn(&Ask) -> bool) -> Vec<Request> {
+    /// Removes and returns the unanswered requests of a session whose number is below `below` and whose kind matches `which`.
+    fn take_waiting(&mut self, session: u64, below: u64, which: impl Fn(&RequestKind) -> bool) -> Vec<Request> {
         let places: Vec<((u64, u64), u64)> =
             self.places.range((session, 0)..(session, below)).map(|(key, place)| (*key, *place)).collect();
         let mut taken = Vec::new();
@@ -459,11 +465,11 @@ impl<H: Clone> Edge<H> {
         taken
     }
 
-    fn acknowledge(&mut self, every: u64, out: &mut Vec<Output>) {
+    fn acknowledge(&mut self, every: u64, out: &mut Vec<EdgeOutput>) {
         let have = self.have.unwrap_or(0);
         if have >= self.acknowledged + every {
             self.acknowledged = have;
-            out.push(Output::Acknowledge(have));
+            out.push(EdgeOutput::Acknowledge(have));
         }
     }
 }
@@ -474,11 +480,11 @@ fn send_to<H: Clone>(handle: Option<&H>, views: &Views, view: View, sessions: &i
     }
 }
 
-fn give_up<H: Clone>(request: &Request, error: &StanzaError, sessions: &impl Sessions<Handle = H>, out: &mut Vec<Output>) {
+fn give_up<H: Clone>(request: &Request, error: &StanzaError, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
     let reply = request.ask.stanza().and_then(|stanza| stanza.error_reply(error));
     if let Some((handle, reply)) = sessions.find(&request.session).zip(reply) {
         sessions.send(&handle, &reply);
         request.ask.stanza().inspect(|stanza| sessions.gave_up(&handle, stanza));
     }
-    out.push(Output::Answered { session: request.session.id, number: request.number, verdict: None });
+    out.push(EdgeOutput::Answered { session: request.session.id, number: request.number, verdict: None });
 }

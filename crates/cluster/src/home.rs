@@ -1,14 +1,14 @@
 //! The home of a shard: requests go in, proposals and frames come out.
 //!
-//! The rules judge the shard with everything in flight folded in. Sessions see only effects of committed entries. Answers that
-//! are not logged wait for the entries that were proposed before them, and for a proof that this is still the home. So each room
-//! has one order.
+//! The home decides each request against the committed state plus all entries in flight. Sessions see only the effects of
+//! committed entries. An answer that is not logged waits for all earlier proposals to commit, and for proof that this replica is
+//! still the home. Each room therefore has a single order of events.
 
 mod absent;
 mod ahead;
-mod answered;
-mod asking;
+mod archive_queries;
 mod barrier;
+mod bounces;
 mod budgets;
 mod deleted_accounts;
 mod detached_sessions;
@@ -20,15 +20,15 @@ mod late_repeats;
 mod letters;
 mod lives;
 mod lookups;
-mod parked;
+mod parked_sessions;
 mod presences;
-mod proposing;
+mod proposals;
 mod questions;
-mod reading;
-mod refused;
-mod resuming;
+mod refusal_counts;
+mod requests;
+mod resumption;
 mod shared_whispers;
-mod undelivered;
+mod unlogged_answers;
 mod vcards;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -42,62 +42,62 @@ use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Frame;
-use crate::delivery::request::{Ask, Request};
+use crate::delivery::request::{Request, RequestKind};
 use crate::edge::Bounce;
 use crate::home::ahead::Ahead;
-use crate::home::answered::Answered;
-use crate::home::barrier::{Barrier, Soft};
+use crate::home::barrier::{Barrier, Unlogged};
 use crate::home::questions::{RelayedIqs, Settled};
+use crate::home::unlogged_answers::UnloggedAnswers;
 use crate::incarnation::Incarnation;
 use crate::journal;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::repeats::Holder;
-use crate::shard::{Folded, Shard};
+use crate::shard::{AppliedEntry, Shard};
 use absent::Absent;
-use asking::Asking;
 use deleted_accounts::DeletedAccounts;
 use detached_sessions::DetachedSession;
 use endings::Endings;
 use grace::Grace;
 use lookups::Lookups;
 use presences::Presences;
+use requests::Asking;
 use shared_whispers::SharedWhispers;
 
 pub use lookups::LookingUp;
 
-pub use parked::parking_notice;
-pub use reading::Reading;
-pub use refused::Refused;
+pub use archive_queries::Reading;
+pub use parked_sessions::parking_notice;
+pub use refusal_counts::RefusalCounts;
 
-/// Bytes of an entry, at most; the log takes 512 KiB.
+/// The maximum size of an entry, in bytes. The log's own limit is 512 KiB.
 pub const ENTRY_BYTES_MAX: usize = 500 * 1024;
 
-/// Entries in flight, at most: proposed, and not committed. A home that has as many takes no more requests.
+/// The maximum number of entries in flight: proposed but not yet committed. At this limit the home admits no request.
 pub const IN_FLIGHT_MAX: usize = 1024;
 
-/// Bytes in flight, at most.
+/// The maximum total size of the entries in flight, in bytes.
 pub const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Tasks for the replica's driver, which carries them out in this order.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Output {
-    /// Propose an entry to the log. Either the entry is committed, or this office is over.
+pub enum HomeOutput {
+    /// Propose an entry to the log. If it is not committed, this activation ends.
     Propose(Vec<u8>),
-    /// Find out whether this is still the home.
+    /// Start a barrier, to confirm that this replica is still the home.
     Barrier,
     /// Send a frame to the edges that it concerns.
     Frame(Arc<Frame>),
     /// Send a stanza between users back to its sender.
     Bounce(Bounce),
-    /// Take a letter of a room to its receiver.
+    /// Deliver a room's letter to its receiver.
     Letter(Box<Letter>),
-    /// Tell meta that no room of this shard knows a deleted account any more: the account, and the number of its deletion.
+    /// Report to meta that all rooms of this shard have forgotten a deleted account. The number identifies the deletion.
     Cleared(BareJid, u64),
-    /// Answer a question from the files of an archive, and say so by [`Home::was_read`].
+    /// Run a query on the archive files, and pass the result to [`Home::was_read`].
     Read(Reading),
-    /// Find the revisions of a message in the files of an archive, and say so by [`Home::looked_up`].
+    /// Find the revisions of a message in the archive files, and pass them to [`Home::looked_up`].
     LookUp(LookingUp),
 }
 
@@ -106,76 +106,76 @@ pub enum Output {
 pub struct HomeSettings {
     /// Milliseconds for which a detached session keeps its seat.
     pub grace_ms: u64,
-    /// Sessions that an account may have.
+    /// The maximum number of sessions of one account.
     pub sessions_per_account_max: usize,
     /// The feature level of the cluster. The home writes only what all nodes of this level can read.
     pub feature_level: u32,
 }
 
-/// The home of a shard, in one office.
+/// The home of a shard, for the duration of one activation.
 #[derive(Debug)]
 pub struct Home {
     me: Incarnation,
-    office: u64,
+    activation: u64,
     settings: HomeSettings,
-    /// The index of this office's `Activate`, once it is committed. The home serves from there on.
+    /// The index of this activation's `Activate` entry. `None` until that is committed; only then does the home serve.
     epoch: Option<u64>,
     ahead: Ahead,
     barrier: Barrier,
     pace: RoomPace,
     voice_pace: VoicePace,
     questions: RelayedIqs,
-    /// The ids of parked sessions that share a nick, each with its node.
+    /// The node of each parked session that shares a nick with another session, by session id.
     parked: BTreeMap<u64, u32>,
     shared_whispers: SharedWhispers,
     presences: Presences,
-    /// Questions to archives that are not answered yet: the id of the session, and the number of its request.
+    /// Archive queries in progress, as session id and request number.
     reading: BTreeSet<(u64, u64)>,
     lookups: Lookups,
-    /// When the home next searches for expired histories, by its own clock.
+    /// When the home next looks for expired history messages, in monotonic milliseconds.
     next_trim: u64,
     grace: Grace,
-    /// Bound sessions whose node has ended, in the order in which their graces began.
+    /// Bound sessions whose node has ended, in the order in which their grace periods began.
     detached_sessions: VecDeque<DetachedSession>,
-    /// The next holders of sessions whose move is in flight.
+    /// The new holder of each session whose move is in flight, by session id.
     moving: BTreeMap<u64, Holder>,
     endings: Endings,
     /// The time of the next entry.
     time: Timestamp,
-    /// The same moment by the clock that goes on from one home to the next.
+    /// The shard clock for the next entry. This clock is monotonic across homes.
     clock: ClockTime,
-    /// The incarnations that live, as meta says.
+    /// The live incarnations, according to meta.
     living: Lives,
     /// Attachments whose end was proposed.
     ending: BTreeSet<Attachment>,
-    /// For each of them, the last entry that its node had acknowledged to this home. It is kept until the end is committed.
+    /// For each attachment in `ending`, the last index that its node acknowledged to this home. Kept until the end is committed.
     last_heard: BTreeMap<Attachment, Option<u64>>,
-    /// When this office began to serve.
+    /// When this activation began to serve.
     served_since: Timestamp,
-    /// Edges that have missed frames for good, while the entry that removes their occupants is in flight.
+    /// Edges that have permanently missed frames, and whose occupants an entry in flight removes.
     losing: BTreeSet<Incarnation>,
-    /// Nodes that are taken for dead, and for which replicas still keep frames.
+    /// Nodes that were declared dead, but for which replicas still keep frames.
     absent: Absent,
     /// The last entry that each node has acknowledged.
     acknowledged: BTreeMap<u32, u64>,
-    answered: Answered,
+    answered: UnloggedAnswers,
     deleted_accounts: DeletedAccounts,
-    refused: Refused,
+    refused: RefusalCounts,
 }
 
 impl Home {
-    /// Begins an office: proposes its `Activate`. `office` must differ from all others of this incarnation.
+    /// Begins an activation by proposing its `Activate` entry. `activation` must be unique within this incarnation.
     pub fn begin(
         me: Incarnation,
-        office: u64,
+        activation: u64,
         settings: HomeSettings,
         shard: &Shard,
         (now, clock, rewinds): (Timestamp, ClockTime, bool),
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) -> Home {
         let mut home = Home {
             me,
-            office,
+            activation,
             settings,
             epoch: None,
             ahead: Ahead::default(),
@@ -202,11 +202,11 @@ impl Home {
             losing: BTreeSet::new(),
             absent: Absent::default(),
             acknowledged: BTreeMap::new(),
-            answered: Answered::default(),
+            answered: UnloggedAnswers::default(),
             deleted_accounts: DeletedAccounts::default(),
-            refused: Refused::default(),
+            refused: RefusalCounts::default(),
         };
-        home.propose(ShardChange::Activate { home: me, office, rewinds }, None, out);
+        home.propose(ShardChange::Activate { home: me, activation, rewinds }, None, out);
         home
     }
 
@@ -220,13 +220,13 @@ impl Home {
         self.epoch
     }
 
-    /// The time of the next entry, unless the clock is later by then.
+    /// The earliest timestamp that the next entry can have.
     pub fn time(&self) -> Timestamp {
         self.time
     }
 
-    /// What the home has refused since the last call.
-    pub fn take_refused(&mut self) -> Refused {
+    /// Returns and resets the counts of refused requests.
+    pub fn take_refused(&mut self) -> RefusalCounts {
         std::mem::take(&mut self.refused)
     }
 
@@ -240,8 +240,8 @@ impl Home {
         self.ahead.len() < IN_FLIGHT_MAX && self.ahead.bytes() < IN_FLIGHT_BYTES_MAX && self.barrier.len() < IN_FLIGHT_MAX
     }
 
-    /// Judges a request of a session, which came by way of an edge. The home ignores edges whose incarnation does not live.
-    pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<Output>) {
+    /// Decides a request that the edge `from` has forwarded. The home ignores edges whose incarnation is not live.
+    pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<HomeOutput>) {
         if !self.holds_back(from, request, context) {
             self.judge(shard, from, (request, None), context, out);
         }
@@ -253,7 +253,7 @@ impl Home {
         from: Incarnation,
         (request, revisions): (&Request, Option<Vec<Revision>>),
         context: &Context,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         if self.epoch.is_none() || !self.living.contains(from) {
             return;
@@ -264,9 +264,9 @@ impl Home {
         let asking = Asking { request, at: from.attachment() };
         let (session, number) = (request.session.id, request.number);
         let is_answered = self.barrier.answers(from.node, session, number) || self.answered.has(from.node, session, number);
-        // Leaving is judged again even if it was answered. The edge may have repeated an earlier request before it, such as a
-        // join, and that was judged again, too.
-        let is_answered = is_answered && !matches!(request.ask, Ask::LeaveRooms(_));
+        // `LeaveRooms` is decided again even if it was answered. The edge may have retried an earlier join just before it, and
+        // the home has decided that join again too.
+        let is_answered = is_answered && !matches!(request.ask, RequestKind::LeaveRooms(_));
         if self.has_moved_away(shard, asking) {
             return self.tell(asking, Verdict::Moved, out);
         }
@@ -274,86 +274,88 @@ impl Home {
             return;
         }
         if self.ahead.has(session, number) {
-            // The receiver's shard knows no moves of the sender, so the entry's answer may go to the sender's former node.
-            if matches!(request.ask, Ask::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
+            // The receiver's shard does not track the sender's moves, so the entry's answer may reach only the sender's former
+            // node. Answer the retry separately.
+            if matches!(request.ask, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
                 self.done(asking, out);
             }
             return;
         }
         if shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {
-            // The request is in the log already. The edge gets its frame in any case, because it attends from its last frame on.
+            // The request is already in the log. The edge gets its frame anyway, because it subscribes from its last frame.
             return self.done(asking, out);
         }
-        if matches!(request.ask, Ask::Room(..) | Ask::LeaveRooms(_) | Ask::Resume(_)) {
-            // The session has a connection again, has ended, or goes to another node.
+        if matches!(request.ask, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
+            // These requests show that the session is no longer parked: it has reconnected, ended or moved.
             self.parked.remove(&session);
         }
         match &request.ask {
-            Ask::Room(_, stanza) if parked::says_parked(stanza) => self.note_parked(shard, asking, out),
-            Ask::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
+            RequestKind::Room(_, stanza) if parked_sessions::says_parked(stanza) => self.note_parked(shard, asking, out),
+            RequestKind::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
                 Some(account) => self.tell(asking, Verdict::AskAccount(account), out),
                 None => self.ask_room(shard, (room, stanza), revisions, asking, context, out),
             },
-            Ask::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
-            Ask::User(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
+            RequestKind::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
+            RequestKind::User(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
                 let error = self.refuse_for_disk();
                 self.answer_user(stanza.error_reply(&error), asking, out);
             }
-            Ask::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
-            Ask::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
-            Ask::VCardOf(account) => self.tell(asking, Verdict::VCard(self.vcard_of(shard, account)), out),
-            Ask::SetVCard(Some(_)) if context.disk_full => self.tell(asking, Verdict::Declined, out),
-            Ask::SetVCard(vcard) => self.set_vcard(shard, vcard.clone(), asking, out),
-            Ask::Resume(resume) => self.resume(shard, *resume, asking, out),
-            Ask::EdgeEnds => self.edge_ends(shard, asking, out),
-            Ask::Unreadable => self.tell(asking, Verdict::Unreadable, out),
-            Ask::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
-            Ask::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
-            Ask::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out),
-            Ask::Search(search) => self.tell(asking, Verdict::Found(shard.found(search, context.now)), out),
-            Ask::Sessions(which) => self.tell(asking, Verdict::Sessions(shard.bound(which)), out),
-            Ask::EndSessions(sessions) => self.end_sessions(shard, sessions, asking, out),
+            RequestKind::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
+            RequestKind::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
+            RequestKind::VCardOf(account) => self.tell(asking, Verdict::VCard(self.vcard_of(shard, account)), out),
+            RequestKind::SetVCard(Some(_)) if context.disk_full => self.tell(asking, Verdict::Declined, out),
+            RequestKind::SetVCard(vcard) => self.set_vcard(shard, vcard.clone(), asking, out),
+            RequestKind::Resume(resume) => self.resume(shard, *resume, asking, out),
+            RequestKind::EdgeEnds => self.edge_ends(shard, asking, out),
+            RequestKind::Unreadable => self.tell(asking, Verdict::Unreadable, out),
+            RequestKind::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
+            RequestKind::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
+            RequestKind::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out),
+            RequestKind::Search(search) => self.tell(asking, Verdict::Found(shard.found(search, context.now)), out),
+            RequestKind::Sessions(which) => self.tell(asking, Verdict::Sessions(shard.bound(which)), out),
+            RequestKind::EndSessions(sessions) => self.end_sessions(shard, sessions, asking, out),
         }
     }
 
     /// Answers a request without carrying it out, because a later one of the same session makes it superfluous.
-    pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<Output>) {
+    pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_some() {
             self.done(Asking { request, at: from.attachment() }, out);
         }
     }
 
-    /// Takes an entry that the log has committed and the shard has folded, and lets out what waited for it. Returns false if the
-    /// entry ends this office.
+    /// Handles an entry that is committed and applied, and releases the answers that waited for it. Returns false if the entry
+    /// ends this activation.
     #[must_use]
     pub fn committed(
         &mut self,
         shard: &Shard,
         index: u64,
         entry: &ShardEntry,
-        folded: &Folded,
+        applied: &AppliedEntry,
         now: u64,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) -> bool {
         let ours = match entry.change {
-            ShardChange::Activate { home, office, .. } if home == self.me && office == self.office => {
+            ShardChange::Activate { home, activation, .. } if home == self.me && activation == self.activation => {
                 (self.epoch, self.served_since) = (Some(index), entry.time);
                 self.begin_graces(shard, shard.rooms.keys(), 0, now);
                 self.await_clients(shard.sessions.iter(), None, now);
                 shard.rooms.values().for_each(|room| self.endings.note(room));
                 true
             }
-            // Another home has begun after this one, so this office is over. An `Activate` from before this office means nothing.
+            // Another home has activated after this one, which ends this activation. An earlier `Activate` is ignored.
             ShardChange::Activate { .. } if self.epoch.is_some() => return false,
             ShardChange::Activate { .. } => false,
-            // The log has refused an earlier proposal of this office. All later ones were decided as if that were committed.
-            _ if self.epoch == Some(entry.epoch) && folded.void => return false,
+            // The log lost an earlier proposal of this activation, and all later ones were decided on the assumption that it
+            // commits.
+            _ if self.epoch == Some(entry.epoch) && applied.void => return false,
             _ => self.epoch == Some(entry.epoch),
         };
         if ours {
             self.ahead.land();
         }
-        out.extend(folded.frame.clone().map(Output::Frame));
+        out.extend(applied.frame.clone().map(HomeOutput::Frame));
         if let ShardChange::Lost(attachment) = &entry.change {
             self.losing.remove(&Incarnation::of(*attachment));
         }
@@ -365,7 +367,7 @@ impl Home {
         }
         if let ShardChange::Ended(attachment) = entry.change {
             self.parked.retain(|_, node| *node != attachment.node());
-            self.begin_graces(shard, folded.rooms.iter(), index, now);
+            self.begin_graces(shard, applied.rooms.iter(), index, now);
             let had = self.last_heard.get(&attachment).copied().unwrap_or(Some(index));
             let bound = shard.sessions.of_attachment(attachment);
             self.await_clients(bound.iter().filter_map(|session| shard.sessions.get(session)), had, now);
@@ -377,9 +379,9 @@ impl Home {
             self.moving.remove(&session.id);
         }
         if ours {
-            out.extend(letters::to_mentioned(shard, folded));
+            out.extend(letters::to_mentioned(shard, applied));
         }
-        for room in &folded.rooms {
+        for room in &applied.rooms {
             let seats = || shard.rooms.get(room).into_iter().flat_map(Room::seats);
             let is_there = |asked: &Session| seats().any(|(_, seat)| seat.session == *asked && seat.detached.is_none());
             let settled = self.questions.changed(room, is_there);
@@ -391,9 +393,9 @@ impl Home {
         true
     }
 
-    /// An edge attends by a new stream. IQs for its sessions may be lost with the old one.
-    pub fn attends(&mut self, shard: &Shard, node: u32, out: &mut Vec<Output>) {
-        self.answered.attends(node);
+    /// Handles a new subscription of an edge. IQs relayed to its sessions may have been lost with the old stream, so they fail.
+    pub fn note_subscription(&mut self, shard: &Shard, node: u32, out: &mut Vec<HomeOutput>) {
+        self.answered.note_subscription(node);
         let node_of = |room: &BareJid, session: &Session| {
             let seat = shard.seating.get(room).and_then(|seats| seats.get(session));
             seat.map(|at| Incarnation::of(*at).node)
@@ -402,15 +404,15 @@ impl Home {
         self.settle(settled, out);
     }
 
-    /// A node has all its frames up to an index.
+    /// Records that a node has all its frames up to `index`.
     pub fn acknowledged(&mut self, node: u32, index: u64) {
         self.acknowledged.insert(node, index);
     }
 
-    /// Vacates the seats whose grace is over, ends bans whose time is over, and takes the next steps for deleted accounts. `now` is
-    /// in milliseconds of the home's own clock. `time` is the time of the calendar, for entries that no session asks for. `clock`
-    /// is the same moment by the shard's clock, which tells how long bans last.
-    pub fn tick(&mut self, shard: &Shard, now: u64, (time, clock): (Timestamp, ClockTime), out: &mut Vec<Output>) {
+    /// Removes seats whose grace period has expired, ends expired bans, and continues to clear deleted accounts. `now` is the
+    /// home's monotonic time in milliseconds. `time` is the wall-clock time, for entries that no request causes. `clock` is the
+    /// shard clock, by which bans expire.
+    pub fn tick(&mut self, shard: &Shard, now: u64, (time, clock): (Timestamp, ClockTime), out: &mut Vec<HomeOutput>) {
         (self.time, self.clock) = (self.time.max(time), clock);
         self.announce_availability(shard, out);
         self.end_detached_sessions(shard, now, out);
@@ -430,7 +432,7 @@ impl Home {
         }
     }
 
-    /// Whether [`Home::tick`] has nothing to do for so many milliseconds, unless something happens.
+    /// Whether [`Home::tick`] has nothing to do for the next `ms` milliseconds, unless an event arrives.
     pub fn can_rest(&self, ms: u64) -> bool {
         let waits = !self.grace.is_empty() || !self.detached_sessions.is_empty() || self.absent.nodes().next().is_some();
         let ends_soon = self.endings.next().is_some_and(|end| end <= self.clock.plus(ms));
@@ -442,14 +444,14 @@ impl Home {
             && self.presences.is_empty()
     }
 
-    /// The barrier that the home asked for has passed or failed.
-    pub fn barrier_ended(&mut self, shard: &Shard, passed: bool, out: &mut Vec<Output>) {
+    /// Handles the result of the barrier that the home requested.
+    pub fn barrier_ended(&mut self, shard: &Shard, passed: bool, out: &mut Vec<HomeOutput>) {
         self.barrier.ended(passed);
         self.release(shard, out);
     }
 
-    /// The room with everything in flight folded in. The rules judge this one.
-    fn judged(&self, shard: &Shard, room: &BareJid) -> Room {
+    /// The room with all entries in flight applied. Requests are decided against this state.
+    fn speculative_room(&self, shard: &Shard, room: &BareJid) -> Room {
         let ahead = self.ahead.room(room).filter(|_| !planted::is(Bug::JudgedByCommitted));
         ahead.map_or_else(|| shard.at(room), |ahead| ahead.clone().knowing(shard.sessions.generations()))
     }
@@ -461,21 +463,21 @@ impl Home {
         answers: Vec<(Answer, Attachment)>,
         asker: Option<(Session, Attachment)>,
     ) {
-        let soft = Soft { room: Some((room, effects)), answers, asker, ..Soft::default() };
-        self.barrier.push(soft, self.ahead.proposed());
+        let unlogged = Unlogged { room: Some((room, effects)), answers, asker, ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Answers the requests whose questions are settled. If such a request has an answer already, the edge drops this one.
-    fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<Output>) {
+    /// Answers the requests whose relayed IQs are complete. The edge drops the answer if the request already has one.
+    fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
         for Settled { asker, at, number, reply } in settled {
             let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
-            let soft = Soft { answers: vec![(answer, at)], ..Soft::default() };
-            self.barrier.push(soft, self.ahead.proposed());
+            let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
+            self.barrier.push(unlogged, self.ahead.proposed());
         }
         self.begin_barrier(out);
     }
 
-    /// Begins the grace of all sessions that were detached by the entry at `from`, or by a later one.
+    /// Starts the grace period of all seats that were detached at index `from` or later.
     fn begin_graces<'a>(&mut self, shard: &Shard, rooms: impl Iterator<Item = &'a BareJid>, from: u64, now: u64) {
         if planted::is(Bug::DetachEndless) {
             return;
@@ -486,51 +488,56 @@ impl Home {
             for detached in room.detached().filter(|detached| detached.since >= from) {
                 let at = shard.seating.get(jid).and_then(|seats| seats.get(&detached.session));
                 at.into_iter().for_each(|at| self.absent.gone(Incarnation::of(*at).node));
-                self.grace.begin(grace::Seat { until, room: jid.clone(), session: detached.session, since: detached.since });
+                self.grace.begin(grace::DetachedSeat {
+                    until,
+                    room: jid.clone(),
+                    session: detached.session,
+                    since: detached.since,
+                });
             }
         }
     }
 
-    fn begin_barrier(&mut self, out: &mut Vec<Output>) {
+    fn begin_barrier(&mut self, out: &mut Vec<HomeOutput>) {
         if self.barrier.begin(self.ahead.proposed()) {
-            out.push(Output::Barrier);
+            out.push(HomeOutput::Barrier);
         }
     }
 
-    fn release(&mut self, shard: &Shard, out: &mut Vec<Output>) {
-        while let Some(mut soft) = self.barrier.pop(self.ahead.committed()) {
-            out.extend(soft.cleared.take().map(|(account, number)| Output::Cleared(account, number)));
-            out.extend(soft.reading.take().map(|reading| Output::Read(reading.of_committed(shard))));
-            out.extend(soft.looking_up.take().map(|asked| Output::LookUp(asked.of_committed(shard))));
-            out.extend(std::mem::take(&mut soft.letters).into_iter().map(Box::new).map(Output::Letter));
-            if let (Some((session, after)), Some((answer, _))) = (soft.catching_up.take(), soft.answers.first_mut()) {
-                answer.verdict = resuming::caught_up(shard, &session, after);
+    fn release(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+        while let Some(mut unlogged) = self.barrier.pop(self.ahead.committed()) {
+            out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
+            out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(shard))));
+            out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(shard))));
+            out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
+            if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
+                answer.verdict = resumption::caught_up(shard, &session, after);
             }
-            for (answer, at) in &soft.answers {
+            for (answer, at) in &unlogged.answers {
                 self.answered.note(Incarnation::of(*at).node, answer.session, answer.number);
             }
-            let frame = soft_frame(shard, soft);
+            let frame = soft_frame(shard, unlogged);
             if !frame.nodes.is_empty() {
-                out.push(Output::Frame(Arc::new(frame)));
+                out.push(HomeOutput::Frame(Arc::new(frame)));
             }
         }
         self.begin_barrier(out);
     }
 }
 
-/// The frame goes to the sessions that sit in the room now, not to those that sat there when the answer was decided.
-fn soft_frame(shard: &Shard, soft: Soft) -> Frame {
+/// Builds the frame for the room's current occupants, who may differ from those at the time of the decision.
+fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
     let mut frame = Frame::default();
-    if let Some((room, effects)) = soft.room {
+    if let Some((room, effects)) = unlogged.room {
         let seats = shard.seating.get(&room);
-        let asker = soft.asker.as_ref().map(|(session, at)| (session, *at));
+        let asker = unlogged.asker.as_ref().map(|(session, at)| (session, *at));
         frame.add_soft(room, effects, seats, asker);
     }
-    for (direct, attachment) in soft.direct {
+    for (direct, attachment) in unlogged.direct {
         frame.concern(attachment);
         frame.direct.push(direct);
     }
-    for (answer, attachment) in soft.answers {
+    for (answer, attachment) in unlogged.answers {
         frame.answers.push(answer);
         frame.concern(attachment);
     }

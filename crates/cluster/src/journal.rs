@@ -1,8 +1,8 @@
-//! The journal of a node: all that another node needs to go on with its sessions (XEP-0198). The node tells its *keeper* in
-//! batches, and writes a stanza to a client when the keeper has it. So a client never has more than the journal.
+//! A node's journal: the state that another node needs to resume its sessions (XEP-0198). The node sends the journal to its
+//! *standby* in batches. It writes a stanza to a client only once the standby has it, so a client is never ahead of the journal.
 //!
-//! Each batch is of one moment. Its pages have the stanzas of all entries up to its positions, and of no later one. The homes
-//! have the rest: see [`crate::Shard::said_to`].
+//! Each batch is a consistent cut. Its session updates contain the stanzas of all entries up to its `positions`, and of no later
+//! entry. The homes supply the rest: see [`crate::Shard::said_to`].
 
 pub mod numbers;
 pub mod questions;
@@ -14,32 +14,32 @@ use conclave_xmpp::{FullJid, Timestamp};
 
 use questions::Questions;
 
-/// The feature level from which sessions go on at other nodes.
+/// The feature level from which sessions can be resumed on other nodes.
 pub const SINCE_LEVEL: u32 = 5;
 
-/// A move takes entries in logs, so a session may move once in so many milliseconds in the long run.
+/// The sustained rate limit for moves of one session, in milliseconds per move. It exists because each move costs log entries.
 const MOVE_EVERY_MS: u64 = 1000;
 
-/// So many moves may follow each other at once.
+/// The burst size of the rate limit for moves.
 const MOVES_BURST: u64 = 20;
 
 /// The changes of a node's sessions since its last batch.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Batch {
-    /// Higher than in every earlier batch of the same process.
+    /// The batch's sequence number, which increases within one process.
     pub number: u64,
-    /// For shards whose edge has gone on: the last entry that it has delivered.
+    /// For each shard whose edge has advanced: the index of the last entry that it has delivered.
     pub positions: BTreeMap<u16, u64>,
-    /// The sessions that have changed, by id; `None` if the node has the session no more.
-    pub pages: Vec<(u64, Option<Page>)>,
+    /// The sessions that have changed, by id; `None` if the node no longer has the session.
+    pub pages: Vec<(u64, Option<SessionUpdate>)>,
 }
 
 /// The changes of one session.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Page {
-    /// `None`: as before.
-    pub cover: Option<Cover>,
-    /// The stanzas from its client.
+pub struct SessionUpdate {
+    /// The new header; `None` if it is unchanged.
+    pub header: Option<SnapshotHeader>,
+    /// Which stanzas from the client are handled.
     pub handled: Handled,
     /// The stanzas to its client.
     pub backlog: Excerpt,
@@ -47,12 +47,12 @@ pub struct Page {
     pub questions: questions::News,
 }
 
-/// All that one node gives another of a session.
+/// The whole state of a session, as the next holder receives it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Parcel {
-    /// Who it is, and where it may sit.
-    pub cover: Cover,
-    /// The stanzas from its client.
+pub struct SessionSnapshot {
+    /// The session's identity, and the shards that it uses.
+    pub header: SnapshotHeader,
+    /// Which stanzas from the client are handled.
     pub handled: Handled,
     /// The stanzas to its client.
     pub backlog: Excerpt,
@@ -60,37 +60,39 @@ pub struct Parcel {
     pub questions: Questions,
 }
 
-/// What seldom changes in a session.
+/// The part of a session's state that rarely changes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Cover {
+pub struct SnapshotHeader {
     /// The generation of its account.
     pub generation: u64,
     /// Its full JID.
     pub jid: FullJid,
-    /// How often it has gone to another node.
+    /// How often it has moved between nodes.
     pub moves: u32,
-    /// Seconds for which it waits for its client.
+    /// How long it waits for its client to resume, in seconds.
     pub seconds: u32,
     /// The priority of its presence; `None` if it is unavailable.
     pub priority: Option<i8>,
-    /// The shard of its account, and those of all rooms that it has asked something. Each has the last entry whose stanzas the
-    /// session has; `None` if that is the position of the node.
+    /// The shard of its account, and the shards of all rooms that it has sent requests to. Each has the index of the last entry
+    /// whose stanzas the session has; `None` stands for the position of the node's edge.
     pub shards: BTreeMap<u16, Option<u64>>,
-    /// When its moves so far would have been over at their pace.
+    /// The state of the rate limit for moves: the time at which the leaky bucket is empty again.
     pub moves_level: Timestamp,
 }
 
-/// The stanzas of a client that are handled.
+/// Which stanzas from a client the server has handled.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Handled {
-    /// So many come before the first one that is not handled.
+    /// The number of stanzas before the first unhandled one.
     pub count: u64,
-    /// The later ones, by [`numbers::of_stanza`]. The client sends them again, and nobody must judge them twice.
+    /// Stanzas after those that were handled out of order, by [`numbers::of_stanza`]. The client resends them, and they must not
+    /// be executed twice.
     pub early: Vec<u64>,
 }
 
-impl Cover {
-    /// Counts a move. Returns the milliseconds for which the move has to wait, which a wrong clock cannot make long.
+impl SnapshotHeader {
+    /// Counts a move against the rate limit. Returns how many milliseconds the move must wait; the wait is capped, even if a
+    /// clock is wrong.
     pub fn count_move(&mut self, now: Timestamp) -> u64 {
         let free = now.plus(MOVES_BURST * MOVE_EVERY_MS);
         self.moves += 1;
@@ -99,48 +101,49 @@ impl Cover {
     }
 }
 
-impl Parcel {
-    /// The parcel of a node whose edges are at these positions.
-    pub fn at(mut self, position: impl Fn(u16) -> u64) -> Parcel {
-        self.cover.shards.iter_mut().for_each(|(shard, after)| *after = after.or(Some(position(*shard))));
+impl SessionSnapshot {
+    /// Fills in each shard index that is `None` with the position of the node's edge for that shard.
+    pub fn at(mut self, position: impl Fn(u16) -> u64) -> SessionSnapshot {
+        self.header.shards.iter_mut().for_each(|(shard, after)| *after = after.or(Some(position(*shard))));
         self
     }
 }
 
-impl From<Parcel> for Page {
-    fn from(Parcel { cover, handled, backlog, mut questions }: Parcel) -> Page {
-        Page { cover: Some(cover), handled, backlog, questions: questions.news(true) }
+impl From<SessionSnapshot> for SessionUpdate {
+    fn from(SessionSnapshot { header, handled, backlog, mut questions }: SessionSnapshot) -> SessionUpdate {
+        SessionUpdate { header: Some(header), handled, backlog, questions: questions.news(true) }
     }
 }
 
-/// The journal of one process, as its keeper has it.
+/// The standby's copy of the journal of one process.
 #[derive(Debug, Default)]
 pub struct Journal {
     number: u64,
     positions: BTreeMap<u16, u64>,
-    parcels: BTreeMap<u64, Parcel>,
+    snapshots: BTreeMap<u64, SessionSnapshot>,
 }
 
 impl Journal {
-    /// Folds the next batch.
-    pub fn fold(&mut self, batch: Batch) {
+    /// Applies the next batch.
+    pub fn apply(&mut self, batch: Batch) {
         self.number = batch.number;
         self.positions.extend(batch.positions);
         for (session, page) in batch.pages {
-            match (page, self.parcels.get_mut(&session)) {
-                (None, _) => drop(self.parcels.remove(&session)),
-                (Some(Page { cover, handled, backlog, questions }), Some(parcel)) => {
-                    parcel.questions.fold(questions);
-                    parcel.handled = handled;
-                    parcel.backlog.fold(backlog);
-                    if let Some(cover) = cover {
-                        parcel.cover = cover;
+            match (page, self.snapshots.get_mut(&session)) {
+                (None, _) => drop(self.snapshots.remove(&session)),
+                (Some(SessionUpdate { header, handled, backlog, questions }), Some(snapshot)) => {
+                    snapshot.questions.apply(questions);
+                    snapshot.handled = handled;
+                    snapshot.backlog.apply(backlog);
+                    if let Some(header) = header {
+                        snapshot.header = header;
                     }
                 }
-                (Some(Page { cover, handled, backlog, questions: news }), None) => {
+                (Some(SessionUpdate { header, handled, backlog, questions: news }), None) => {
                     let mut questions = Questions::default();
-                    questions.fold(news);
-                    self.parcels.extend(cover.map(|cover| (session, Parcel { cover, handled, backlog, questions })));
+                    questions.apply(news);
+                    self.snapshots
+                        .extend(header.map(|header| (session, SessionSnapshot { header, handled, backlog, questions })));
                 }
             }
         }
@@ -151,14 +154,14 @@ impl Journal {
         self.number
     }
 
-    /// A session as the last batch has left it.
-    pub fn parcel(&self, session: u64) -> Option<Parcel> {
-        Some(self.parcels.get(&session)?.clone().at(|shard| self.positions.get(&shard).copied().unwrap_or(0)))
+    /// The snapshot of a session as of the last batch.
+    pub fn snapshot(&self, session: u64) -> Option<SessionSnapshot> {
+        Some(self.snapshots.get(&session)?.clone().at(|shard| self.positions.get(&shard).copied().unwrap_or(0)))
     }
 
     /// All sessions, by id.
-    pub fn into_parcels(self) -> impl Iterator<Item = (u64, Parcel)> {
-        self.parcels.into_iter()
+    pub fn into_snapshots(self) -> impl Iterator<Item = (u64, SessionSnapshot)> {
+        self.snapshots.into_iter()
     }
 }
 
@@ -170,37 +173,38 @@ mod tests {
     use super::*;
     use crate::wire::journal::{decode, encode};
 
-    fn cover() -> Cover {
+    fn header() -> SnapshotHeader {
         let (jid, shards) = (FullJid::parse("a@h/r").unwrap(), [(1, None), (2, Some(7))].into());
-        Cover { jid, generation: 2, moves: 3, seconds: 300, priority: Some(-1), shards, moves_level: Timestamp(9) }
+        SnapshotHeader { jid, generation: 2, moves: 3, seconds: 300, priority: Some(-1), shards, moves_level: Timestamp(9) }
     }
 
-    fn page(cover: Option<Cover>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<Page> {
+    fn page(header: Option<SnapshotHeader>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<SessionUpdate> {
         let times = (end - stanzas.len() as u64..end).map(|number| Timestamp(1000 + number)).collect();
         let backlog = Excerpt { before, end, stanzas: stanzas.iter().copied().cloned().collect(), times, ..Excerpt::default() };
-        Some(Page { cover, handled: Handled { count: end, early: vec![before] }, backlog, questions: [].into() })
+        Some(SessionUpdate { header, handled: Handled { count: end, early: vec![before] }, backlog, questions: [].into() })
     }
 
     #[test]
-    fn a_keeper_has_each_session_as_the_last_batch_left_it() {
+    fn a_standby_has_each_session_as_the_last_batch_left_it() {
         let [one, two] = ["1", "2"].map(|id| Outgoing::Stanza(StanzaWriter::new(StanzaName::Iq).attribute("id", id).finish()));
         let copy = Outgoing::Copy("<message/>".into());
-        let first = vec![(5, page(Some(cover()), 0, 2, &[&one, &two])), (6, page(Some(cover()), 0, 1, &[&one]))];
+        let first = vec![(5, page(Some(header()), 0, 2, &[&one, &two])), (6, page(Some(header()), 0, 1, &[&one]))];
         let mut journal = Journal::default();
         for (number, pages) in [(1, first), (2, vec![(5, page(None, 1, 3, &[&copy])), (6, None)])] {
             let batch = Batch { number, positions: [(1, 10 * number), (2, 99)].into(), pages };
             assert_eq!(decode(&encode(&batch)).as_ref(), Ok(&batch));
-            journal.fold(batch);
+            journal.apply(batch);
         }
-        let cover = Cover { shards: [(1, Some(20)), (2, Some(7))].into(), ..cover() };
-        assert_eq!(journal.parcel(5).map(Page::from), page(Some(cover), 1, 3, &[&two, &copy]));
-        assert_eq!(journal.parcel(6), None);
+        let header = SnapshotHeader { shards: [(1, Some(20)), (2, Some(7))].into(), ..header() };
+        assert_eq!(journal.snapshot(5).map(SessionUpdate::from), page(Some(header), 1, 3, &[&two, &copy]));
+        assert_eq!(journal.snapshot(6), None);
     }
 
     #[test]
     fn questions_and_their_ends_travel_in_pages() {
         let questions = [(1, None), (2, Some(StanzaWriter::new(StanzaName::Iq).finish()))].into();
-        let batch = Batch { pages: vec![(5, page(None, 0, 0, &[]).map(|page| Page { questions, ..page }))], ..Batch::default() };
+        let batch =
+            Batch { pages: vec![(5, page(None, 0, 0, &[]).map(|page| SessionUpdate { questions, ..page }))], ..Batch::default() };
         assert_eq!(decode(&encode(&batch)), Ok(batch));
     }
 
@@ -213,10 +217,10 @@ mod tests {
 
     #[test]
     fn a_session_that_moves_all_the_time_moves_once_a_second() {
-        let (mut cover, mut now) = (cover(), Timestamp(1_000_000));
+        let (mut header, mut now) = (header(), Timestamp(1_000_000));
         for _ in 0..100 {
-            now = now.plus(cover.count_move(now));
+            now = now.plus(header.count_move(now));
         }
-        assert_eq!((cover.moves, now.0), (103, 1_000_000 + (100 - MOVES_BURST) * MOVE_EVERY_MS));
+        assert_eq!((header.moves, now.0), (103, 1_000_000 + (100 - MOVES_BURST) * MOVE_EVERY_MS));
     }
 }

@@ -1,12 +1,18 @@
-//! Many nodes that act as one service. An *edge* has the connections of sessions, a *home* judges the requests for one shard of
-//! the rooms and accounts (it is the replica whose node leads the shard's log), and *frames* carry the home's decisions to the edges.
+//! Many nodes that act as one service. An *edge* serves the sessions of one node. A *home* decides the requests for one shard of
+//! the rooms and accounts; it is the replica whose node leads the shard's log. *Frames* carry the home's decisions to the edges.
+//! `routing` decides which room, account or service gets a stanza.
 //!
-//! This crate is pure: it does not know how bytes travel, what time it is, or where a log is kept.
+//! This crate is pure: it has no transport, no clock and no storage.
 //!
-//! Invariants of `docs/guarantees.md` that this crate keeps: one log gives each room one order (I1, I7), frames name the one before,
-//! so an edge notices a gap (I2), nobody sees a change before it is committed (I3, I5), the log remembers requests, so repeats change
-//! nothing (I4, I6), seats of dead nodes end with their grace (I13 to I15), and answers wait for a proof that the home still leads
-//! (I16, I18). A journal and the rings let a session go on at another node (I17).
+//! It keeps these invariants of `docs/guarantees.md`:
+//!
+//! - One log gives each room one order (I1, I7).
+//! - Each frame names the previous one, so an edge detects a gap (I2).
+//! - No client sees a change before it is committed (I3, I5).
+//! - The log remembers requests, so a retry changes nothing (I4, I6).
+//! - The seats of a dead node end with their grace period (I13 to I15).
+//! - Answers wait for a proof that the home still leads (I16, I18).
+//! - A journal and the rings let a session resume at another node (I17).
 
 #![warn(missing_docs)]
 
@@ -23,6 +29,7 @@ mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
 pub mod replica;
+pub mod routing;
 pub mod shard;
 pub mod wire;
 

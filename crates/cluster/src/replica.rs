@@ -1,8 +1,8 @@
-//! One replica of a shard. It folds the log into the shard, and it is the home while its node leads the log.
+//! One replica of a shard. It applies the log to the shard, and it is the home while its node is the Raft leader.
 
+pub mod batch_delay;
 mod clock;
 pub mod driver;
-pub mod gathering;
 
 use std::sync::Arc;
 
@@ -14,15 +14,15 @@ use crate::clocks;
 use crate::delivery::answer::RoomLine;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
-use crate::home::{Home, HomeSettings, LookingUp, Output, Reading, Refused};
+use crate::home::{Home, HomeOutput, HomeSettings, LookingUp, Reading, RefusalCounts};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
-use crate::shard::stored::{Record, RecordChange};
-use crate::wire::delivery::Attend;
+use crate::shard::stored::{RecordChange, StoredPair};
+use crate::wire::delivery::Subscribe;
 use crate::wire::{Undecodable, log};
 use clock::Clock;
 
@@ -33,31 +33,31 @@ pub struct Replica {
     shard: Shard,
     clock: Clock,
     home: Option<Home>,
-    /// How many offices it has begun.
-    offices: u64,
+    /// How many activations this replica has begun.
+    activations: u64,
     living: Lives,
-    /// Deleted accounts that rooms may still know.
+    /// Deleted accounts that some shard has yet to clear.
     deleted_accounts: Vec<DeletedAccount>,
     /// The changes of archives since the last call of [`Replica::take_archived`].
     archived: Vec<Archived>,
 }
 
-/// The answer to an edge that wants to attend.
+/// A replica's response to an edge that subscribes.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Attendance {
+pub enum Subscription {
     /// This is not the home, or not yet.
     NotHome,
-    /// Meta has not said here that the edge's incarnation lives. The word may come in a moment.
+    /// The local copy of meta does not list the edge's incarnation as live. It may do so in a moment.
     Unknown,
-    /// The edge lacks frames that matter to it, and this home lacks them, too. Other replicas may have them.
+    /// The edge has missed frames, and this home does not have them either. Other replicas may.
     Missing,
-    /// The edge attends.
+    /// The subscription is accepted.
     Joined {
         /// The epoch in force; `None` if this replica is not the home.
         epoch: Option<u64>,
         /// The edge counts as having all its frames up to this index.
         from: u64,
-        /// Whether the edge has missed frames for good. If so, everything that it knows of the shard's rooms is out of date.
+        /// Whether the edge has permanently missed frames. If so, all that it knows of the shard's rooms is stale.
         reset: bool,
         /// The frames that the edge gets first, because it has missed them.
         frames: Vec<Arc<Frame>>,
@@ -72,7 +72,7 @@ impl Replica {
             shard: Shard::default(),
             clock: Clock::default(),
             home: None,
-            offices: 0,
+            activations: 0,
             living: Lives::default(),
             deleted_accounts: Vec::new(),
             archived: Vec::new(),
@@ -84,7 +84,7 @@ impl Replica {
         self.shard.count_in(ledger);
     }
 
-    /// Uses these settings from now on. A session that is detached already keeps the grace that it was given.
+    /// Uses these settings from now on. A session that is already detached keeps its grace period.
     pub fn set(&mut self, settings: HomeSettings) {
         self.settings = settings;
         if let Some(home) = &mut self.home {
@@ -106,65 +106,65 @@ impl Replica {
         Ok(())
     }
 
-    /// Passes over the next entry, which is Raft's own.
+    /// Skips an internal Raft entry.
     pub fn pass(&mut self, index: u64) {
         self.shard.pass(index);
     }
 
-    /// Folds the next entry. `now` is in milliseconds of this node's own clock, from any beginning.
-    pub fn committed(&mut self, index: u64, bytes: &[u8], now: u64, out: &mut Vec<Output>) -> Result<(), Undecodable> {
+    /// Applies the next entry. `now` is this node's monotonic time in milliseconds.
+    pub fn committed(&mut self, index: u64, bytes: &[u8], now: u64, out: &mut Vec<HomeOutput>) -> Result<(), Undecodable> {
         if planted::is(Bug::AcknowledgeBeforeCommit) && index <= self.shard.applied() {
             return Ok(());
         }
         let entry = log::decode(bytes)?;
         #[cfg(debug_assertions)]
-        let entry = planted::as_folded(entry, self.home.is_some());
-        let mut folded = self.shard.fold(index, &entry);
+        let entry = planted::as_applied(entry, self.home.is_some());
+        let mut applied = self.shard.apply(index, &entry);
         match self.home {
-            None if !folded.void => self.clock.follow(self.shard.clock, now),
+            None if !applied.void => self.clock.follow(self.shard.clock, now),
             _ => self.clock.pass(self.shard.clock, now),
         }
-        self.archived.append(&mut folded.archived);
+        self.archived.append(&mut applied.archived);
         let Some(home) = &mut self.home else {
-            out.extend(folded.frame.map(Output::Frame));
+            out.extend(applied.frame.map(HomeOutput::Frame));
             return Ok(());
         };
         let served = home.epoch().is_some();
-        if !home.committed(&self.shard, index, &entry, &folded, now, out) {
+        if !home.committed(&self.shard, index, &entry, &applied, now, out) {
             self.home = None;
-            out.extend(folded.frame.map(Output::Frame));
+            out.extend(applied.frame.map(HomeOutput::Frame));
         } else if !served && home.epoch().is_some() {
             home.living(&self.shard, self.living.clone(), out);
         }
         Ok(())
     }
 
-    /// Begins an office as the home. This node leads the log, as this incarnation.
-    pub fn begin(&mut self, me: Incarnation, now: Timestamp, out: &mut Vec<Output>) {
+    /// Begins an activation as the home, because this node is the Raft leader. `me` is its incarnation.
+    pub fn begin(&mut self, me: Incarnation, now: Timestamp, out: &mut Vec<HomeOutput>) {
         self.activate(me, now, false, out);
     }
 
-    /// The earliest time that the next entry can have. A quiet home may hold a later one than its log.
+    /// The earliest timestamp that the next entry can have. In an idle home, this may be later than the newest entry's.
     pub fn time(&self) -> Timestamp {
         self.home.as_ref().map_or(self.shard.time, Home::time)
     }
 
-    /// Whether the time of the shard is ahead of `now`, and the feature level allows taking it back.
+    /// Whether the shard's time is ahead of `now`, and the feature level allows setting it back.
     pub fn may_rewind(&self, now: Timestamp) -> bool {
         clocks::is_ahead(self.time(), now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
     }
 
-    /// Like [`Replica::begin`]. If it `rewinds`, the time of the shard goes back to `now`.
-    pub fn activate(&mut self, me: Incarnation, now: Timestamp, rewinds: bool, out: &mut Vec<Output>) {
-        self.offices += 1;
+    /// Like [`Replica::begin`]. If `rewinds` is true, the shard's time is set back to `now`.
+    pub fn activate(&mut self, me: Incarnation, now: Timestamp, rewinds: bool, out: &mut Vec<HomeOutput>) {
+        self.activations += 1;
         let age = now.0.saturating_sub(self.shard.time.0);
         let clock = self.clock.begin(self.shard.clock, age);
-        let mut home = Home::begin(me, self.offices, self.settings, &self.shard, (now, clock, rewinds), out);
+        let mut home = Home::begin(me, self.activations, self.settings, &self.shard, (now, clock, rewinds), out);
         home.note_deleted_accounts(&self.deleted_accounts);
         self.home = Some(home);
     }
 
-    /// Ends the office. This node does not lead the log any more, or may not lead it, so entries in flight may be lost.
+    /// Ends the activation, because this node has lost its leadership or may have. Entries in flight may be lost.
     pub fn end(&mut self) {
         self.home = None;
     }
@@ -179,8 +179,8 @@ impl Replica {
         self.home.as_ref().and_then(Home::epoch)
     }
 
-    /// What the home has refused since the last call.
-    pub fn take_refused(&mut self) -> Refused {
+    /// Returns and resets the home's counts of refused requests.
+    pub fn take_refused(&mut self) -> RefusalCounts {
         self.home.as_mut().map(Home::take_refused).unwrap_or_default()
     }
 
@@ -189,24 +189,24 @@ impl Replica {
         self.home.as_ref().map_or(0, Home::in_flight)
     }
 
-    /// Whether the home takes another request.
+    /// Whether the home has capacity for another request.
     pub fn has_room(&self) -> bool {
         self.home.as_ref().is_none_or(Home::has_room)
     }
 
-    /// Answers an edge that wants to attend.
-    pub fn attend(&mut self, edge: Incarnation, attend: &Attend, out: &mut Vec<Output>) -> Attendance {
-        let (after, at_home) = (attend.after, !attend.away_from_home);
+    /// Handles the subscription of an edge.
+    pub fn subscribe(&mut self, edge: Incarnation, subscribe: &Subscribe, out: &mut Vec<HomeOutput>) -> Subscription {
+        let (after, at_home) = (subscribe.after, !subscribe.away_from_home);
         if at_home {
             if self.serves().is_none() {
-                return Attendance::NotHome;
+                return Subscription::NotHome;
             }
             if !self.living.contains(edge) {
-                return Attendance::Unknown;
+                return Subscription::Unknown;
             }
         }
         let former =
-            attend.lives.iter().filter(|number| **number != edge.number).map(|number| Incarnation { number: *number, ..edge });
+            subscribe.lives.iter().filter(|number| **number != edge.number).map(|number| Incarnation { number: *number, ..edge });
         let Replica { shard, home, .. } = self;
         let epoch = home.as_ref().filter(|_| at_home).and_then(Home::epoch);
         let missed: Option<(u64, Vec<Arc<Frame>>)> =
@@ -215,47 +215,47 @@ impl Replica {
             && !planted::is(Bug::GapPullOff)
             && at_home
             && after.is_some()
-            && !attend.asked_others
+            && !subscribe.asked_others
             && shard.matters_to(edge.node)
         {
-            return Attendance::Missing;
+            return Subscription::Missing;
         }
-        // If the edge has missed frames for good before, the entry that removes its occupants may be among the frames that it
-        // gets now.
+        // An edge that is astray may find the entry that removes its occupants among the frames that it gets now. Then no second
+        // removal is needed.
         let hears = |frames: &Vec<Arc<Frame>>| frames.iter().any(|frame| frame.unseated == Some(edge));
         let is_lost = match &missed {
-            Some((_, frames)) => attend.astray && !hears(frames),
-            None => after.is_some() && !(attend.astray && hears(&shard.ring.all_of(edge.node).1)),
+            Some((_, frames)) => subscribe.astray && !hears(frames),
+            None => after.is_some() && !(subscribe.astray && hears(&shard.ring.all_of(edge.node).1)),
         };
         if let Some(home) = home.as_mut().filter(|_| at_home && is_lost) {
             home.lost(shard, former.clone(), edge, out);
         }
-        let attendance = match missed {
-            Some((from, frames)) => Attendance::Joined { epoch, from, reset: false, frames },
+        let subscription = match missed {
+            Some((from, frames)) => Subscription::Joined { epoch, from, reset: false, frames },
             None => {
-                // The edge may have missed an earlier reset. Send all frames that are here, because one of them may remove its
-                // sessions.
+                // The edge may have missed an earlier reset. Send all its frames in the ring, because one of them may remove its
+                // occupants.
                 let (from, frames) = match after.filter(|_| at_home) {
                     Some(_) => shard.ring.all_of(edge.node),
                     None => (shard.applied(), Vec::new()),
                 };
-                Attendance::Joined { epoch, from, reset: true, frames }
+                Subscription::Joined { epoch, from, reset: true, frames }
             }
         };
-        if let (Some(home), Attendance::Joined { from, .. }) = (home, &attendance) {
+        if let (Some(home), Subscription::Joined { from, .. }) = (home, &subscription) {
             home.acknowledged(edge.node, *from);
             if at_home {
-                // This must come after `home.lost`, which removes the occupants who have missed frames. Otherwise they would sit
-                // here again, and would get stanzas before they are told that they were removed.
+                // This must follow `home.lost`, which removes the occupants who missed frames. Otherwise they would be reattached
+                // first, and would get stanzas before the notice of their removal.
                 former.for_each(|former| home.moved(shard, former, edge, out));
-                home.attends(shard, edge.node, out);
+                home.note_subscription(shard, edge.node, out);
             }
         }
-        attendance
+        subscription
     }
 
-    /// Takes a request from an edge that attends.
-    pub fn request(&mut self, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<Output>) {
+    /// Handles a request from a subscribed edge.
+    pub fn request(&mut self, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.request(&self.shard, from, request, context, out);
         }
@@ -264,21 +264,21 @@ impl Replica {
     }
 
     /// Answers a request without carrying it out, because a later one makes it superfluous.
-    pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<Output>) {
+    pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.superseded(from, request, out);
         }
     }
 
-    /// An edge that attends has all frames up to an index.
+    /// Records that a subscribed edge has all its frames up to `index`.
     pub fn acknowledged(&mut self, node: u32, index: u64) {
         if let Some(home) = &mut self.home {
             home.acknowledged(node, index);
         }
     }
 
-    /// Meta says which incarnations live.
-    pub fn living(&mut self, living: Lives, out: &mut Vec<Output>) {
+    /// Takes meta's list of live incarnations.
+    pub fn living(&mut self, living: Lives, out: &mut Vec<HomeOutput>) {
         if self.living == living {
             return;
         }
@@ -288,7 +288,7 @@ impl Replica {
         }
     }
 
-    /// Meta says which deleted accounts rooms may still know.
+    /// Takes meta's list of deleted accounts that some shard has yet to clear.
     pub fn note_deleted_accounts(&mut self, accounts: Vec<DeletedAccount>) {
         if self.deleted_accounts != accounts {
             self.deleted_accounts = accounts;
@@ -298,8 +298,8 @@ impl Replica {
         }
     }
 
-    /// Time passes. `now` is in milliseconds of this node's own clock, `time` is that of the calendar.
-    pub fn tick(&mut self, now: u64, time: Timestamp, out: &mut Vec<Output>) {
+    /// Runs the timers. `now` is this node's monotonic time in milliseconds, and `time` is the wall-clock time.
+    pub fn tick(&mut self, now: u64, time: Timestamp, out: &mut Vec<HomeOutput>) {
         let clock = self.clock.at(now);
         if let Some(home) = &mut self.home {
             home.tick(&self.shard, now, (time, clock), out);
@@ -311,35 +311,35 @@ impl Replica {
         self.home.as_ref().is_none_or(|home| home.can_rest(ms))
     }
 
-    /// The barrier that the home asked for has passed or failed.
-    pub fn barrier_ended(&mut self, passed: bool, out: &mut Vec<Output>) {
+    /// Handles the result of the barrier that the home requested.
+    pub fn barrier_ended(&mut self, passed: bool, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.barrier_ended(&self.shard, passed, out);
         }
     }
 
-    /// The changes of archives by all entries since the last call. They come again when the log is read again.
+    /// Takes the archive changes of all entries since the last call. Replaying the log produces them again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         std::mem::take(&mut self.archived)
     }
 
-    /// A question to an archive was answered from its files.
-    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<Output>) {
+    /// Passes the result of an archive query to the home.
+    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             let stanzas = reading.check_not_ended(&self.shard).and(stanzas);
             home.was_read(reading, stanzas, out);
         }
     }
 
-    /// The revisions of a message were looked up in the files of its archive.
-    pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<Output>) {
+    /// Passes the revisions of a message, as found in the archive, to the home.
+    pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.looked_up(&self.shard, asked, revisions, out);
         }
     }
 
     /// See [`Home::trim_histories`].
-    pub fn trim_histories(&mut self, service: &Service, now: u64, out: &mut Vec<Output>) {
+    pub fn trim_histories(&mut self, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.trim_histories(&self.shard, service, now, out);
         }
@@ -351,7 +351,7 @@ impl Replica {
     }
 
     /// All records of the present state, for the state store.
-    pub fn freeze(&self) -> impl Iterator<Item = Record> + Send + 'static {
+    pub fn freeze(&self) -> impl Iterator<Item = StoredPair> + Send + 'static {
         self.shard.freeze()
     }
 

@@ -1,22 +1,22 @@
-//! The state of one shard, which is the same in every replica: the fold of its log. Nothing is decided here.
+//! The state of one shard. Every replica builds the same state by applying the log. Nothing is decided here.
 
 pub mod entry;
-mod graves;
 mod holdings;
 pub mod map;
 pub mod repeats;
-pub(crate) mod resumed;
+pub(crate) mod resumption;
 pub mod ring;
 mod seen;
 pub mod stored;
 pub mod stored_room;
 pub(crate) mod stored_sessions;
+mod tombstones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
-use conclave_muc::archive::{Archived, Kept};
+use conclave_muc::archive::{Archived, ArchivedMessage};
 use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 
@@ -25,18 +25,18 @@ use crate::incarnation::Incarnation;
 use crate::ledger::Part;
 use crate::planted::{self, Bug};
 use crate::shard::entry::{ShardChange, ShardEntry};
-use crate::shard::graves::Graves;
 use crate::shard::repeats::Repeats;
 use crate::shard::ring::{JOURNAL_LAG_MS, Ring};
 use crate::shard::stored::Dirty;
+use crate::shard::tombstones::RoomTombstones;
 
 /// The rooms and the bound sessions of one shard, as committed.
 #[derive(Debug, Default)]
 pub struct Shard {
     pub(crate) rooms: BTreeMap<BareJid, Room>,
-    pub(crate) graves: Graves,
+    pub(crate) tombstones: RoomTombstones,
     directory: Directory,
-    /// The taken nicks of all rooms.
+    /// The number of nicks in use, over all rooms.
     occupants: usize,
     pub(crate) seating: BTreeMap<BareJid, Seats<Attachment>>,
     /// The rooms in which each full JID sits.
@@ -47,24 +47,24 @@ pub struct Shard {
     pub(crate) epoch: u64,
     /// The number of the newest entry in that epoch; 0 if there was none.
     pub(crate) number: u64,
-    /// The time of the newest entry. It goes back only by an operator's command, not because a clock does.
+    /// The time of the newest entry. Only an operator's command sets it back; a clock that jumps does not.
     pub(crate) time: Timestamp,
-    /// The same moment by the clock that goes on from one home to the next; 0 below feature level 4.
+    /// The shard clock of the newest entry; 0 below feature level 4.
     pub(crate) clock: conclave_muc::ClockTime,
     pub(crate) applied: u64,
     /// The last entry that changed the archive of a room; 0 before the first.
     pub(crate) archived: u64,
-    /// Whether a home of feature level 4 or later has begun, and the archives with it.
+    /// Whether archives are enabled. The first activation at feature level 4 or later enables them.
     pub(crate) has_archives: bool,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
-    /// What the rooms hold for each account.
+    /// This shard's share of the ledger of account budgets.
     pub(crate) holdings: Part,
 }
 
 /// The result of an entry.
 #[derive(Debug)]
-pub struct Folded {
+pub struct AppliedEntry {
     /// Its frame, if it concerns any session.
     pub frame: Option<Arc<Frame>>,
     /// The rooms that it changed.
@@ -77,12 +77,12 @@ pub struct Folded {
 }
 
 impl Shard {
-    /// The index of the newest entry that is folded in.
+    /// The index of the newest applied entry.
     pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    /// The last entry that changed the archive of a room; 0: there was none.
+    /// The index of the last entry that changed a room's archive; 0 before the first.
     pub fn archived(&self) -> u64 {
         self.archived
     }
@@ -97,10 +97,10 @@ impl Shard {
         self.rooms.get(jid)
     }
 
-    /// The room at an address, or the address without a room.
+    /// The room at an address. If none exists, an absent room, with its tombstone if there is one.
     pub(crate) fn at(&self, jid: &BareJid) -> Room {
         // This is cheap: a clone shares all memory.
-        let known = self.rooms.get(jid).or_else(|| self.graves.get(jid));
+        let known = self.rooms.get(jid).or_else(|| self.tombstones.get(jid));
         known.cloned().unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations())
     }
 
@@ -109,24 +109,24 @@ impl Shard {
         self.rooms.len()
     }
 
-    /// The number of taken nicks, over all rooms.
+    /// The number of nicks in use, over all rooms.
     pub fn occupant_count(&self) -> usize {
         self.occupants
     }
 
-    /// Passes over an entry of Raft's own.
+    /// Skips an internal Raft entry.
     pub fn pass(&mut self, index: u64) {
         self.applied = index;
     }
 
-    /// Folds the next entry.
-    pub fn fold(&mut self, index: u64, entry: &ShardEntry) -> Folded {
+    /// Applies the next entry.
+    pub fn apply(&mut self, index: u64, entry: &ShardEntry) -> AppliedEntry {
         self.applied = index;
         let follows = entry.epoch == self.epoch && entry.number == self.number + 1;
         let void = !matches!(entry.change, ShardChange::Activate { .. }) && !follows && !planted::is(Bug::EpochCheckOff);
-        let mut folded = Folded { frame: None, rooms: Vec::new(), archived: Vec::new(), void };
+        let mut applied = AppliedEntry { frame: None, rooms: Vec::new(), archived: Vec::new(), void };
         if void {
-            return folded;
+            return applied;
         }
         if matches!(entry.change, ShardChange::Activate { rewinds: true, .. }) {
             self.time = entry.time;
@@ -143,102 +143,104 @@ impl Shard {
                 if entry.notes_use {
                     self.begin_to_note_use();
                 }
-                // Later, a room may have messages from a time in which it was not to archive them.
+                // Copy the histories into the archives only once. Later, a history may hold messages sent while its room had
+                // archiving off.
                 if entry.archives && !self.has_archives {
                     self.has_archives = true;
-                    folded.archived.extend(self.begin_to_archive().into_iter().map(Archived::Kept));
+                    applied.archived.extend(self.begin_to_archive().into_iter().map(Archived::Kept));
                 }
             }
             ShardChange::Room { room, origin, change } => {
                 let (origin, change) = (origin.clone(), change.clone());
                 let (notes_use, archives) = (entry.notes_use, entry.archives);
                 let entry = Entry { index, time: self.time, origin, notes_use, archives, change };
-                self.fold_room(room, &entry, &mut frame, &mut folded);
+                self.apply_room(room, &entry, &mut frame, &mut applied);
                 self.answer(entry.origin.as_ref(), noted, &mut frame);
             }
             ShardChange::Ended(attachment) => {
                 let change = Change::Detach { attachment: *attachment };
-                self.fold_all(*attachment, (index, entry.notes_use), &mut frame, &mut folded, |_| vec![change.clone()]);
-                self.fold_session(&SessionChange::Ended { attachment: *attachment }, &mut frame);
+                self.apply_all(*attachment, (index, entry.notes_use), &mut frame, &mut applied, |_| vec![change.clone()]);
+                self.apply_session(&SessionChange::Ended { attachment: *attachment }, &mut frame);
             }
             ShardChange::Lost(attachment) => {
                 let change = Change::Lost { attachment: *attachment };
-                self.fold_all(*attachment, (index, entry.notes_use), &mut frame, &mut folded, |_| vec![change.clone()]);
-                // Tell the edge even if none of its sessions sits here: it may believe that they do.
+                self.apply_all(*attachment, (index, entry.notes_use), &mut frame, &mut applied, |_| vec![change.clone()]);
+                // Notify the edge even if it has no seats here, because it may believe that it has.
                 frame.unseated = Some(Incarnation::of(*attachment));
                 frame.concern(*attachment);
             }
             ShardChange::Moved { from, to } => {
                 let moved = |session: Session| Change::Reattach { session, attachment: *to };
-                self.fold_all(*from, (index, entry.notes_use), &mut frame, &mut folded, |sessions| {
+                self.apply_all(*from, (index, entry.notes_use), &mut frame, &mut applied, |sessions| {
                     sessions.into_iter().map(moved).collect()
                 });
                 for session in self.sessions.of_attachment(*from) {
-                    self.fold_session(&SessionChange::Moved { session, attachment: *to }, &mut frame);
+                    self.apply_session(&SessionChange::Moved { session, attachment: *to }, &mut frame);
                 }
             }
             ShardChange::Resumed { session, attachment, moves } => {
-                self.fold_resumed(session, (*attachment, *moves), index, &mut frame, &mut folded);
+                self.apply_resumed(session, (*attachment, *moves), index, &mut frame, &mut applied);
             }
             ShardChange::Session { origin, change } => {
-                self.fold_session(change, &mut frame);
+                self.apply_session(change, &mut frame);
                 self.answer(origin.as_ref(), noted, &mut frame);
             }
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
                     frame.concern(bound.attachment);
-                    // The next process of that node would give the stanza back, although it waits in the ring.
+                    // Do not name a detached session's node: its restarted process would bounce the stanza, which must wait in
+                    // the ring.
                     let node = if bound.is_detached() { Direct::NO_NODE } else { Incarnation::of(bound.attachment).node };
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
                 self.answer(Some(origin), noted, &mut frame);
             }
         }
-        // These come last, because a message has to be the first record of its entry.
-        folded.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
-        self.archived = folded.archived.iter().map(Archived::index).fold(self.archived, u64::max);
+        // Append these last, because the archive requires a message to be the first record of its entry.
+        applied.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
+        self.archived = applied.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
         if !frame.nodes.is_empty() {
             let frame = Arc::new(frame);
             self.ring.push(frame.clone());
-            folded.frame = Some(frame);
+            applied.frame = Some(frame);
         }
-        folded
+        applied
     }
 
-    /// All attachments by way of which a session sits or is bound here. Detached seats do not count.
+    /// The attachments of all seated or bound sessions. Detached seats do not count.
     pub fn attachments(&self) -> BTreeSet<Attachment> {
         let seats = self.rooms.values().flat_map(Room::seats).filter(|(_, seat)| seat.detached.is_none());
         let sessions = self.sessions.attachments().into_iter();
         seats.map(|(_, seat)| seat.attachment).chain(sessions).collect()
     }
 
-    /// Whether any session sits here by way of a node.
+    /// Whether any session of this node has a seat in the shard.
     fn has_seats_of(&self, node: u32) -> bool {
         let of_node = |attachment: Attachment| Incarnation::of(attachment).node == node;
         self.rooms.values().any(|room| room.seats().any(|(_, seat)| of_node(seat.attachment)))
     }
 
-    /// Whether any session sits or is bound here by way of a node.
+    /// Whether any session of this node has a seat or is bound in the shard.
     pub fn matters_to(&self, node: u32) -> bool {
         let is_bound = self.sessions.attachments().into_iter().any(|attachment| Incarnation::of(attachment).node == node);
         is_bound || self.has_seats_of(node)
     }
 
-    fn fold_room(&mut self, jid: &BareJid, entry: &Entry, frame: &mut Frame, folded: &mut Folded) {
-        let known = self.rooms.remove(jid).or_else(|| self.graves.take(jid));
+    fn apply_room(&mut self, jid: &BareJid, entry: &Entry, frame: &mut Frame, applied: &mut AppliedEntry) {
+        let known = self.rooms.remove(jid).or_else(|| self.tombstones.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations());
         self.dirty.room(jid, &room);
         let occupants = room.occupant_count();
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = (!is_talk).then(|| room.clone());
         let effects = match &entry.change {
-            // The new edge of the session knows nothing of the room.
+            // The session's new edge knows nothing of the room, so send it the whole state of the seat.
             Change::Reattach { session, .. } if self.repeats.holder(session.id).is_some() => {
                 room.apply(entry);
                 room.seated().seat_of(session)
             }
-            _ => room.apply_and_archive(entry, &mut folded.archived),
+            _ => room.apply_and_archive(entry, &mut applied.archived),
         };
         self.dirty.reaffiliated(&room);
         if let Some(before) = &before {
@@ -254,30 +256,30 @@ impl Shard {
             self.seating.insert(jid.clone(), seats);
         }
         if room.is_absent() {
-            self.graves.keep(room);
+            self.tombstones.keep(room);
         } else {
             self.rooms.insert(jid.clone(), room);
         }
-        folded.rooms.push(jid.clone());
+        applied.rooms.push(jid.clone());
     }
 
-    /// Forgets the destroyed rooms whose time is over. Returns the archives that were kept for them.
+    /// Removes expired room tombstones. Returns the archives that were kept with them.
     fn free_addresses(&mut self) -> Vec<u64> {
         let mut archives = Vec::new();
-        while let Some(room) = self.graves.take_over(self.time) {
+        while let Some(room) = self.tombstones.take_over(self.time) {
             self.dirty.room(room.jid(), &room);
-            archives.extend(room.grave().and_then(|grave| grave.kept).map(|kept| kept.archive));
+            archives.extend(room.tombstone().and_then(|tombstone| tombstone.kept).map(|kept| kept.archive));
         }
         archives
     }
 
-    /// Changes every room in which sessions sit by way of an attachment. `changes` gets these sessions.
-    fn fold_all(
+    /// Changes every room that has seats with this attachment. `changes` maps the sessions of those seats to the room's changes.
+    fn apply_all(
         &mut self,
         attachment: Attachment,
         (index, notes_use): (u64, bool),
         frame: &mut Frame,
-        folded: &mut Folded,
+        applied: &mut AppliedEntry,
         changes: impl Fn(Vec<Session>) -> Vec<Change>,
     ) {
         for jid in self.rooms_of(attachment) {
@@ -285,13 +287,12 @@ impl Shard {
             let seats = room.seats().filter(|(_, seat)| seat.attachment == attachment);
             for change in changes(seats.map(|(_, seat)| seat.session.clone()).collect()) {
                 let entry = Entry { index, time: self.time, origin: None, notes_use, archives: false, change };
-                self.fold_room(&jid, &entry, frame, folded);
+                self.apply_room(&jid, &entry, frame, applied);
             }
         }
     }
 
-    /// Rooms from before feature level 3 do not know when they were last used. They count as used when the first home of that
-    /// level begins.
+    /// Rooms from before feature level 3 have no time of last use. They get the time of the first activation at that level.
     fn begin_to_note_use(&mut self) {
         let lacking: Vec<BareJid> =
             self.rooms.values().filter(|room| room.lacks_time_of_use()).map(|room| room.jid().clone()).collect();
@@ -303,9 +304,9 @@ impl Shard {
         }
     }
 
-    /// The archive of a room from before feature level 4 begins with the messages that the room keeps for newcomers. They come in the
-    /// order of the log, because an archive takes no other.
-    fn begin_to_archive(&mut self) -> Vec<Kept> {
+    /// Starts the archive of each room from before feature level 4 with the messages of its history. Returns them in log order,
+    /// which the archive requires.
+    fn begin_to_archive(&mut self) -> Vec<ArchivedMessage> {
         let lacking: Vec<BareJid> =
             self.rooms.values().filter(|room| room.lacks_archive()).map(|room| room.jid().clone()).collect();
         let mut kept = Vec::new();
@@ -319,13 +320,13 @@ impl Shard {
         kept
     }
 
-    /// The rooms in which a session sits by way of an attachment.
+    /// The rooms that have seats with this attachment.
     pub(crate) fn rooms_of(&self, attachment: Attachment) -> Vec<BareJid> {
         let sits = |room: &&Room| room.seats().any(|(_, seat)| seat.attachment == attachment);
         self.rooms.values().filter(sits).map(|room| room.jid().clone()).collect()
     }
 
-    /// Adds the answer to the request that led to an entry, and remembers the request in order to recognise repeats.
+    /// Adds the answer to the request that caused an entry, and remembers the request to recognise retries.
     fn answer(&mut self, origin: Option<&Origin>, (index, time): (u64, Timestamp), frame: &mut Frame) {
         if let Some(origin) = origin {
             self.repeats.note(origin, index, time);
@@ -334,7 +335,7 @@ impl Shard {
         }
     }
 
-    fn fold_session(&mut self, change: &SessionChange, frame: &mut Frame) {
+    fn apply_session(&mut self, change: &SessionChange, frame: &mut Frame) {
         if let SessionChange::Deleted { account, .. } = change {
             self.forget_creator(account);
         }
@@ -367,7 +368,7 @@ impl Shard {
         }
     }
 
-    /// Derives from the rooms who sits where, and which of them are listed, because that is not stored.
+    /// Rebuilds the state that is derived from the rooms and not stored: the seat indexes and the directory of public rooms.
     pub(crate) fn seat_all(&mut self) {
         self.directory = Directory::of(self.rooms.values().filter_map(Room::listing));
         self.occupants = self.rooms.values().map(Room::occupant_count).sum();
@@ -376,9 +377,9 @@ impl Shard {
             for change in room.seating() {
                 if let SeatChange::Taken { session, attachment, .. } = &change {
                     self.rooms_by_session.entry(session.jid.clone()).or_default().insert(jid.clone());
-                    seats.fold(&change, |_| Some(*attachment));
+                    seats.apply(&change, |_| Some(*attachment));
                 } else {
-                    seats.fold(&change, |_| None);
+                    seats.apply(&change, |_| None);
                 }
             }
             if !seats.is_empty() {

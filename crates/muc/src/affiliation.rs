@@ -2,10 +2,10 @@
 
 use conclave_xmpp::BareJid;
 
-use crate::clock::End;
+use crate::clock::Expiry;
 use crate::refusal::Refusal;
 
-/// The lasting relation of a bare JID to a room, from lowest to highest.
+/// The affiliations, ordered from lowest to highest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Hash)]
 #[allow(missing_docs)]
 pub enum Affiliation {
@@ -28,15 +28,15 @@ impl Affiliation {
         }
     }
 
-    /// Reads the attribute.
+    /// Parses the value of the attribute `affiliation`.
     pub fn parse(text: &str) -> Option<Affiliation> {
         [Affiliation::Outcast, Affiliation::None, Affiliation::Member, Affiliation::Admin, Affiliation::Owner]
             .into_iter()
             .find(|affiliation| affiliation.as_str() == text)
     }
 
-    /// Whether somebody with this affiliation may change another's affiliation from `old` to `new` (§5.2.2). Owners may make
-    /// every change. Admins may make those between outcast, none and member.
+    /// Checks that a user with this affiliation may change another user's affiliation from `old` to `new` (§5.2.2). Owners may
+    /// make any change. Admins may only change between outcast, none and member.
     pub fn may_change(self, old: Affiliation, new: Affiliation) -> Result<(), Refusal> {
         match self {
             Affiliation::Owner => Ok(()),
@@ -53,14 +53,14 @@ impl Affiliation {
 /// The room's record of an account or a domain that has an affiliation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Affiliate {
-    /// Never [`Affiliation::None`] in the room's list.
+    /// Never [`Affiliation::None`] in a stored record.
     pub affiliation: Affiliation,
     /// The nick that is reserved for the account.
     pub nick: Option<conclave_xmpp::Nick>,
-    /// The reason for the affiliation. Lists show it.
+    /// The reason that was given for the affiliation. Affiliation lists show it.
     pub reason: Option<String>,
-    /// When a ban ends by itself. Since feature level 4.
-    pub until: Option<End>,
+    /// When a timed ban expires. Since feature level 4.
+    pub until: Option<Expiry>,
 }
 
 /// Whether `listed` is `jid` itself, or the whole domain that `jid` belongs to (§9.1).
@@ -82,7 +82,7 @@ mod tests {
             for new in all {
                 assert!(allowed(Owner, old, new));
                 assert_eq!(allowed(Admin, old, new), old < Admin && new < Admin, "{old:?} {new:?}");
-                // §9.1 has a condition of its own for a ban.
+                // §9.1 prescribes a different error condition for a ban.
                 let condition = if new == Outcast { Condition::NotAllowed } else { Condition::Forbidden };
                 assert!(Admin.may_change(old, new).err().is_none_or(|refusal| refusal.condition() == condition));
                 assert!([Member, None, Outcast].into_iter().all(|actor| !allowed(actor, old, new)));

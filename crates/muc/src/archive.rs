@@ -1,5 +1,5 @@
-//! The archive of a room (XEP-0313): what goes into it, what a client may ask of it, and how the answer looks. Where the messages
-//! lie is no business of this crate: it reads them from a [`Source`].
+//! The archive of a room (XEP-0313): its records, the queries that clients can make, and their replies. This crate stores no
+//! archive; it reads messages from a [`MessageSource`].
 
 mod kept;
 mod page;
@@ -15,13 +15,14 @@ use conclave_xmpp::{
 pub use crate::features::archive::SINCE_LEVEL;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
-pub use kept::{Archived, Kept, Sender, Tombstone};
+pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
 use page::Found;
 pub use revisions::{Lookup, Revision, look_up};
 use source::Retained;
-pub use source::{Extent, InMemory, Page, Retention, Source, Wanted};
+pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted};
 
-/// Messages that the room looks at for one page of those of a single sender, at most. Ten thousand take some hundredths of a second.
+/// The maximum number of messages that one search scans, such as for a page filtered by sender. Scanning 10,000 takes some tens
+/// of milliseconds.
 const LOOKED_AT_MAX: usize = 10_000;
 
 /// An authorized archive query.
@@ -29,94 +30,94 @@ const LOOKED_AT_MAX: usize = 10_000;
 pub struct Query {
     /// The room.
     pub room: BareJid,
-    /// The archive.
+    /// The id of the archive.
     pub archive: u64,
-    /// The IQ that asks, without its content. Each message of the answer goes to its `from`.
+    /// The request IQ, without its payload. Every stanza of the reply is addressed to its `from`.
     pub iq: Iq,
-    /// The occupant id of the asker. Unlike its JID, no former account of the same name had it.
+    /// The occupant id of the requester. Unlike the JID, it differs from that of a deleted account with the same name.
     pub asker: Arc<str>,
-    /// Whether the asker sees who sent what.
+    /// Whether the requester may see the real JIDs of all senders.
     pub sees_jids: bool,
     /// Whether the room now shows real JIDs to everybody.
     pub is_non_anonymous: bool,
     /// Which messages the archive still shows.
     pub retention: Retention,
-    /// What is asked.
-    pub asked: Asked,
+    /// What the client requests.
+    pub asked: ArchiveRequest,
 }
 
-/// What can be asked of an archive.
+/// The kinds of archive requests.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Asked {
-    /// Its first and its last message.
+pub enum ArchiveRequest {
+    /// The ids and timestamps of the first and the last message.
     Metadata,
-    /// Messages.
+    /// A page of messages.
     Messages(Box<Selection>),
 }
 
-/// Which messages are asked for, and in which pages.
+/// The filters and paging parameters of an archive query.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Selection {
-    /// The client's name for its question. Each message of the answer repeats it.
+    /// The client's id for the query. Each result message repeats it.
     pub queryid: Option<String>,
-    /// None from before this time.
+    /// Excludes messages before this time.
     pub since: Option<Timestamp>,
-    /// None from after this time.
+    /// Excludes messages after this time.
     pub until: Option<Timestamp>,
-    /// Only those behind the message with this id.
+    /// Only messages after the one with this id.
     pub after_id: Option<String>,
-    /// Only those in front of the message with this id.
+    /// Only messages before the one with this id.
     pub before_id: Option<String>,
-    /// Those bounds that are stanza ids of this room, whether it has archived their messages or not.
+    /// The ids among the bounds (`after_id`, `before_id`, `page`) that this room issued. Their messages need not be archived.
     pub issued: Vec<String>,
-    /// Only these.
+    /// Only the messages with these ids. If empty, this filter does not apply.
     pub ids: Vec<String>,
-    /// Only those of this sender: an occupant's address, or an account.
+    /// Only messages from this sender, given as an occupant JID or a real JID.
     pub with: Option<Jid>,
-    /// Messages of a page, at most.
+    /// The maximum number of messages on the page.
     pub max: usize,
-    /// Which page.
-    pub page: Place,
-    /// Whether the newest of the page comes first.
+    /// Which page of the results to return.
+    pub page: PagePosition,
+    /// Whether to send the page's messages newest first.
     pub flipped: bool,
 }
 
 impl Selection {
-    /// Whether all messages are asked for, if in pages.
+    /// Whether the query has no filters. Paging does not count as a filter.
     fn takes_all(&self) -> bool {
         let bounds = self.since.is_some() || self.until.is_some() || self.after_id.is_some() || self.before_id.is_some();
         !bounds && self.ids.is_empty() && self.with.is_none()
     }
 
-    /// §4.1.1: the bare JID of the room matches every occupant's address, so it filters nothing.
+    /// Whether `with` filters by sender. The room's bare JID matches every occupant, so it does not (§4.1.1).
     fn is_by_sender(&self, room: &BareJid) -> bool {
         self.with.as_ref().is_some_and(|with| with.as_str() != room.as_str())
     }
 }
 
-/// The place of a page among all messages that are asked for.
+/// The position of a page in the results of a query.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub enum Place {
-    /// The first one.
+pub enum PagePosition {
+    /// The first page.
     #[default]
     First,
-    /// The one behind the message with this id.
+    /// The page after the message with this id.
     After(String),
-    /// The one in front of the message with this id.
+    /// The page before the message with this id.
     Before(String),
-    /// The last one.
+    /// The last page.
     Last,
 }
 
-/// The answer to a question: the messages, and behind them the result, or an error alone.
+/// The reply to a query: the matching messages followed by the IQ result, or a single error stanza.
 ///
 /// # Errors
-/// Those of the source. Nothing of the answer may leave then.
-pub fn answer<S: Source>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Damage> {
+/// Fails if the source cannot be read. The caller must then send no part of the reply.
+pub fn answer<S: MessageSource>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Damage> {
     let source = &Retained { all, extent: all.extent(query.retention)? };
     let selection = match &query.asked {
-        Asked::Metadata => return metadata(query, source).map(|answer| vec![answer]),
-        Asked::Messages(selection) => selection,
+        ArchiveRequest::Metadata => return metadata(query, source).map(|answer| vec![answer]),
+        ArchiveRequest::Messages(selection) => selection,
     };
     Ok(match find(query, selection, source)? {
         Ok(found) => found.into_stanzas(),
@@ -124,9 +125,9 @@ pub fn answer<S: Source>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Dama
     })
 }
 
-fn metadata<S: Source>(query: &Query, source: &Retained<S>) -> Result<Encoded, S::Damage> {
+fn metadata<S: MessageSource>(query: &Query, source: &Retained<S>) -> Result<Encoded, S::Damage> {
     let end = |newest| source.page(&Wanted { newest, max: 1, ..Wanted::default() });
-    let element = |name, kept: &Kept| {
+    let element = |name, kept: &ArchivedMessage| {
         let stamp = kept.message.time.to_string();
         Element::new(name, ns::MAM).with("id", &kept.message.stanza_id).with("timestamp", &stamp)
     };
@@ -136,10 +137,10 @@ fn metadata<S: Source>(query: &Query, source: &Retained<S>) -> Result<Encoded, S
     Ok(query.iq.result(Some(&Element::new("metadata", ns::MAM).with_children(ends))))
 }
 
-/// The result of a search, or the error for the client, or that of the source.
-type Searched<T, S> = Result<Result<T, StanzaError>, <S as Source>::Damage>;
+/// The inner error is for the client. The outer error means that the source could not be read.
+type Searched<T, S> = Result<Result<T, StanzaError>, <S as MessageSource>::Damage>;
 
-fn find<'a, S: Source>(query: &'a Query, selection: &'a Selection, source: &Retained<S>) -> Searched<Found<'a>, S> {
+fn find<'a, S: MessageSource>(query: &'a Query, selection: &'a Selection, source: &Retained<S>) -> Searched<Found<'a>, S> {
     let wanted = match wanted(query, selection, source)? {
         Ok(wanted) => wanted,
         Err(error) => return Ok(Err(error)),
@@ -148,18 +149,19 @@ fn find<'a, S: Source>(query: &'a Query, selection: &'a Selection, source: &Reta
         return by_ids(query, selection, &wanted, source);
     }
     let found = Found::nothing(query, selection);
-    // XEP-0059 §2.7: a client that wants no message asks for their number.
+    // XEP-0059 §2.7: with a `max` of 0, the client asks only for the number of matches.
     let counts = selection.max == 0 && !selection.takes_all();
     Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
 }
 
-/// The bounds of the page. Every id that a client names must be known, or its next page would not follow the one before.
-fn wanted<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
+/// Resolves the page's bounds to log indexes. An unknown id is an error, because the page would not continue the client's
+/// previous one.
+fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
     let (after, before, newest) = match &selection.page {
-        Place::First => (None, None, false),
-        Place::After(id) => (Some(id), None, false),
-        Place::Before(id) => (None, Some(id), true),
-        Place::Last => (None, None, true),
+        PagePosition::First => (None, None, false),
+        PagePosition::After(id) => (Some(id), None, false),
+        PagePosition::Before(id) => (None, Some(id), true),
+        PagePosition::Last => (None, None, true),
     };
     let mut places = [None; 4];
     for (place, id) in places.iter_mut().zip([selection.after_id.as_ref(), after, selection.before_id.as_ref(), before]) {
@@ -174,21 +176,27 @@ fn wanted<S: Source>(query: &Query, selection: &Selection, source: &Retained<S>)
     Ok(Ok(Wanted { after, before, since: selection.since, until: selection.until, newest, max: selection.max }))
 }
 
-/// The place in the log that a bound names. Clients catch up from the last id that they saw, also if the room did not archive that
-/// message. Such an id is a place as long as no later message has expired: otherwise the client has to learn of the gap.
-fn bound<S: Source>(query: &Query, selection: &Selection, id: &str, source: &Retained<S>) -> Result<Option<u64>, S::Damage> {
+/// The log index that the stanza id `id` refers to; `None` if the id is unknown. Clients catch up from the last id that they saw,
+/// even if the room did not archive that message. Such an id is valid until a later message expires; after that, the client must
+/// learn of the gap.
+fn bound<S: MessageSource>(
+    query: &Query,
+    selection: &Selection,
+    id: &str,
+    source: &Retained<S>,
+) -> Result<Option<u64>, S::Damage> {
     let Some(place) = place_of(id) else { return Ok(None) };
     if !selection.issued.iter().any(|issued| issued == id) {
         return Ok(named(id, source)?.map(|kept| kept.index));
     }
-    // The number of an archive is the place of its first message.
+    // An archive's id is the log index of its first message.
     let before = Some(place.max(query.archive).saturating_add(1));
     let is_whole =
         query.archive == 0 || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty();
     Ok(is_whole.then_some(place))
 }
 
-fn named<S: Source>(id: &str, source: &Retained<S>) -> Result<Option<Kept>, S::Damage> {
+fn named<S: MessageSource>(id: &str, source: &Retained<S>) -> Result<Option<ArchivedMessage>, S::Damage> {
     let kept = place_of(id).map(|index| source.at(index)).transpose()?.flatten();
     Ok(kept.filter(|kept| kept.message.stanza_id == id))
 }
@@ -197,8 +205,8 @@ fn unknown(id: &str) -> StanzaError {
     StanzaError::new(Condition::ItemNotFound).text(format!("there is no message {id:?} in this archive"))
 }
 
-/// Reads one message at a time, and keeps only those that fit into the page.
-fn by_ids<'a, S: Source>(
+/// Answers a query with an `ids` filter. It reads one message at a time, and keeps only those that fit into the page.
+fn by_ids<'a, S: MessageSource>(
     query: &'a Query,
     selection: &'a Selection,
     wanted: &Wanted,
@@ -222,8 +230,9 @@ fn by_ids<'a, S: Source>(
     Ok(Ok(found))
 }
 
-/// An occupant's address means the nick. Any other one means the account or its session, and counts only where the asker sees it.
-fn is_of(query: &Query, selection: &Selection, kept: &Kept) -> bool {
+/// Whether the message passes the `with` filter. An occupant JID matches by nick. Any other JID matches the sender's account or
+/// session, but only if the requester may see the sender's real JID.
+fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
     let Some(with) = selection.with.as_ref().filter(|_| selection.is_by_sender(&query.room)) else { return true };
     if with.to_bare() == query.room {
         return kept.message.nick.as_ref().is_some_and(|nick| query.room.with_nick(nick).as_str() == with.as_str());
@@ -234,14 +243,15 @@ fn is_of(query: &Query, selection: &Selection, kept: &Kept) -> bool {
     })
 }
 
-/// §6.1.2: everybody sees the sender only if the room showed it then, and shows real JIDs now.
-fn shown<'a>(query: &Query, kept: &'a Kept) -> Option<&'a Sender> {
+/// The sender, if the requester may see its real JID. §6.1.2: ordinary users see the JIDs of others only if the room was
+/// non-anonymous when the message was sent, and still is.
+fn shown<'a>(query: &Query, kept: &'a ArchivedMessage) -> Option<&'a Sender> {
     let is_own = kept.message.occupant_id.as_ref() == Some(&query.asker);
     kept.sender.as_ref().filter(|sender| (sender.shown && query.is_non_anonymous) || query.sees_jids || is_own)
 }
 
-/// One message of the answer.
-fn result(query: &Query, selection: &Selection, kept: &Kept) -> Encoded {
+/// Wraps an archived message in a `<result/>` message.
+fn result(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> Encoded {
     let message = &kept.message;
     let is_wiped = message.content.is_empty();
     let (mut out, room) = (String::new(), query.room.as_str());
@@ -252,7 +262,7 @@ fn result(query: &Query, selection: &Selection, kept: &Kept) -> Encoded {
     open(&mut out, &Element::new("forwarded", ns::FORWARD), ns::MAM);
     Element::new("delay", ns::DELAY).with("stamp", &message.time.to_string()).write(&mut out, ns::FORWARD);
     if is_wiped {
-        // XEP-0313 §3: a message whose tombstone cannot be read keeps its id and its time.
+        // XEP-0313 §3: a wiped message whose tombstone is unreadable still appears, with only its id and time.
         out.push_str("</forwarded></result>");
         return finished(&out);
     }
@@ -270,7 +280,7 @@ fn result(query: &Query, selection: &Selection, kept: &Kept) -> Encoded {
     finished(&out)
 }
 
-/// Writes the start tag of an element that has no content of its own.
+/// Writes the start tag of `element`, which must have no children.
 fn open(out: &mut String, element: &Element, context: &str) {
     element.write(out, context);
     out.truncate(out.len() - "/>".len());
@@ -278,7 +288,7 @@ fn open(out: &mut String, element: &Element, context: &str) {
 }
 
 impl Sender {
-    /// As in the presences of rooms that show accounts.
+    /// The `<x/>` element with the sender's real JID, as in the presences of a non-anonymous room.
     fn to_element(&self) -> Element {
         let item = Element::new("item", ns::MUC_USER)
             .with("affiliation", self.affiliation.as_str())

@@ -1,4 +1,4 @@
-//! Changes of a room, as the log holds them. A change holds decisions only: applying it asks no rule.
+//! Changes to a room, as stored in the log. A change records decisions that are already made, so applying it checks no rules.
 
 mod by_service;
 mod hats;
@@ -16,7 +16,7 @@ use crate::affiliation::Affiliation;
 use crate::clock::ClockTime;
 use crate::config::RoomConfig;
 use crate::features::avatar::VCard;
-use crate::features::versions::Named;
+use crate::features::versions::NamedVersions;
 use crate::occupant::Seat;
 use crate::role::Role;
 pub use by_service::{Announcement, WholeRoom};
@@ -29,15 +29,15 @@ pub use private::Private;
 /// One committed change of one room.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Entry {
-    /// Its place in the log. The stanza ids that clients see derive from it.
+    /// The log index. The stanza ids that clients see derive from it.
     pub index: u64,
     /// When the room decided it.
     pub time: Timestamp,
     /// The stanza that asked for the change; `None` if the service itself made it.
     pub origin: Option<Origin>,
-    /// Whether the room notes the time as that of its last use. Entries of a feature level below 3 do not say so.
+    /// Whether the room records `time` as its last use. False in entries from before feature level 3.
     pub notes_use: bool,
-    /// Whether messages go into the archive of the room. Entries of a feature level below 4 do not say so.
+    /// Whether messages are added to the room's archive. False in entries from before feature level 4.
     pub archives: bool,
     /// The change itself.
     pub change: Change,
@@ -55,11 +55,11 @@ impl Entry {
 pub struct Origin {
     /// The session that sent it.
     pub session: Session,
-    /// The life of a node that had its connection.
+    /// The node incarnation that held the session's connection.
     pub attachment: Attachment,
     /// The number of this request among all requests of the session.
     pub number: u64,
-    /// The lowest number of a request of the session that was not answered at that time.
+    /// The session's lowest request number that was still unanswered at that time.
     pub floor: u64,
     /// The `id` of the IQ, if the stanza is one. The session gets the result once the change is committed.
     pub iq: Option<CompactString>,
@@ -71,9 +71,9 @@ pub struct Origin {
 /// Everything that can happen to a room.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Change {
-    /// §7.2: a session enters. §10.1: by that it creates the room if there is none.
+    /// §7.2: a session joins. If the room does not exist, the join creates it (§10.1).
     Join(Join),
-    /// XEP-0488: somebody without an affiliation enters by a token, and becomes a member. Since feature level 4.
+    /// XEP-0488: an unaffiliated user joins with an invite token, and becomes a member. Since feature level 4.
     Admit(Box<Admission>),
     /// XEP-0488: the invite tokens of the room change. Since feature level 4.
     Token(TokenChange),
@@ -85,29 +85,30 @@ pub enum Change {
     Presence(Seat),
     /// §7.6: a session changes its nick.
     Rename(Rename),
-    /// §7.4: an occupant sends a message to all.
+    /// §7.4: an occupant sends a groupchat message.
     Message(Said),
-    /// The room itself sends a message to all. Since feature level 3.
+    /// The room itself sends a groupchat message. Since feature level 3.
     Announce(Announcement),
     /// XEP-0425: a moderator retracts a message. Since feature level 4.
     Retract(Retraction),
-    /// The history loses its messages from before this time, which the service no longer keeps. Since feature level 6.
+    /// Deletes the history messages from before this time, because the service's retention period has passed. Since feature level
+    /// 6.
     TrimHistory(Timestamp),
     /// §8.1: an occupant sets the subject.
     Subject {
         /// The message that sets it.
         said: Said,
-        /// Its text, for discovery.
+        /// The subject's text, for service discovery.
         text: String,
     },
     /// §7.5: an occupant sends a private message to another. This changes nothing in the room.
     Private(Private),
-    /// §8, §9: roles and affiliations change. The items apply all together or not at all.
+    /// §8, §9: roles and affiliations change. The items are applied atomically.
     Moderate(Moderation),
-    /// §9, §10: every item of a set repeats an affiliation as it is. Nothing changes, and only the sender gets its result. It is
-    /// logged so that a retry cannot undo a later change. Since feature level 6.
+    /// §9, §10: an admin request whose items all repeat the current affiliations. Nothing changes, and the sender only gets the
+    /// IQ result. It is logged so that a retry cannot undo a later change. Since feature level 6.
     Reaffirm(Vec<Item>),
-    /// A loss of voice ends by itself. Since feature level 4.
+    /// A timed mute expires. Since feature level 4.
     Unmute(Unmute),
     /// §7.10: an account reserves a nick.
     Register {
@@ -118,32 +119,32 @@ pub enum Change {
         /// The affiliation that the account has afterwards.
         affiliation: Affiliation,
     },
-    /// §7.10: an admin or owner gives up its reserved nick. A member that unregisters also loses its affiliation, by
-    /// [`Change::Moderate`].
+    /// §7.10: an admin or owner gives up its reserved nick. A member that unregisters also loses its affiliation, so that is
+    /// logged as [`Change::Moderate`].
     Unregister {
         /// The account.
         jid: BareJid,
     },
-    /// The service makes a room that is open at once. Since feature level 3.
+    /// The service creates a room that is unlocked from the start. Since feature level 3.
     Create(Box<WholeRoom>),
-    /// §10.2: an owner configures the room. If the room was locked, it is open from now on.
+    /// §10.2: an owner configures the room. This also unlocks a locked room.
     Configure(Configuration),
     /// §10.9: an owner destroys the room.
     Destroy(Destruction),
-    /// XEP-0486: the room has another vCard, or none. Since feature level 4.
+    /// XEP-0486: sets the room's vCard, or removes it with `None`. Since feature level 4.
     VCard(Option<Arc<VCard>>),
     /// XEP-0317: an admin changes the hats, or who wears them. Since feature level 4.
     Hat(HatChange),
-    /// One life of a node has ended, and its connections are gone. Their sessions keep their seats, and nobody is told.
+    /// A node incarnation has ended, and its connections are gone. Its sessions keep their seats, and no occupant is notified.
     Detach {
-        /// The life that has ended.
+        /// The incarnation that has ended.
         attachment: Attachment,
     },
-    /// A session's connection is back, or is now at another node. Nobody is told.
+    /// A session has reconnected, or has moved to another node. No occupant is notified.
     Reattach {
         /// The session.
         session: Session,
-        /// The life of the node that has its connection now.
+        /// The node incarnation that now holds its connection.
         attachment: Attachment,
     },
     /// A session has been detached for too long and leaves. This does nothing if the session has come back or left in the
@@ -154,9 +155,9 @@ pub enum Change {
         /// The index of the entry that detached it.
         since: u64,
     },
-    /// Stanzas to one life of a node were lost and cannot be sent again. Its sessions leave with status 333.
+    /// Stanzas for a node incarnation were lost and cannot be resent. Its sessions leave with status 333.
     Lost {
-        /// The life that missed them.
+        /// The incarnation that missed the stanzas.
         attachment: Attachment,
     },
 }
@@ -166,18 +167,18 @@ pub enum Change {
 pub struct Join {
     /// The session, with its presence.
     pub seat: Seat,
-    /// The nick that the room admits it under.
+    /// The nick under which the room admits the session.
     pub nick: Nick,
-    /// The role, if the occupant is new. A further session has the role of its occupant.
+    /// The role of a new occupant. An additional session of an occupant shares that occupant's role.
     pub role: Role,
-    /// Whether the room gave it another nick than the one it asked for.
+    /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
-    /// The full JID of the session under the same nick whose seat this one takes over; `None` if it takes a seat of its own.
+    /// The full JID of the session, under the same nick, whose seat this join takes over; `None` if the join adds a new seat.
     pub replaces: Option<FullJid>,
     /// The part of the history that the client wants.
     pub history: HistoryWish,
-    /// The versions that the client has kept from an earlier visit. Since feature level 4.
-    pub known: Named,
+    /// The list versions that the client has cached from an earlier visit. Since feature level 4.
+    pub known: NamedVersions,
     /// Present if this join creates the room.
     pub creation: Option<Box<Creation>>,
 }
@@ -187,14 +188,14 @@ pub struct Join {
 pub struct Creation {
     /// The configuration that the room starts with.
     pub config: RoomConfig,
-    /// The key that its occupant ids are made with.
+    /// The key from which the room derives occupant ids.
     pub occupant_key: [u8; 32],
-    /// When the room opens by itself if its creator does not configure it (§10.1.1). `None` in rooms created at feature level 1,
-    /// which go by the setting in force.
+    /// When the room unlocks automatically if its creator does not configure it (§10.1.1). `None` in rooms created at feature
+    /// level 1, which use the service's current timeout.
     pub locked_until: Option<Timestamp>,
-    /// Whether the room notes when it was created. Entries of a feature level below 4 do not say so.
+    /// Whether the room records its creation time. False in entries from before feature level 4.
     pub notes_time: bool,
-    /// Whether the room notes who created it. Entries of a feature level below 7 do not say so.
+    /// Whether the room records its creator. False in entries from before feature level 7.
     pub notes_creator: bool,
 }
 
@@ -227,11 +228,11 @@ pub struct Leave {
 pub struct Rename {
     /// The session, with its presence.
     pub seat: Seat,
-    /// Its nick so far.
+    /// The old nick.
     pub from: Nick,
-    /// Its nick from now on.
+    /// The new nick.
     pub to: Nick,
-    /// Whether the room gave it another nick than the one it asked for.
+    /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
 }
 
@@ -240,28 +241,28 @@ pub struct Rename {
 pub struct Said {
     /// The nick of the sender.
     pub nick: Nick,
-    /// The sender's id for the message. The room keeps it.
+    /// The sender's id for the message. The room preserves it.
     pub id: Option<CompactString>,
     /// `xml:lang`.
     pub lang: Option<CompactString>,
     /// The content, without elements that only a room may send.
     pub content: Fragment,
-    /// Whether the room keeps the message, in its archive and for newcomers.
+    /// Whether the room stores the message in its archive and its history.
     pub historic: bool,
-    /// Whether the content says when the message was written (§7.9). The room then adds no time of its own.
+    /// Whether the content has its own `<delay/>` (§7.9). The room then adds none.
     pub dated: bool,
-    /// Whether its stanza id has digits that nobody can guess. At feature level 1, the id is only the place in the log, which
-    /// starts from the beginning in a new cluster.
+    /// Whether the stanza id includes a keyed hash, which makes it unguessable. At feature level 1, the id is only the log index,
+    /// which restarts in a new cluster.
     pub keyed_id: bool,
-    /// When the sender spoke, if it has to wait before its next message (XEP-0500). Since feature level 4.
+    /// The time of sending, if slow mode makes the sender wait before its next message (XEP-0500). Since feature level 4.
     pub slowed: Option<ClockTime>,
-    /// The stanza id of the message that the sender retracts by this one (XEP-0424). Since feature level 4.
+    /// The stanza id of the message that this one retracts (XEP-0424). Since feature level 4.
     pub retracts: Option<CompactString>,
-    /// That message and its other revisions, as far as the home has found them. Since feature level 6.
+    /// The revisions of the retracted message that the home found, including the message itself. Since feature level 6.
     pub revisions: Vec<Retracted>,
-    /// Whether the message is only archived, and takes no place in the history. Since feature level 6.
+    /// Whether the message is archived but left out of the history. Since feature level 6.
     pub skips_history: bool,
-    /// Whether the archive notes the sender's full JID. Since feature level 6.
+    /// Whether the archive records the sender's full JID. Since feature level 6.
     pub names_session: bool,
 }
 
@@ -274,20 +275,20 @@ pub struct Retraction {
     pub by: Nick,
     /// The reason that the moderator gave.
     pub reason: Option<String>,
-    /// The message and its other revisions, as far as the home has found them. Since feature level 6.
+    /// The revisions of the message that the home found, including the message itself. Since feature level 6.
     pub revisions: Vec<Retracted>,
 }
 
-/// What a tombstone keeps of a message.
+/// The fields of a retracted message that its tombstone keeps.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Retracted {
-    /// The room's id for it.
+    /// The stanza id that the room assigned.
     pub stanza_id: CompactString,
-    /// The nick that its sender had then; `None` for the room itself, or if nobody knows.
+    /// The sender's nick at that time; `None` if the room itself sent the message, or if the sender is unknown.
     pub nick: Option<Nick>,
     /// The occupant id of that sender.
     pub occupant_id: Option<Arc<str>>,
-    /// The sender's id for it.
+    /// The id that the sender assigned.
     pub id: Option<CompactString>,
 }
 
@@ -298,22 +299,21 @@ pub struct Configuration {
     pub config: Box<RoomConfig>,
     /// The occupants that the new configuration removes.
     pub removed: Vec<Nick>,
-    /// The occupants that get another role by it.
+    /// The occupants whose role changes as a result, each with its new role.
     pub roles: Vec<(Nick, Role)>,
-    /// The affiliations that change because the form has other lists of owners or admins. They change first. Since feature
-    /// level 4.
+    /// The affiliation changes from the form's lists of owners and admins. They are applied first. Since feature level 4.
     pub ranks: Option<Moderation>,
 }
 
-/// The end of a room (§10.9).
+/// The destruction of a room (§10.9).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Destruction {
-    /// Another room where the conversation goes on.
+    /// An alternate room, where the conversation continues.
     pub alternate: Option<BareJid>,
-    /// The password of that room.
+    /// The password of the alternate room.
     pub password: Option<String>,
     /// The reason that the owner gave.
     pub reason: Option<String>,
-    /// Until when the address tells of the destroyed room. `None` if the room was temporary. Since feature level 4.
-    pub grave_until: Option<Timestamp>,
+    /// When the room tombstone expires; `None` if the room leaves no tombstone, as a temporary room does. Since feature level 4.
+    pub tombstone_until: Option<Timestamp>,
 }

@@ -1,25 +1,25 @@
-//! Time for rules that say how long something lasts. Calendars of nodes may be hours apart, and a ban must not end because the
-//! next home has another one.
+//! The clock for durations, such as those of timed bans. The wall clocks of nodes may be hours apart, and a ban must not end
+//! early because the home moves to another node.
 
 use conclave_xmpp::Timestamp;
 
-/// A moment by the clock that goes on from one home to the next, in milliseconds. Only differences between two moments mean
-/// something.
+/// An instant of the shard clock in milliseconds. That clock is monotonic, and continues from one home to the next. Only
+/// differences between instants are meaningful.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct ClockTime(pub u64);
 
 impl ClockTime {
-    /// This many milliseconds later.
+    /// The instant that is `milliseconds` later.
     pub fn plus(self, milliseconds: u64) -> ClockTime {
         ClockTime(self.0.saturating_add(milliseconds))
     }
 }
 
-/// When something ends by itself.
+/// When a timed ban or mute expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct End {
-    /// When it ends.
+pub struct Expiry {
+    /// The expiry on the shard clock. This one is enforced.
     pub clock: ClockTime,
-    /// The same moment by the calendar of the home that decided it. People are shown this one.
+    /// The same instant on the wall clock of the home that decided it. Users see this one.
     pub shown: Timestamp,
 }

@@ -10,28 +10,28 @@ use conclave_xmpp::{
 use crate::channel_search;
 use crate::listing::{Listing, RoomPage, RoomQuery, page_asked};
 
-/// What follows from a stanza to the service.
+/// How the service replies to a stanza.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Reply {
-    /// This answer; `None` if the service says nothing.
+pub enum ServiceReply {
+    /// The reply is ready; `None` if the stanza gets no reply.
     Now(Option<Encoded>),
-    /// The answer is [`list`], with the page of public rooms that this query finds.
+    /// The caller must run this query on the public rooms, and pass the resulting page to [`list`].
     Rooms(Box<RoomQuery>),
 }
 
-/// What the answer to a request consists of.
+/// The payload of an IQ result, or the query that will produce it.
 enum Answer {
     Payload(Option<Element>),
     Rooms(RoomQuery),
 }
 
-/// Answers a stanza that is addressed to the service, or says which rooms the answer needs. `name` is a localpart that no room has
-/// had, and that nobody can guess.
-pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> Reply {
-    Reply::Now(match stanza {
+/// Replies to a stanza that is addressed to the service, or returns the room query that the reply needs. `name` is an unused,
+/// unguessable localpart, for a client that requests a unique room name.
+pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> ServiceReply {
+    ServiceReply::Now(match stanza {
         Stanza::Iq(iq) if iq.is_request() => match answer(iq, contacts, name) {
             Ok(Answer::Payload(payload)) => Some(iq.result(payload.as_ref())),
-            Ok(Answer::Rooms(query)) => return Reply::Rooms(Box::new(query)),
+            Ok(Answer::Rooms(query)) => return ServiceReply::Rooms(Box::new(query)),
             Err(error) => stanza.error_reply(&error),
         },
         Stanza::Presence(Presence { kind: PresenceKind::Available, payloads, .. })
@@ -93,7 +93,7 @@ fn info(contacts: &Contacts) -> Element {
         .with_children(contacts.to_element())
 }
 
-/// The answer to a request that [`reply`] has turned into this query, with the page that the query has found.
+/// Builds the reply to a stanza for which [`reply`] returned `query`. `page` is the result of that query.
 pub fn list(stanza: &Stanza, query: &RoomQuery, page: &RoomPage) -> Option<Encoded> {
     let Stanza::Iq(iq) = stanza else { return None };
     let asked = iq.payload()?;
@@ -101,7 +101,7 @@ pub fn list(stanza: &Stanza, query: &RoomQuery, page: &RoomPage) -> Option<Encod
         ns::CHANNEL_SEARCH => ("result", channel_search::item),
         _ => ("query", disco_item),
     };
-    // A list that does not fit says so by its set, so that a client can ask for the rest.
+    // A partial list always has an RSM `<set/>`, so that the client can request the rest.
     let has_set = asked.child("set", ns::RSM).is_some() || page.rooms.len() < page.count;
     let set = has_set.then(|| {
         let ends = page.rooms.first().zip(page.rooms.last()).map(|(first, last)| (query.order.key(first), query.order.key(last)));

@@ -8,15 +8,15 @@ use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, FullJid, Nick, Sessi
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Destruction, Private};
-use crate::features::versions::Named;
+use crate::features::versions::NamedVersions;
 use crate::occupant::{Occupant, Seat};
 use crate::role::Role;
-use crate::status::Status;
+use crate::status::StatusCode;
 
 /// One consequence of a change. Effects are sent in their order.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Effect {
-    /// The seating changes. The sender of the effects keeps it up to date with [`crate::seats::Seats`].
+    /// The seating changes. The code that delivers effects tracks it in [`crate::seats::Seats`].
     Seat(SeatChange),
     /// A stanza is sent.
     Send {
@@ -27,32 +27,31 @@ pub enum Effect {
     },
 }
 
-/// A change of the seating.
+/// A change of the seating, that is, of which sessions are in the room.
 #[derive(Clone, PartialEq, Debug)]
 pub enum SeatChange {
-    /// A session has a seat under a nick. It may have had one under another nick, or its connection may have been at another
-    /// node.
+    /// A session takes a seat under a nick. This also reports a change of nick, or a move to another node.
     Taken {
         /// The session.
         session: Session,
-        /// The life of a node that has its connection.
+        /// The node incarnation that holds the session's connection.
         attachment: Attachment,
         /// The nick.
         nick: Nick,
-        /// Whether the session sees what moderators see.
+        /// Whether the session has a moderator's view, which includes real JIDs.
         moderator: bool,
         /// Whether the session gets presences with versions (XEP-0436).
         versioned: bool,
     },
-    /// A session has left the room. A detached session has not.
+    /// A session has left the room. Detaching a session does not count as leaving.
     Left(FullJid),
-    /// From now on, all sessions of a nick see what moderators see, or no longer do.
+    /// All sessions of a nick gain (`true`) or lose (`false`) a moderator's view.
     Moderator(Nick, bool),
-    /// From now on, everybody sees real JIDs, or only moderators do.
+    /// From now on, everybody sees real JIDs (`true`), or only moderators do (`false`).
     RealJidsForAll(bool),
 }
 
-/// The receivers of a stanza. The seating at this point in the order of effects decides who they are.
+/// The recipients of a stanza. They are resolved against the seating as it is after all earlier effects.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Audience {
     /// Every session in the room.
@@ -65,13 +64,13 @@ pub enum Audience {
     Occupant(Nick),
     /// This session, whether it has a seat or not.
     Session(Session),
-    /// Those of these sessions that have a seat.
+    /// The listed sessions, except those without a seat.
     Sessions(Arc<[Session]>),
-    /// The sessions of an audience that get presences with versions (XEP-0436), or the rest of it.
+    /// The sessions of an audience that use presence versioning (XEP-0436), or those that do not.
     Part {
         /// The whole audience.
         of: Box<Audience>,
-        /// Which of the two parts this is.
+        /// `true` selects the sessions that use versioning, `false` the others.
         versioned: bool,
     },
 }
@@ -79,9 +78,9 @@ pub enum Audience {
 /// The viewer for whom a stanza is encoded.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum View {
-    /// Somebody who sees no real JIDs except its own.
+    /// A viewer who sees no real JID except its own.
     Plain,
-    /// Somebody who sees real JIDs: a moderator, or anybody in a non-anonymous room.
+    /// A viewer who sees real JIDs: a moderator, or any occupant of a non-anonymous room.
     RealJids,
     /// The occupant itself.
     Own,
@@ -105,13 +104,13 @@ pub enum What {
         /// Its reserved nick.
         nick: Option<Nick>,
     },
-    /// One of these two presences, with versions.
-    Versioned(Box<What>, Named),
+    /// A `Presence` or an `Absent`, with list versions added.
+    Versioned(Box<What>, NamedVersions),
     /// A groupchat message, live or as history.
     Message {
         /// The message.
-        message: Arc<Message>,
-        /// Whether it is sent as history or as the subject, later than it was written.
+        message: Arc<GroupchatMessage>,
+        /// Whether the message is replayed as history or as the subject, and so needs a `<delay/>`.
         delayed: bool,
     },
     /// The subject, as a newcomer gets it.
@@ -119,7 +118,7 @@ pub enum What {
         /// The room.
         room: BareJid,
         /// The message that set the subject; `None` if there is no subject yet.
-        set: Option<Arc<Message>>,
+        set: Option<Arc<GroupchatMessage>>,
     },
     /// A private message.
     Private {
@@ -130,7 +129,7 @@ pub enum What {
         /// The occupant id of the sender (XEP-0421).
         occupant_id: Arc<str>,
     },
-    /// Tells that the affiliation changed of an account that is not in the room.
+    /// Announces a change of affiliation for an account that is not in the room.
     Notice {
         /// The room.
         room: BareJid,
@@ -139,7 +138,7 @@ pub enum What {
         /// Its new affiliation.
         affiliation: Affiliation,
         /// Status 301 or 321, if one applies.
-        status: Option<Status>,
+        status: Option<StatusCode>,
         /// The reason, if one was given.
         reason: Option<String>,
     },
@@ -148,7 +147,7 @@ pub enum What {
         /// The room.
         room: BareJid,
         /// The status codes.
-        codes: Vec<Status>,
+        codes: Vec<StatusCode>,
     },
     /// The result of an IQ whose change is committed.
     Result {
@@ -157,7 +156,7 @@ pub enum What {
         /// The id of the IQ.
         id: CompactString,
     },
-    /// A finished stanza that is the same in every view: an answer or a relayed IQ, for example.
+    /// An already encoded stanza that is the same in every view, such as a reply or a relayed IQ.
     Stanza(Encoded),
 }
 
@@ -168,9 +167,9 @@ pub struct Shown {
     pub room: BareJid,
     /// The occupant as it is, or as it was before it left.
     pub occupant: Arc<Occupant>,
-    /// The `id` of the presence that this one answers. Only the session that sent it gets the `id` in its copy.
+    /// The `id` of the client's presence that caused this one. Only the copy for that client's session has it.
     pub id: Option<CompactString>,
-    /// The occupant's own content of the presence.
+    /// The payloads that the occupant sent in its presence.
     pub presence: Fragment,
     /// `xml:lang` of that content.
     pub lang: Option<CompactString>,
@@ -180,8 +179,8 @@ pub struct Shown {
     pub affiliation: Affiliation,
     /// The role in the item.
     pub role: Role,
-    /// Status codes that stand before the item. They are the same in every view.
-    pub codes: Vec<Status>,
+    /// The status codes that precede the item. They are the same in every view.
+    pub codes: Vec<StatusCode>,
     /// The actor that caused this, for example by a kick.
     pub actor: Option<Actor>,
     /// The reason that the actor gave.
@@ -190,22 +189,22 @@ pub struct Shown {
     pub hats: Option<Fragment>,
     /// The new nick of an occupant that changes it (status 303).
     pub new_nick: Option<Nick>,
-    /// The end of the room, if the occupant leaves because of it.
+    /// Present if the occupant leaves because the room is destroyed.
     pub destroyed: Option<Box<Destruction>>,
 }
 
 /// A groupchat message, as the room keeps it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Message {
+pub struct GroupchatMessage {
     /// The room.
     pub room: BareJid,
     /// The nick that the sender had at that time; `None` if the room itself sent the message.
     pub nick: Option<Nick>,
     /// The occupant id of the sender (XEP-0421), if an occupant sent the message.
     pub occupant_id: Option<Arc<str>>,
-    /// The sender's id for the message.
+    /// The id that the sender assigned.
     pub id: Option<CompactString>,
-    /// The room's id for the message (XEP-0359). It derives from the place in the log.
+    /// The room's id for the message (XEP-0359). It derives from the log index.
     pub stanza_id: CompactString,
     /// `xml:lang`.
     pub lang: Option<CompactString>,
@@ -213,12 +212,12 @@ pub struct Message {
     pub content: Fragment,
     /// When the room accepted the message.
     pub time: Timestamp,
-    /// Whether the content says when the message was written (§7.9).
+    /// Whether the content has its own `<delay/>` (§7.9).
     pub dated: bool,
 }
 
 impl Effect {
-    /// An occupant takes a seat.
+    /// The effect that seats a session under its occupant's nick.
     pub(crate) fn taken(occupant: &Occupant, seat: &Seat) -> Effect {
         Effect::Seat(SeatChange::Taken {
             session: seat.session.clone(),
@@ -234,7 +233,7 @@ impl Effect {
         Effect::Send { to: Audience::Session(session.clone()), what }
     }
 
-    /// Sends a finished stanza to one session.
+    /// Sends an already encoded stanza to one session.
     pub fn answer(session: &Session, stanza: Encoded) -> Effect {
         Effect::to_session(session, What::Stanza(stanza))
     }

@@ -1,14 +1,14 @@
 //! One room of a group-chat service (XEP-0045).
 //!
-//! `decide(room, request) -> change or refusal` holds all the rules; `apply(room, entry) -> effects` holds none. The log lies
-//! between them: clients see nothing of a change before it is committed, and the same entries make the same room wherever they
-//! are applied.
+//! `decide(room, request) -> change or refusal` holds all the rules; `apply(room, entry) -> effects` holds none. The Raft log
+//! sits between them: clients see nothing of a change before it is committed, and the same entries produce the same room on every
+//! replica.
 //!
 //! This crate does not know that there is more than one node. It has no clock, no I/O and no random numbers: the caller passes
 //! time and secrets in with the [`Context`], and gets back [`Effect`]s that say what to send.
 //!
-//! Invariants of `docs/guarantees.md` that this crate keeps: the rules judge each request once, by all that was decided before it
-//! (I9 to I12), and each effect names its audience and what that audience may see (I19).
+//! This crate upholds two groups of invariants of `docs/guarantees.md`. The rules decide each request once, on a state that
+//! includes all earlier decisions (I9 to I12). Each effect names its audience and what that audience may see (I19).
 
 #![warn(missing_docs)]
 
@@ -28,6 +28,7 @@ mod features;
 pub mod letter;
 pub mod listing;
 pub mod occupant;
+mod past_seats;
 mod percent;
 #[cfg(not(debug_assertions))]
 mod planted;
@@ -39,7 +40,6 @@ pub mod request;
 pub mod role;
 pub mod room;
 pub mod room_pace;
-mod seated;
 pub mod seats;
 pub mod service_request;
 mod stanza_id;
@@ -51,30 +51,30 @@ pub mod voice_pace;
 pub use affiliation::{Affiliate, Affiliation};
 pub use budgets::{Budgets, Holdings};
 pub use change::{Actor, Change, Entry, Origin};
-pub use clock::{ClockTime, End};
+pub use clock::{ClockTime, Expiry};
 pub use config::{RoomConfig, RoomDefaults};
 pub use directory::Directory;
 pub use effect::{Audience, Effect, SeatChange, View, What};
-pub use features::audit::{Given, Moderated};
+pub use features::audit::{Granted, Moderated};
 pub use features::avatar::VCard;
-pub use features::grave::{Grave, KeptArchive};
 pub use features::hats::{Hat, Hats};
-pub use features::invited::Remembered;
+pub use features::inviters::Remembered;
 pub use features::private_message::private_undelivered;
 pub use features::relay::RelayedIq;
-pub use features::slow_mode::Speaker;
+pub use features::room_tombstone::{KeptArchive, RoomTombstone};
+pub use features::slow_mode::SlowedSender;
 pub use features::timed::Muted;
 pub use features::versions;
 pub use letter::Letter;
 pub use listing::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 pub use occupant::{Detached, Occupant, Seat};
+pub use past_seats::Seated;
 pub use refusal::Refusal;
 pub use render::{removed_by_shutdown, removed_untold};
-pub use request::{Asked, Context, Request, Service};
+pub use request::{Context, RequestBody, RoomRequest, Service};
 pub use role::Role;
 pub use room::{Generations, Outcome, Room};
-pub use seated::Seated;
 pub use seats::Seats;
 pub use state::{RoomState, Subject};
-pub use status::Status;
-pub use summary::{Standing, Summary};
+pub use status::StatusCode;
+pub use summary::{AccountInRoom, Summary};

@@ -1,13 +1,13 @@
-//! The public rooms, as clients outside see them (§6.3), and the page of them that a client asks for.
+//! The list of public rooms (§6.3), and paging through it.
 //!
-//! The rooms are in many shards. Each shard answers [`RoomQuery::of_one_shard`] with a page of its own, and [`RoomQuery::join`]
-//! makes one page of them.
+//! Rooms are spread over many shards. Each shard answers [`RoomQuery::of_one_shard`] with its own page, and [`RoomQuery::join`]
+//! merges those pages.
 
 use std::borrow::Cow;
 use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
-use conclave_xmpp::result_set::{PageRequest, Place};
+use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError};
 use unicode_normalization::UnicodeNormalization;
 
@@ -20,7 +20,7 @@ pub struct Listing {
     pub jid: BareJid,
     /// Its name, or its localpart if it has no name.
     pub name: String,
-    /// What only a search shows. `None` if the home of the room runs a version from before feature level 4.
+    /// The details that only search results show. `None` if the room's home runs a version from before feature level 4.
     pub details: Option<ListingDetails>,
 }
 
@@ -44,15 +44,15 @@ pub struct ListingDetails {
 pub struct RoomQuery {
     /// Only rooms that have all these words, which are in lower case and in NFC.
     pub words: Vec<String>,
-    /// Where the words may stand.
+    /// The parts of a room in which to search for the words.
     pub places: WordPlaces,
     /// The order of the rooms.
     pub order: RoomOrder,
-    /// The part of the ordered list.
+    /// The requested page of the sorted list.
     pub page: PageRequest,
 }
 
-/// Where the words of a search may stand.
+/// The parts of a room that a search looks at.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WordPlaces {
     /// In the name.
@@ -77,14 +77,14 @@ pub enum RoomOrder {
 pub struct RoomPage {
     /// The rooms, in order.
     pub rooms: Vec<Arc<Listing>>,
-    /// The number of rooms before them that the query finds.
+    /// The number of matching rooms before this page.
     pub index: usize,
-    /// The number of all rooms that the query finds.
+    /// The total number of matching rooms.
     pub count: usize,
 }
 
 impl Room {
-    /// The room's entry in the list of rooms, if the room is public and has been configured.
+    /// The room's entry in the room list; `None` unless the room is public and its initial lock is cleared.
     pub fn listing(&self) -> Option<Listing> {
         let existing = self.existing.as_deref().filter(|existing| existing.config.public && existing.locked.is_none())?;
         let config = &existing.config;
@@ -99,21 +99,21 @@ impl Room {
     }
 }
 
-/// Rooms on one page of a list, at most. A page is one stanza.
+/// The maximum number of rooms on a page, which must fit into one stanza.
 const PAGE_ROOMS_MAX: usize = 100;
 
-/// The maximum index at which a page may start. Every home has to send that many rooms, because it is unknown which shards hold
+/// The maximum index at which a page may start. Each home must send all its rooms up to that index, because any shard could hold
 /// them. Pages requested with `after` or `before` cost the same at any position.
 const INDEX_MAX: usize = 2000;
 
-/// A shard is asked for its share of a page plus this many standard deviations. With 16 shards, that is too little for three
-/// pages in a thousand.
+/// Each shard is asked for its expected share of a page plus this many standard deviations. With 16 shards, about three pages in
+/// a thousand then need more rooms from some shard.
 const SHARE_DEVIATIONS: usize = 4;
 
 /// The page of rooms that a client asks for.
 pub(crate) fn page_asked(set: Option<&Element>) -> Result<PageRequest, StanzaError> {
     let page = PageRequest::read(set, PAGE_ROOMS_MAX)?;
-    if matches!(page.place, Place::Index(index) if index > INDEX_MAX) {
+    if matches!(page.place, PageAnchor::Index(index) if index > INDEX_MAX) {
         // XEP-0059 §2.6
         let text =
             format!("the maximum index in a room list is {INDEX_MAX}; page with after and the last room that you received");
@@ -129,7 +129,7 @@ impl RoomQuery {
         RoomQuery { words: Vec::new(), places, order: RoomOrder::Address, page }
     }
 
-    /// The page that the query finds among these rooms, which may have any order.
+    /// Filters and sorts `rooms`, and returns the requested page.
     pub fn page_of(&self, rooms: Vec<Listing>) -> RoomPage {
         self.sort_and_cut(rooms.into_iter().filter(|room| self.finds(room)).map(Arc::new).collect())
     }
@@ -139,24 +139,24 @@ impl RoomQuery {
         self.cut(&found)
     }
 
-    /// The page among all rooms that the query finds, which are in its order.
+    /// Cuts the requested page out of `found`, which must hold all matching rooms in the query's order.
     pub(crate) fn cut(&self, found: &[Arc<Listing>]) -> RoomPage {
         let range = self.page.range(found, |room| self.order.key(room));
         RoomPage { index: range.start, count: found.len(), rooms: found[range].to_vec() }
     }
 
-    /// The query for one shard. Its page has all rooms of the shard that may be on the page of the whole service.
+    /// The query to send to each shard. Its result includes every room of that shard that could be on the merged page.
     pub fn of_one_shard(&self) -> RoomQuery {
         let page = match self.page.place {
-            // Nobody knows yet how many of the rooms before the page are in this shard.
-            Place::Index(index) => PageRequest { place: Place::Index(0), max: index.saturating_add(self.page.max) },
-            Place::After(_) | Place::Before(_) | Place::Last => self.page.clone(),
+            // It is not known yet how many of the rooms before the page are in this shard.
+            PageAnchor::Index(index) => PageRequest { place: PageAnchor::Index(0), max: index.saturating_add(self.page.max) },
+            PageAnchor::After(_) | PageAnchor::Before(_) | PageAnchor::Last => self.page.clone(),
         };
         RoomQuery { page, ..self.clone() }
     }
 
-    /// The same for one of `shards` shards, with only as many rooms as any shard is likely to have on the page. A hash spreads
-    /// the rooms evenly, so [`RoomQuery::has_enough`] nearly always holds.
+    /// Like `of_one_shard`, but asks only for as many rooms as one of `shards` shards is likely to have on the page. Hashing
+    /// spreads the rooms evenly, so [`RoomQuery::has_enough`] nearly always holds.
     pub fn of_a_share(&self, shards: usize) -> RoomQuery {
         let mut query = self.of_one_shard();
         let share = query.page.max.div_ceil(shards.max(1));
@@ -164,11 +164,11 @@ impl RoomQuery {
         query
     }
 
-    /// Whether no shard has left out a room that belongs on the page that is `joined` of theirs.
+    /// Whether `joined`, the merge of `pages`, is complete: no shard omitted a room that belongs on it.
     pub fn has_enough(&self, pages: &[RoomPage], joined: &RoomPage) -> bool {
-        let is_forwards = matches!(self.page.place, Place::Index(_) | Place::After(_));
+        let is_forwards = matches!(self.page.place, PageAnchor::Index(_) | PageAnchor::After(_));
         let is_full = joined.rooms.len() == self.page.max;
-        // All rooms that a shard has left out lie beyond the furthest one that it has named.
+        // Any room that a shard omitted sorts beyond the furthest room that it returned.
         pages.iter().all(|page| {
             let (has_more, ends) = match is_forwards {
                 true => (page.index + page.rooms.len() < page.count, joined.rooms.last().zip(page.rooms.last())),
@@ -179,7 +179,7 @@ impl RoomQuery {
         })
     }
 
-    /// Makes one page of those that all shards have answered.
+    /// Merges the pages of all shards into one.
     pub fn join(&self, pages: &[RoomPage]) -> RoomPage {
         let (before, count) = (pages.iter().map(|page| page.index).sum::<usize>(), pages.iter().map(|page| page.count).sum());
         let page = self.sort_and_cut(pages.iter().flat_map(|page| &page.rooms).cloned().collect());
@@ -198,18 +198,18 @@ impl RoomQuery {
     }
 }
 
-/// A text as a search compares it. Keyboards differ in whether an accent is part of its letter or follows it.
+/// Normalizes a string for searching: lower case and NFC. Keyboards differ in whether they send accents precomposed or combining.
 pub(crate) fn searchable(text: &str) -> String {
     let lower = text.to_lowercase();
     if unicode_normalization::is_nfc(&lower) { lower } else { lower.nfc().collect() }
 }
 
 impl RoomOrder {
-    /// The text by which the rooms are sorted. Pages begin and end at such texts, so each room has its own.
+    /// The room's sort key. It also serves as the paging cursor, so it is unique per room.
     pub(crate) fn key(self, room: &Listing) -> Cow<'_, str> {
         match self {
             RoomOrder::Address => room.jid.as_str().into(),
-            // Ten digits have room for every number, and higher numbers of occupants give lower texts.
+            // Ten digits fit any `u32`. The subtraction makes rooms with more occupants sort first.
             RoomOrder::Occupants => format!("{:010} {}", u32::MAX - room.occupants(), room.jid).into(),
         }
     }
@@ -245,12 +245,12 @@ mod tests {
         for order in [RoomOrder::Address, RoomOrder::Occupants] {
             let third = order.key(&rooms[2]).into_owned();
             let places = [
-                Place::Index(0),
-                Place::Index(3),
-                Place::Index(9),
-                Place::After(third.clone()),
-                Place::Before(third),
-                Place::Last,
+                PageAnchor::Index(0),
+                PageAnchor::Index(3),
+                PageAnchor::Index(9),
+                PageAnchor::After(third.clone()),
+                PageAnchor::Before(third),
+                PageAnchor::Last,
             ];
             for (place, max) in places.iter().flat_map(|place| [0, 1, 2, 3, 9].map(|max| (place.clone(), max))) {
                 let query = RoomQuery { order, ..RoomQuery::all(PageRequest { place, max }) };
@@ -270,7 +270,7 @@ mod tests {
         ) {
             let rooms: Vec<Listing> = (0..shards.len()).map(|number| room(&format!("r{number:03}"), 1)).collect();
             let key = format!("r{at:03}@c");
-            for place in [Place::Index(at), Place::After(key.clone()), Place::Before(key), Place::Last] {
+            for place in [PageAnchor::Index(at), PageAnchor::After(key.clone()), PageAnchor::Before(key), PageAnchor::Last] {
                 let query = RoomQuery::all(PageRequest { place, max });
                 let of_shard = |shard: usize| {
                     let rooms = rooms.iter().zip(&shards).filter(|(_, its)| *its % crowded == shard);
@@ -289,7 +289,9 @@ mod tests {
         type ShardOf = fn(usize) -> usize;
         let spreads: [(ShardOf, bool); 2] = [(|number| number % 8, true), (|number| number / 50, false)];
         for (shard_of, is_enough) in spreads {
-            for place in [Place::Index(3), Place::After("r100@c".into()), Place::Before("r300@c".into()), Place::Last] {
+            for place in
+                [PageAnchor::Index(3), PageAnchor::After("r100@c".into()), PageAnchor::Before("r300@c".into()), PageAnchor::Last]
+            {
                 let query = RoomQuery::all(PageRequest { place, max: 40 });
                 let of_shard = |shard: usize| {
                     let rooms = rooms.iter().enumerate().filter(|(number, _)| shard_of(*number) == shard);

@@ -1,4 +1,4 @@
-//! Effects as stanzas, once per view.
+//! Encodes effects as stanzas, once per view.
 
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::{
@@ -7,13 +7,13 @@ use conclave_xmpp::{
 
 use crate::affiliation::Affiliation;
 use crate::change::{Destruction, Private};
-use crate::effect::{Message, Shown, View, What};
+use crate::effect::{GroupchatMessage, Shown, View, What};
 use crate::features::subject;
-use crate::features::versions::Named;
+use crate::features::versions::NamedVersions;
 use crate::role::Role;
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// Hats as they were before XEP-0317 had its present namespace. Older web clients still show them.
+/// The namespace of hats before XEP-0317 got its current one. Older web clients still show them.
 const HATS_OLD: &str = "xmpp:prosody.im/protocol/hats:1";
 
 impl What {
@@ -31,12 +31,12 @@ impl What {
         }
     }
 
-    /// The stanza, without its receiver.
+    /// Encodes the stanza for one view, without its `to`.
     pub fn encode(&self, view: View) -> Encoded {
-        self.encode_with(Named::default(), view)
+        self.encode_with(NamedVersions::default(), view)
     }
 
-    fn encode_with(&self, versions: Named, view: View) -> Encoded {
+    fn encode_with(&self, versions: NamedVersions, view: View) -> Encoded {
         match self {
             What::Versioned(what, versions) => what.encode_with(*versions, view),
             What::Presence(shown) => presence(shown, versions, view),
@@ -66,7 +66,7 @@ impl What {
                     .with("jid", jid.as_str())
                     .with("affiliation", affiliation.as_str())
                     .with_children(reason.as_deref().map(reason_element));
-                let x = user().with_children(status.map(Status::to_element)).with_child(item);
+                let x = user().with_children(status.map(StatusCode::to_element)).with_child(item);
                 writer(StanzaName::Message, room.as_str()).element(&x).finish()
             }
             What::Codes { room, codes } => {
@@ -81,24 +81,24 @@ impl What {
     }
 }
 
-/// The presence that tells a session of its removal for a technical problem (§11.1), if it was not told at the time.
+/// The presence that tells a session belatedly that it was removed because of a technical problem (§11.1).
 pub fn removed_untold(room: &BareJid, nick: &Nick) -> Encoded {
-    removed(room, nick, Status::Failure)
+    removed(room, nick, StatusCode::Failure)
 }
 
-/// The presence that tells a session that the service ends (§11.2).
+/// The presence that tells a session that the service is shutting down (§11.2).
 pub fn removed_by_shutdown(room: &BareJid, nick: &Nick) -> Encoded {
-    removed(room, nick, Status::Shutdown)
+    removed(room, nick, StatusCode::Shutdown)
 }
 
-/// The presence of a removed occupant for a sender that knows no more than the room and the nick.
-fn removed(room: &BareJid, nick: &Nick, why: Status) -> Encoded {
+/// The presence of a removed occupant, for callers that know only the room and the nick.
+fn removed(room: &BareJid, nick: &Nick, why: StatusCode) -> Encoded {
     let x = user()
         .with_child(why.to_element())
         .with_child(
             Element::new("item", ns::MUC_USER).with("affiliation", Affiliation::None.as_str()).with("role", Role::None.as_str()),
         )
-        .with_child(Status::Own.to_element());
+        .with_child(StatusCode::Own.to_element());
     let from = room.with_nick(nick).to_string();
     writer(StanzaName::Presence, &from).attribute("type", "unavailable").element(&x).finish()
 }
@@ -120,7 +120,7 @@ pub(crate) fn occupant_id(id: &str) -> Element {
     Element::new("occupant-id", ns::OCCUPANT_ID).with("id", id)
 }
 
-fn groupchat(message: &Message, delayed: bool) -> Encoded {
+fn groupchat(message: &GroupchatMessage, delayed: bool) -> Encoded {
     let stanza_id = Element::new("stanza-id", ns::STANZA_ID).with("id", &message.stanza_id).with("by", message.room.as_str());
     let from = message.nick.as_ref().map_or_else(|| message.room.to_string(), |nick| message.room.with_nick(nick).to_string());
     let writer = writer(StanzaName::Message, &from)
@@ -145,7 +145,7 @@ fn private_message(room: &BareJid, private: &Private, id: &str) -> Encoded {
         .finish()
 }
 
-fn presence(shown: &Shown, versions: Named, view: View) -> Encoded {
+fn presence(shown: &Shown, versions: NamedVersions, view: View) -> Encoded {
     let from = shown.room.with_nick(&shown.occupant.nick);
     let writer = writer(StanzaName::Presence, from.as_str()).attribute_some("id", shown.id.as_deref());
     let writer = if shown.unavailable { writer.attribute("type", "unavailable") } else { writer };
@@ -155,15 +155,15 @@ fn presence(shown: &Shown, versions: Named, view: View) -> Encoded {
     shown.hats.iter().fold(writer, StanzaWriter::fragment).finish()
 }
 
-/// The `<x/>` of a presence: versions, status codes, the end of the room, items, and status 110 last.
-fn user_element(shown: &Shown, versions: Named, view: View) -> Element {
+/// The `<x/>` of a presence: versions, status codes, `<destroy/>`, items, and status 110 last.
+fn user_element(shown: &Shown, versions: NamedVersions, view: View) -> Element {
     let own = view == View::Own;
     user()
         .with_children(versions.elements(view))
         .with_children(shown.codes.iter().map(|code| code.to_element()))
         .with_children(shown.destroyed.as_deref().map(destroy_element))
         .with_children(items(shown, view))
-        .with_children(own.then(|| Status::Own.to_element()))
+        .with_children(own.then(|| StatusCode::Own.to_element()))
 }
 
 /// One item per session where real JIDs are shown, otherwise exactly one.
@@ -185,7 +185,7 @@ fn item(shown: &Shown, jid: Option<&FullJid>, view: View) -> Element {
         .with_children(shown.reason.as_deref().map(reason_element))
 }
 
-/// The actor of a change. Only viewers who see the others' real JIDs see the actor's, and the target never does.
+/// The `<actor/>` of an item. Only viewers of real JIDs get the actor's JID; the affected occupant never does.
 fn actor(shown: &Shown, view: View) -> Option<Element> {
     let actor = shown.actor.as_ref()?;
     let jid = (view == View::RealJids).then(|| actor.jid.as_str());
@@ -209,8 +209,8 @@ pub(crate) fn cleaned(payloads: &[Element]) -> Fragment {
     Fragment::of(payloads.iter().filter(|payload| !is_the_rooms_word(payload) && !is_stanza_id(payload)))
 }
 
-/// The content of a message to the room or through it, without elements that only a room may send. Stanza ids that others
-/// assigned stay (XEP-0359 §4). Ids in the name of the room's own service are removed.
+/// The content of a groupchat or private message, without the elements that only a room may send. Stanza ids that other entities
+/// assigned are kept (XEP-0359 §4). Those that claim to come from the room's service are removed.
 pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
     let service = stanza.head.to.as_ref().map(Jid::domain);
     let forged = |payload: &Element| {
@@ -221,8 +221,8 @@ pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
     Fragment::of(stanza.payloads.iter().filter(passes))
 }
 
-/// §7.9: whether `payload` is a time stamp that the sender may put into its message. The stamp must have a `from`, and this must
-/// be neither the room nor its service. Only the room says when a subject was set (§7.2.15).
+/// §7.9: whether `payload` is a `<delay/>` that the sender may include in its message. It must have a `from` that is neither the
+/// room nor its service. A change of subject may have none, because only the room dates a subject (§7.2.15).
 pub(crate) fn is_senders_stamp(stanza: &MessageStanza, payload: &Element) -> bool {
     let room = stanza.head.to.as_ref().map(Jid::to_bare);
     let is_the_rooms = |from: Jid| room.as_ref().is_some_and(|room| from.to_bare() == *room || from.as_str() == room.domain());
@@ -236,8 +236,8 @@ fn is_stanza_id(payload: &Element) -> bool {
     payload.is("stanza-id", ns::STANZA_ID)
 }
 
-/// Whether only rooms, archives and servers may send this element: statuses and items, time stamps, copies. The room cannot vouch
-/// for such an element from a client.
+/// Whether only rooms, archives and servers may send this element, such as status codes, items, delays and carbon copies. The
+/// room cannot vouch for one that comes from a client.
 fn is_the_rooms_word(payload: &Element) -> bool {
     match payload.namespace() {
         ns::MUC

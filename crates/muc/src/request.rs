@@ -1,4 +1,4 @@
-//! Requests to a room, and the context in which the room judges them.
+//! Requests to a room, and the context in which the room decides them.
 
 use conclave_xmpp::{Attachment, Condition, Element, Session, Stanza, Timestamp};
 
@@ -10,24 +10,24 @@ use crate::refusal::Refusal;
 
 /// One request of a session to a room.
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct RoomRequest {
     /// The session that asks.
     pub session: Session,
-    /// The life of a node that has its connection.
+    /// The node incarnation that holds the session's connection.
     pub attachment: Attachment,
-    /// The number of this request among all requests of the session. Together with the session's id it identifies repeats.
+    /// The sequence number of this request within the session. Together with the session's id, it identifies retries.
     pub number: u64,
-    /// The lowest number of a request of the session that is not answered yet.
+    /// The session's lowest request number that is still unanswered.
     pub floor: u64,
     /// The request itself.
-    pub what: Asked,
-    /// What the archive has answered to [`crate::Outcome::LookUp`]; `None` before that.
+    pub what: RequestBody,
+    /// The result of the archive lookup that [`crate::Outcome::LookUp`] asked for; `None` before the lookup.
     pub revisions: Option<Vec<Revision>>,
 }
 
 /// The two kinds of requests.
 #[derive(Clone, Debug)]
-pub enum Asked {
+pub enum RequestBody {
     /// A stanza to the room or to one of its occupants.
     Stanza(Stanza),
     /// The session leaves every room: it ended, or it sent an unavailable presence without an address.
@@ -37,24 +37,23 @@ pub enum Asked {
     },
 }
 
-/// Everything that a room needs to know from outside to decide. The decision goes into the change, so `apply` does not need the
-/// context.
+/// The inputs of `decide` that come from outside the room. The change records the decision, so `apply` needs no context.
 #[derive(Clone, Debug)]
 pub struct Context {
-    /// The current time by the calendar.
+    /// The current wall-clock time.
     pub now: Timestamp,
-    /// The same moment by the clock that tells how long something lasts.
+    /// The current time on the shard clock, which measures durations.
     pub clock: ClockTime,
     /// The settings of the service.
     pub service: std::sync::Arc<Service>,
-    /// Whether the service has as many rooms as it may have.
+    /// Whether the service has reached its maximum number of rooms.
     pub rooms_full: bool,
     /// Whether the disk of a replica is full.
     pub disk_full: bool,
 }
 
 impl Context {
-    /// Refuses what nodes of an earlier feature level could not read in the log.
+    /// Refuses the request if the cluster's feature level is below `since`, because older nodes could not read its log entry.
     pub(crate) fn check_level(&self, since: u32) -> Result<(), Refusal> {
         if self.service.feature_level < since {
             let text = "the cluster's feature level is too low for this; `conclave cluster upgrade` raises it once all nodes run \
@@ -70,7 +69,7 @@ impl Context {
 pub struct Service {
     /// Bare JIDs of the admins of the service.
     pub admins: Vec<conclave_xmpp::BareJid>,
-    /// Whether these admins may do in every room what its owners may do.
+    /// Whether these admins have owner rights in every room.
     pub admins_own_rooms: bool,
     /// Whether only these admins may create rooms.
     pub creation_restricted: bool,
@@ -78,30 +77,29 @@ pub struct Service {
     pub persistence_restricted: bool,
     /// Whether only these admins may put rooms into the public list.
     pub publicity_restricted: bool,
-    /// Occupants of a room, at most. A room can only set a lower limit for itself.
+    /// The maximum number of occupants per room. A room may set a lower limit.
     pub occupants_max: u32,
-    /// Messages of history that a room may keep, at most.
+    /// The maximum number of history messages that a room may keep.
     pub history_max: u32,
     /// Days for which archives keep messages; 0 means for ever.
     pub archive_days: u32,
-    /// Bytes of a groupchat stanza, at most.
+    /// The maximum size of a groupchat stanza in bytes.
     pub groupchat_bytes_max: usize,
-    /// Messages that a room accepts in a second; 0 means any number.
+    /// The messages per second that a room accepts; 0 means no limit.
     pub room_messages_per_second: u32,
-    /// What one account may take. See [`Service::budgets_of`].
+    /// The resource limits of each account. See [`Service::budgets_of`].
     pub budgets: Budgets,
-    /// Milliseconds after which a room opens with the configuration that it has, if its creator has not configured it. With 0,
-    /// it is open at once.
+    /// The milliseconds after which a new room unlocks if its creator has not configured it. With 0, it unlocks immediately.
     pub lock_milliseconds: u64,
     /// The configuration that new rooms start with.
     pub room_defaults: RoomDefaults,
-    /// The secret that the keys of occupant ids are made with.
+    /// The secret from which each room's key for occupant ids is derived.
     pub secret: [u8; 32],
     /// The feature level of the cluster: all nodes can read everything up to this level.
     pub feature_level: u32,
-    /// The addresses of the people who run the service.
+    /// The contact addresses of the service's operators.
     pub contacts: conclave_xmpp::Contacts,
-    /// The address of a web client, with `{room}` in the place of a room's address; empty if there is none.
+    /// The URL of a web client, with `{room}` as the placeholder for a room's JID; empty if there is no web client.
     pub web_chat: String,
 }
 

@@ -1,4 +1,4 @@
-//! The room: its state, `decide` and `apply`. Each arm of their matches calls a file of `features`.
+//! The room: its state, `decide` and `apply`. Both dispatch to the modules of `features`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,39 +15,40 @@ use crate::affiliation::{Affiliate, Affiliation, covers};
 use crate::archive::{Lookup, Query};
 use crate::change::{Change, Entry, InviteToken};
 use crate::config::RoomConfig;
-use crate::effect::{Effect, Message, What};
+use crate::effect::{Effect, GroupchatMessage, What};
 use crate::features::audit::Moderated;
 use crate::features::avatar::VCard;
-use crate::features::grave::Grave;
 use crate::features::hats::Hats;
-use crate::features::invited::Remembered;
+use crate::features::inviters::Remembered;
 use crate::features::relay::RelayedIq;
-use crate::features::slow_mode::Speaker;
+use crate::features::room_tombstone::RoomTombstone;
+use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
 use crate::features::*;
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
 use crate::refusal::Refusal;
-use crate::request::{Asked, Context, Request};
+use crate::request::{Context, RequestBody, RoomRequest};
 use crate::role::Role;
 use crate::service_request;
 use crate::state::Subject;
 
-/// A room, or an address without a room. A clone shares with the original all parts that neither of them changes afterwards.
+/// A room, or an address where no room exists. Cloning is cheap: clones share their data until one of them changes it.
 #[derive(Clone, Debug)]
 pub struct Room {
     jid: BareJid,
     pub(crate) existing: Option<Box<Existing>>,
-    /// What is left of a room that was destroyed here. An address with a room has none.
-    pub(crate) grave: Option<Arc<Grave>>,
+    /// The tombstone of a room that was destroyed at this address. Always `None` while a room exists.
+    pub(crate) tombstone: Option<Arc<RoomTombstone>>,
     pub(crate) generations: Generations,
 }
 
-/// The generation of each name whose account was ever deleted. Every other name is in generation 0.
+/// The generation of each bare JID whose account was ever deleted. It distinguishes accounts that had the same name. A JID that
+/// is not in the map has generation 0.
 pub type Generations = RedBlackTreeMapSync<BareJid, u64>;
 
-/// A room that exists.
+/// The state of a room that exists.
 #[derive(Clone, Debug)]
 pub(crate) struct Existing {
     pub config: Arc<RoomConfig>,
@@ -59,67 +60,66 @@ pub(crate) struct Existing {
     /// The nick of each session in the room.
     pub sessions: RedBlackTreeMapSync<FullJid, Nick>,
     pub subject: Option<Subject>,
-    pub history: QueueSync<Arc<Message>>,
+    pub history: QueueSync<Arc<GroupchatMessage>>,
     /// Bytes of content of all messages in `history`.
     pub history_bytes: usize,
-    /// When the room was created; `None` once it has been configured (§10.1.1).
+    /// The creation time, while the room has its initial lock; `None` once the lock is cleared (§10.1.1).
     pub locked: Option<Timestamp>,
-    /// When the room opens by itself if nobody configures it; `None` in rooms created at feature level 1.
+    /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
     pub occupant_key: [u8; 32],
-    /// The ids of the last messages of the room itself.
+    /// The ids of the latest announcements, to detect retries.
     pub announced: QueueSync<CompactString>,
-    /// When something last happened, to the hour; `None` if nothing has since feature level 3.
+    /// When the room was last used, accurate to an hour; `None` if it has not been used since feature level 3.
     pub used: Option<Timestamp>,
-    /// The archive: the index of the entry that brought its first message; `None` if nothing was archived yet.
+    /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
     pub archive: Option<u64>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
-    /// Who invited whom (§7.8.2).
+    /// The invitations that the room remembers, to route declines (§7.8.2).
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
-    /// The account whose budgets the room counts against, if any.
+    /// The account whose budgets the room is charged to, if any.
     pub creator: Option<BareJid>,
     pub vcard: Option<Arc<VCard>>,
     pub hats: Hats,
-    /// In slow mode, everybody who has to wait, in the order in which they spoke.
-    pub speakers: QueueSync<Speaker>,
-    /// The accounts whose voice a moderator took for a time.
+    /// In slow mode, the senders who must wait before their next message, oldest first.
+    pub speakers: QueueSync<SlowedSender>,
+    /// The accounts that are under a timed mute.
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
-    /// Who moderated what, the oldest first.
+    /// The moderation log, oldest first.
     pub moderated: QueueSync<Arc<Moderated>>,
-    /// The versions of affiliations and presences; `None` until a client asks for them.
+    /// The version state of the affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
-    /// Those of the [`Room`]. They are not part of its state.
+    /// A copy of the generations in [`Room`]. It is not stored with the room's state.
     pub generations: Generations,
 }
 
-/// The result of a request that no rule refuses.
+/// What the caller must do for a request that the room has accepted.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Outcome {
     /// Log this change. Its effects are sent when it is committed.
     Log(Change),
-    /// Send these stanzas, which change nothing in the room. They go out after the effects of all changes that were proposed
-    /// before.
+    /// Send these stanzas without logging anything. They must follow the effects of all changes that were proposed earlier.
     Send(Vec<Effect>),
-    /// Send a request for voice to the moderators, unless its sender has asked too often.
+    /// Send a voice request to the moderators, unless its sender has exceeded the rate limit.
     AskModerators {
         /// The occupant id of the sender.
         by: Arc<str>,
         /// The stanzas to the moderators. They change nothing in the room.
         effects: Vec<Effect>,
     },
-    /// Send letters to accounts. If there is a change, log it first, and send them when it is committed.
+    /// Send letters to accounts. If `first` is set, log it, and send the letters once it is committed.
     Letters {
-        /// A change without which the letters would mean nothing.
+        /// A change that the letters depend on, such as the membership that an invitation grants.
         first: Option<Change>,
-        /// The letters.
+        /// The letters to send.
         letters: Vec<Letter>,
     },
     /// Pass an IQ from one session to another. Nothing is logged.
     Ask(Box<RelayedIq>),
-    /// Pass the answer to such an IQ back to the session that asked.
+    /// Relay the reply to an IQ between occupants back to the session that sent the request.
     Answered {
         /// The session that answers.
         asked: Session,
@@ -130,10 +130,10 @@ pub enum Outcome {
         /// The answer, as the asker gets it.
         answer: Encoded,
     },
-    /// Read the archive, and send the session what [`crate::archive::answer`] makes of it.
+    /// Run the query with [`crate::archive::answer`], and send the resulting stanzas to the session.
     Archive(Box<Query>),
-    /// Find the revisions of a message by [`crate::archive::look_up`], and ask again with them. The later requests of the session
-    /// have to wait for that.
+    /// Find the revisions of a message with [`crate::archive::look_up`], then repeat the request with them. Later requests of the
+    /// session must wait until then.
     LookUp(Box<Lookup>),
     /// Do nothing.
     Nothing,
@@ -142,11 +142,11 @@ pub enum Outcome {
 impl Room {
     /// The address `jid`, without a room.
     pub fn absent(jid: BareJid) -> Room {
-        Room { jid, existing: None, grave: None, generations: Generations::default() }
+        Room { jid, existing: None, tombstone: None, generations: Generations::default() }
     }
 
-    /// Takes the present generations of accounts, from which the room makes occupant ids. Its owner keeps them for all rooms, and
-    /// passes them in before `decide` and `apply`.
+    /// Updates the account generations, from which the room derives occupant ids. The caller keeps one map for all rooms, and
+    /// passes it in before `decide` and `apply`.
     pub fn learn(&mut self, generations: &Generations) {
         if !self.generations.ptr_eq(generations) {
             self.generations = generations.clone();
@@ -156,7 +156,7 @@ impl Room {
         }
     }
 
-    /// The room after [`Room::learn`].
+    /// Like [`Room::learn`], but takes and returns the room by value.
     #[must_use]
     pub fn knowing(mut self, generations: &Generations) -> Room {
         self.learn(generations);
@@ -173,9 +173,9 @@ impl Room {
         self.existing.is_none()
     }
 
-    /// Applies all rules except the limit on messages per second, which the home keeps for all its rooms. The home judges each
-    /// request once, on a room that has every earlier change applied.
-    pub fn decide(&self, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+    /// Checks a request against all rules except the rate limits, which the home enforces for all its rooms. The home calls this
+    /// once per request, on a room to which all earlier changes are applied.
+    pub fn decide(&self, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         if self.is_superseded(request) {
             return Ok(Outcome::Nothing);
         }
@@ -183,14 +183,14 @@ impl Room {
         let context = of_the_service.as_ref().unwrap_or(context);
         self.check_not_gone(request, context)?;
         match &request.what {
-            Asked::Gone { presence } => Ok(leave::gone(self, request, presence, None)),
-            Asked::Stanza(Stanza::Presence(presence)) => self.decide_presence(presence, request, context),
-            Asked::Stanza(Stanza::Message(message)) => self.decide_message(message, request, context),
-            Asked::Stanza(Stanza::Iq(iq)) => self.decide_iq(iq, request, context),
+            RequestBody::Gone { presence } => Ok(leave::gone(self, request, presence, None)),
+            RequestBody::Stanza(Stanza::Presence(presence)) => self.decide_presence(presence, request, context),
+            RequestBody::Stanza(Stanza::Message(message)) => self.decide_message(message, request, context),
+            RequestBody::Stanza(Stanza::Iq(iq)) => self.decide_iq(iq, request, context),
         }
     }
 
-    fn decide_presence(&self, presence: &Presence, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+    fn decide_presence(&self, presence: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         match presence.kind {
             PresenceKind::Available if self.nick_of(&request.session).is_none() => {
                 if join::is_asked_for(presence) {
@@ -210,7 +210,7 @@ impl Room {
         }
     }
 
-    fn decide_message(&self, message: &MessageStanza, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+    fn decide_message(&self, message: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         use conclave_xmpp::MessageKind::{Error, Groupchat};
         let nick = addressed_nick(message.head.to.as_ref())?;
         self.check_visible_to(&request.session, context)?;
@@ -227,7 +227,7 @@ impl Room {
         }
     }
 
-    fn decide_iq(&self, iq: &Iq, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+    fn decide_iq(&self, iq: &Iq, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         if let Some(nick) = addressed_nick(iq.head.to.as_ref())? {
             return relay::decide(self, iq, &nick, request, context);
         }
@@ -255,21 +255,21 @@ impl Room {
 
     /// Applies a change. This is deterministic and checks no rules. Send the effects in the order in which they are returned.
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
-        // Most entries are messages, and those change no list.
+        // Most entries are messages. They change neither affiliations nor presences, so they skip versioning.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
         let mut effects = self.apply_change(entry);
         let kept = self.kept_archive(entry.time).map(|kept| kept.archive);
         if let Some(existing) = self.existing.as_deref_mut() {
-            self.grave = None;
+            self.tombstone = None;
             existing.archive = existing.archive.or(kept);
             if !is_talk {
                 create::list_if_open(existing, entry.time);
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
             existing.note_archive(entry);
-            invited::expire(existing, entry.time);
+            inviters::expire(existing, entry.time);
             if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_)) {
                 existing.note_use(entry.time);
             }
@@ -282,7 +282,7 @@ impl Room {
             Change::Join(join) => join::apply(self, join, entry),
             Change::Admit(admission) => invite_token::apply_admission(self, admission, entry),
             Change::Token(change) => return invite_token::apply(self, change, entry),
-            Change::Invite(change) => invited::apply(self, change, entry),
+            Change::Invite(change) => inviters::apply(self, change, entry),
             Change::Leave(leave) => leave::apply(self, leave, entry),
             Change::Presence(seat) => presence::apply(self, seat, entry),
             Change::Rename(rename) => nickname::apply(self, rename, entry),
@@ -302,10 +302,10 @@ impl Room {
             Change::Destroy(destruction) => destroy::apply(self, destruction),
             Change::VCard(vcard) => return avatar::apply(self, vcard, entry),
             Change::Hat(change) => return hats::apply(self, change, entry),
-            Change::Detach { attachment } => detached::detach(self, *attachment, entry),
-            Change::Reattach { session, attachment } => detached::reattach(self, session, *attachment),
-            Change::Expire { session, since } => detached::expire(self, session, *since),
-            Change::Lost { attachment } => detached::lose(self, *attachment),
+            Change::Detach { attachment } => detached_sessions::detach(self, *attachment, entry),
+            Change::Reattach { session, attachment } => detached_sessions::reattach(self, session, *attachment),
+            Change::Expire { session, since } => detached_sessions::expire(self, session, *since),
+            Change::Lost { attachment } => detached_sessions::lose(self, *attachment),
         };
         effects.extend(self.result(entry));
         self.end_if_empty();
@@ -331,7 +331,7 @@ impl Room {
         })
     }
 
-    /// The lives of nodes that hold, or held, the connections of the sessions in the room.
+    /// The node incarnations that hold, or held, the connections of the sessions in the room.
     pub fn attachments(&self) -> BTreeSet<Attachment> {
         self.seats().map(|(_, seat)| seat.attachment).collect()
     }
@@ -344,7 +344,7 @@ impl Room {
         }
     }
 
-    /// The result for the IQ that asked for this change, if an IQ did.
+    /// The IQ result for the request that caused this entry; `None` if the request was not an IQ.
     pub(crate) fn result(&self, entry: &Entry) -> Option<Effect> {
         let origin = entry.origin.as_ref()?;
         let id = origin.iq.clone()?;
@@ -358,7 +358,8 @@ impl Room {
         }
     }
 
-    /// The room, as a session outside sees it. Only owners can tell a locked room from an address without a room (§10.1.1).
+    /// The room, if this session may know that it exists. To everyone but its owners, a locked room appears not to exist
+    /// (§10.1.1).
     pub(crate) fn visible_to(&self, session: &Session, context: &Context) -> Result<&Existing, Refusal> {
         let existing = self.existing.as_deref().ok_or_else(|| Refusal::no_room("§6.4: there is no such room"))?;
         if existing.is_locked(context) && existing.authority(&session.jid.to_bare(), &context.service) != Affiliation::Owner {
@@ -367,7 +368,7 @@ impl Room {
         Ok(existing)
     }
 
-    /// Refuses a session that may not know that the room exists. Occupants always know it.
+    /// Refuses a session that must not learn that the room exists. Occupants always pass.
     pub(crate) fn check_visible_to(&self, session: &Session, context: &Context) -> Result<(), Refusal> {
         match self.occupant_of(session) {
             Some(_) => Ok(()),
@@ -380,10 +381,9 @@ impl Room {
         self.occupant_of(session).map(|(_, occupant)| &occupant.nick)
     }
 
-    /// Whether a newer session of the same JID is already in the room, so that this request comes too late. The session with the
-    /// higher id is the newer one. A detached seat does not keep out a session that comes from another node, because the clock of
-    /// that node may give lower ids.
-    fn is_superseded(&self, request: &Request) -> bool {
+    /// Whether the request is stale, because a newer session (one with a higher id) of the same full JID is in the room. A
+    /// detached seat never supersedes a session on another node, because that node's clock may produce lower ids.
+    fn is_superseded(&self, request: &RoomRequest) -> bool {
         let session = &request.session;
         let existing = self.existing.as_deref();
         let seat =
@@ -398,7 +398,7 @@ impl Room {
     pub(crate) fn occupant_of(&self, session: &Session) -> Option<(&Existing, &Arc<Occupant>)> {
         let existing = self.existing.as_deref()?;
         let occupant = existing.occupants.get(existing.sessions.get(&session.jid)?)?;
-        // If a client has bound its JID again, that is another session, even while the former session still has its seat.
+        // A client that binds its JID again starts a new session, even while the former session still has its seat.
         (occupant.seat(&session.jid)?.session.id == session.id).then_some((existing, occupant))
     }
 
@@ -417,12 +417,12 @@ impl Existing {
         self.affiliate_of(jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
     }
 
-    /// The record from which an account has its affiliation.
+    /// The record that determines an account's affiliation: its own, or else that of its domain.
     pub(crate) fn affiliate_of(&self, jid: &BareJid) -> Option<&Arc<Affiliate>> {
         self.affiliates.get(jid).or_else(|| self.affiliates.get(&BareJid::parse(jid.domain()).ok()?))
     }
 
-    /// Stores the affiliation of an account and updates the reserved nicks. The room forgets an account without an affiliation.
+    /// Stores the affiliation of an account and updates the reserved nicks. The affiliation `None` deletes the account's record.
     pub(crate) fn set_affiliate(&mut self, jid: &BareJid, affiliate: Affiliate) {
         if let Some(versions) = &mut self.versions {
             let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
@@ -462,14 +462,15 @@ impl Existing {
         role == Role::Moderator || self.config.non_anonymous
     }
 
-    /// Whether the room still waits for its creator to configure it (§10.1.1). After a while it opens by itself, with the
-    /// configuration that it has.
+    /// Whether the room still waits for its creator to configure it (§10.1.1). After a timeout, it unlocks with its current
+    /// configuration.
     pub fn is_locked(&self, context: &Context) -> bool {
         if self.locked_until.is_some() {
             return self.is_locked_at(context.now);
         }
-        // A room created at feature level 1 does not store when it opens. The service's setting decides, but it may have changed
-        // since the room was created. Only owners can enter a locked room, so any other occupant shows that the room has opened.
+        // A room created at feature level 1 does not store its unlock time. The service's timeout applies, but that may have
+        // changed since the room was created. Only owners can join a locked room, so any other occupant proves that it is
+        // unlocked.
         let is_young = |since: Timestamp| since > context.now.minus(context.service.lock_milliseconds);
         let is_owner = |occupant: &Arc<Occupant>| self.authority(&occupant.jid, &context.service) == Affiliation::Owner;
         let owners_only = || self.occupants.values().all(is_owner);
@@ -477,19 +478,19 @@ impl Existing {
     }
 
     /// Whether the room is still locked: it was neither configured nor unlocked by its timeout. This ignores the service's
-    /// setting, so a room created at feature level 1 waits until it is configured.
+    /// timeout setting, so a room created at feature level 1 counts as locked until it is configured.
     pub fn is_locked_at(&self, now: Timestamp) -> bool {
         self.locked.is_some() && self.locked_until.is_none_or(|until| now < until)
     }
 
-    /// Whether the room has to be configured, or else is destroyed when its creator leaves (§10.1.3). A room that is persistent
-    /// from the start stays.
+    /// Whether the room is still locked, and will be destroyed if its creator leaves now (§10.1.3). False for a room that is
+    /// persistent from the start.
     pub fn awaits_configuration(&self, now: Timestamp) -> bool {
         self.is_locked_at(now) && !self.config.persistent
     }
 
-    /// All occupants whose affiliation comes from `jid`: those of this account or, if `jid` is a domain, those of its accounts
-    /// that have no affiliation of their own.
+    /// The occupants whose affiliation `jid` determines. For an account, these are its own nicks. For a domain, they are the
+    /// domain's occupants that have no affiliation of their own.
     pub fn occupants_of(&self, jid: &BareJid) -> Vec<Arc<Occupant>> {
         let governed = |occupant: &&Arc<Occupant>| {
             occupant.jid == *jid || (covers(jid, &occupant.jid) && !self.affiliates.contains_key(&occupant.jid))
@@ -514,8 +515,8 @@ impl Existing {
         }
     }
 
-    /// The occupant id (XEP-0421): a one-way hash that stays the same for an account in this room for as long as the room exists.
-    /// The next account of the same name has another one.
+    /// The occupant id (XEP-0421): a keyed hash that is stable for an account as long as the room exists. A later account with
+    /// the same name gets a different id.
     pub fn occupant_id(&self, jid: &BareJid) -> Arc<str> {
         let hash = match self.generations.get(jid) {
             Some(generation) => keyed_hash(&self.occupant_key, &format!("{jid} {generation}")),
@@ -530,7 +531,7 @@ pub(crate) fn addressed_nick(to: Option<&Jid>) -> Result<Option<Nick>, Refusal> 
     to.and_then(Nick::of).transpose().map_err(nickname::refusal)
 }
 
-/// Sends one stanza back to the sender.
-pub(crate) fn answer(request: &Request, stanza: conclave_xmpp::Encoded) -> Outcome {
+/// The outcome that sends one stanza back to the requesting session.
+pub(crate) fn answer(request: &RoomRequest, stanza: conclave_xmpp::Encoded) -> Outcome {
     Outcome::Send(vec![Effect::answer(&request.session, stanza)])
 }

@@ -1,5 +1,5 @@
-//! The seating of a room, as the sender of its effects keeps it. It is built from effects, and turns an audience into sessions
-//! and views.
+//! A room's seating, as tracked by the code that delivers its effects. It is built from effects, and resolves an audience to
+//! sessions and views.
 
 use std::collections::BTreeMap;
 
@@ -7,15 +7,15 @@ use conclave_xmpp::{FullJid, Nick, Session};
 
 use crate::effect::{Audience, SeatChange, View};
 
-/// The sessions in a room. `H` is the sender's handle for a session, such as a queue or an address.
+/// The sessions in a room. `H` is the caller's handle for a session, such as a queue or an address.
 #[derive(Clone, Debug)]
 pub struct Seats<H> {
-    seated: BTreeMap<FullJid, Place<H>>,
+    seated: BTreeMap<FullJid, SeatLocation<H>>,
     real_jids_for_all: bool,
 }
 
 #[derive(Clone, Debug)]
-struct Place<H> {
+struct SeatLocation<H> {
     /// The id of the session. Its JID may have had other sessions before.
     id: u64,
     nick: Nick,
@@ -31,13 +31,13 @@ impl<H> Default for Seats<H> {
 }
 
 impl<H> Seats<H> {
-    /// Applies one change. `find` returns the sender's handle for a session. A session without a handle gets no seat here.
-    pub fn fold(&mut self, change: &SeatChange, find: impl FnOnce(&Session) -> Option<H>) {
+    /// Applies one change. `find` returns the caller's handle for a session. A session without a handle gets no seat here.
+    pub fn apply(&mut self, change: &SeatChange, find: impl FnOnce(&Session) -> Option<H>) {
         match change {
             SeatChange::Taken { session, nick, moderator, versioned, .. } => match find(session) {
                 Some(handle) => {
                     let place =
-                        Place { id: session.id, nick: nick.clone(), moderator: *moderator, versioned: *versioned, handle };
+                        SeatLocation { id: session.id, nick: nick.clone(), moderator: *moderator, versioned: *versioned, handle };
                     self.seated.insert(session.jid.clone(), place);
                 }
                 None => {
@@ -76,14 +76,14 @@ impl<H> Seats<H> {
         self.seated.iter().map(|(jid, place)| (Session { jid: jid.clone(), id: place.id }, &place.nick, &place.handle))
     }
 
-    fn place(&self, session: &Session) -> Option<&Place<H>> {
+    fn place(&self, session: &Session) -> Option<&SeatLocation<H>> {
         self.seated.get(&session.jid).filter(|place| place.id == session.id)
     }
 
-    /// Calls `send` for every session of the audience that has a seat here, with its view of a stanza that shows `shown_nick`. If
-    /// the audience is a single session without a seat, the caller must serve it.
+    /// Calls `send` with the handle and the view of each seated session in `audience`. `shown_nick` is the occupant that the
+    /// stanza shows. If the audience is a single session without a seat, the caller must deliver to it separately.
     pub fn each(&self, audience: &Audience, shown_nick: Option<&Nick>, mut send: impl FnMut(&H, View)) {
-        let send = |place: &Place<H>| send(&place.handle, self.view(place, shown_nick));
+        let send = |place: &SeatLocation<H>| send(&place.handle, self.view(place, shown_nick));
         match audience {
             Audience::Session(session) => self.place(session).into_iter().for_each(send),
             Audience::Sessions(sessions) => sessions.iter().filter_map(|session| self.place(session)).for_each(send),
@@ -91,7 +91,7 @@ impl<H> Seats<H> {
         }
     }
 
-    fn belongs(&self, place: &Place<H>, audience: &Audience) -> bool {
+    fn belongs(&self, place: &SeatLocation<H>, audience: &Audience) -> bool {
         match audience {
             Audience::Everyone => true,
             Audience::Others(nick) => place.nick != *nick,
@@ -102,7 +102,7 @@ impl<H> Seats<H> {
         }
     }
 
-    fn view(&self, place: &Place<H>, shown_nick: Option<&Nick>) -> View {
+    fn view(&self, place: &SeatLocation<H>, shown_nick: Option<&Nick>) -> View {
         if shown_nick == Some(&place.nick) {
             View::Own
         } else if place.moderator || self.real_jids_for_all {

@@ -1,6 +1,6 @@
-//! What the service itself asks of a room, for the people who run it: each request as a stanza, and the lists in the answers.
+//! Requests that the service sends to a room on behalf of operators: their encoding as stanzas, and the parsing of the replies.
 //!
-//! The room judges these requests by the rules for owners. `features::by_service` has the requests that no owner can make.
+//! The room treats these requests as an owner's. `features::by_service` handles those that no owner can make.
 
 use std::collections::BTreeMap;
 
@@ -14,26 +14,26 @@ pub use crate::features::announcement::ID as SAY_ID;
 /// The namespace of the requests that only the service makes. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";
 
-/// Fields of a room's form and their values. A name may lack `muc#roomconfig_`.
-pub type Options = BTreeMap<String, Vec<String>>;
+/// The values of a room's configuration form, by field name. A name may omit the prefix `muc#roomconfig_`.
+pub type RoomOptions = BTreeMap<String, Vec<String>>;
 
 /// A request of the service to a room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ServiceRequest {
-    /// Make the room, open at once, or nothing.
+    /// Create an unlocked room. If any part of the request fails, nothing is created.
     Create {
-        /// The fields that are not to have their default.
-        options: Options,
+        /// The options that differ from the defaults.
+        options: RoomOptions,
         /// Accounts and domains, each with the affiliation that it gets.
         affiliations: Vec<(BareJid, String)>,
     },
-    /// Show the form.
+    /// Return the configuration form.
     ReadOptions,
-    /// Change these fields.
-    Configure(Options),
+    /// Change these configuration fields.
+    Configure(RoomOptions),
     /// List all affiliations.
     ListAffiliations,
-    /// Give somebody an affiliation.
+    /// Set the affiliation of an account or a domain.
     Affiliate {
         /// The account or the domain.
         jid: BareJid,
@@ -41,7 +41,7 @@ pub enum ServiceRequest {
         affiliation: String,
         /// The reason that the occupants are told.
         reason: Option<String>,
-        /// A ban ends by itself after so many seconds.
+        /// The duration of a timed ban; `None` for a permanent change.
         seconds: Option<u32>,
     },
     /// List all occupants, with real JIDs.
@@ -54,10 +54,10 @@ pub enum ServiceRequest {
         role: String,
         /// The reason that the occupants are told.
         reason: Option<String>,
-        /// A loss of voice ends by itself after so many seconds.
+        /// The duration of a timed mute; `None` for a change that does not expire.
         seconds: Option<u32>,
     },
-    /// List who moderated what.
+    /// Return the moderation log.
     ListModerations,
     /// Remove an occupant.
     Kick {
@@ -66,26 +66,26 @@ pub enum ServiceRequest {
         /// The reason that the occupants are told.
         reason: Option<String>,
     },
-    /// Say something in the name of the room.
+    /// Send a groupchat message from the room itself.
     Say {
         /// The text.
         body: String,
-        /// The room says nothing a second time with the same id.
+        /// An idempotency key: the room does not broadcast a second message with the same id.
         id: Option<String>,
     },
-    /// Make an invitation. If the room is for members only, the first answer is empty, because it makes the person a member. The
-    /// answer to a repeat is the invitation itself.
+    /// Build an invitation. If the invitee must first become a member of a members-only room, the room grants that and replies
+    /// with an empty result. Repeating the request then returns the invitation.
     Invite {
         /// The account.
         jid: BareJid,
-        /// The reason that the person is told.
+        /// The reason to show to the invitee.
         reason: Option<String>,
     },
-    /// End the room.
+    /// Destroy the room.
     Destroy {
-        /// What the occupants are told.
+        /// The reason and the alternate room to announce to the occupants.
         end: Destruction,
-        /// Only if nobody has used the room for so many days.
+        /// If set, destroy the room only if it has been idle for this many days.
         idle_days: Option<u32>,
     },
 }
@@ -148,17 +148,17 @@ fn ends_after(seconds: u32) -> Element {
     Element::new("ends", ns::MODERATION).with("after", &seconds.to_string())
 }
 
-fn form(options: &Options) -> Element {
+fn form(options: &RoomOptions) -> Element {
     let field = |(name, values): (&String, &Vec<String>)| Field::multi(FieldKind::TextMulti, name, values.iter().cloned());
     let mut form = DataForm::new(FormKind::Submit, ns::MUC_ROOMCONFIG);
     form.fields = options.iter().map(field).collect();
     form.to_element()
 }
 
-/// A line of a list: an affiliation, or an occupant.
+/// One row of a list of affiliations or occupants.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Listed {
-    /// The JID. That of an occupant is a full one.
+    /// The bare JID of an affiliate, or the full JID of an occupant.
     pub jid: String,
     /// The nick of the occupant, or the one that is reserved for the account.
     pub nick: Option<String>,
@@ -168,7 +168,7 @@ pub struct Listed {
     pub role: Option<String>,
     /// The reason for the affiliation.
     pub reason: Option<String>,
-    /// When a ban or a loss of voice ends by itself.
+    /// When a timed ban or mute expires.
     pub until: Option<Timestamp>,
 }
 
@@ -189,7 +189,7 @@ impl Listed {
     }
 }
 
-/// A line of the list of who moderated what.
+/// One row of the moderation log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListedModeration {
     /// Later changes have greater ids.
@@ -198,7 +198,7 @@ pub struct ListedModeration {
     pub time: Timestamp,
     /// The account that decided it, or the domain of the service.
     pub by: String,
-    /// Whom it concerns, and what the person was given: a role or an affiliation.
+    /// The affected user, with the role or affiliation that it was given.
     pub given: Listed,
 }
 
@@ -214,16 +214,16 @@ impl ListedModeration {
     }
 }
 
-/// A field of the room's form, as people see it.
+/// A field of the room's configuration form, for display to operators.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShownOption {
     /// Its name without `muc#roomconfig_`.
     pub name: String,
-    /// What stands beside it.
+    /// Its human-readable label.
     pub label: String,
     /// Its values.
     pub values: Vec<String>,
-    /// The values of a list.
+    /// The allowed values, if the field is a list.
     pub choices: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The complete state of a room, for programs that store and load it.
+//! The complete state of a room, as callers store and load it.
 
 use std::sync::Arc;
 
@@ -10,30 +10,30 @@ use crate::affiliates::AffiliateIndex;
 use crate::affiliation::Affiliate;
 use crate::change::InviteToken;
 use crate::config::RoomConfig;
-use crate::effect::Message;
+use crate::effect::GroupchatMessage;
 use crate::features::audit::Moderated;
 use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
-use crate::features::invited::Remembered;
-use crate::features::slow_mode::Speaker;
+use crate::features::inviters::Remembered;
+use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
 use crate::occupant::Occupant;
 use crate::room::{Existing, Room};
 
-/// The complete state of a room that exists. Its parts share memory with later versions of the room where nothing changed. It
-/// leaves out data that follows from the rest, such as the nick of each session.
+/// The complete state of an existing room. It shares unchanged parts with later versions of the room. It omits derived data, such
+/// as the nick of each session.
 #[derive(Clone, Debug)]
 pub struct RoomState {
     /// Its address.
     pub jid: BareJid,
     /// The configuration that its owners chose.
     pub config: Arc<RoomConfig>,
-    /// When the room was created; `None` once it has been configured.
+    /// The creation time, while the room has its initial lock; `None` once the lock is cleared.
     pub locked: Option<Timestamp>,
-    /// When the room opens by itself if nobody configures it; `None` in rooms created at feature level 1.
+    /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
-    /// The key that its occupant ids are made with.
+    /// The key from which the room derives occupant ids.
     pub occupant_key: [u8; 32],
     /// All accounts and domains that have an affiliation, with the nicks that are reserved for them.
     pub affiliates: RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
@@ -42,16 +42,16 @@ pub struct RoomState {
     /// The current subject.
     pub subject: Option<Subject>,
     /// The messages that newcomers are shown, the oldest first.
-    pub history: QueueSync<Arc<Message>>,
-    /// The ids of the last messages of the room itself, the oldest first.
+    pub history: QueueSync<Arc<GroupchatMessage>>,
+    /// The ids of the latest announcements, oldest first. They serve to detect retries.
     pub announced: QueueSync<CompactString>,
-    /// When something last happened in the room, to the hour; `None` if nothing has since feature level 3.
+    /// When the room was last used, accurate to an hour; `None` if it has not been used since feature level 3.
     pub used: Option<Timestamp>,
-    /// The archive: the index of the entry that brought its first message; `None` if nothing was archived yet.
+    /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
     pub archive: Option<u64>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
-    /// Who invited whom (§7.8.2).
+    /// The invitations that the room remembers, to route declines (§7.8.2).
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
@@ -61,13 +61,13 @@ pub struct RoomState {
     pub vcard: Option<Arc<VCard>>,
     /// The hats, and who wears them.
     pub hats: Hats,
-    /// In slow mode, everybody who has to wait, in the order in which they spoke.
-    pub speakers: QueueSync<Speaker>,
-    /// The accounts whose voice a moderator took for a time.
+    /// In slow mode, the senders who must wait before their next message, oldest first.
+    pub speakers: QueueSync<SlowedSender>,
+    /// The accounts that are under a timed mute.
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
-    /// Who moderated what, the oldest first.
+    /// The moderation log, oldest first.
     pub moderated: QueueSync<Arc<Moderated>>,
-    /// The versions of affiliations and presences; `None` until a client asks for them.
+    /// The version state of the affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
 }
 
@@ -75,7 +75,7 @@ pub struct RoomState {
 #[derive(Clone, Debug)]
 pub struct Subject {
     /// The message that set it. Newcomers get it.
-    pub message: Arc<Message>,
+    pub message: Arc<GroupchatMessage>,
     /// Its text. Service discovery shows it.
     pub text: Arc<str>,
 }
@@ -112,7 +112,6 @@ impl Room {
 }
 
 impl From<RoomState> for Room {
-    /// Makes the room with this state.
     fn from(state: RoomState) -> Room {
         let reserved = state.affiliates.iter().filter_map(|(jid, affiliate)| Some((affiliate.nick.clone()?, jid.clone())));
         let seats = state.occupants.values().flat_map(|occupant| occupant.jids().map(|jid| (jid.clone(), occupant.nick.clone())));

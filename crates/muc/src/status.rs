@@ -5,10 +5,10 @@ use conclave_xmpp::{Element, ns};
 /// A code in `<status/>`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, PartialOrd, Ord)]
 #[repr(u16)]
-pub enum Status {
+pub enum StatusCode {
     /// Everybody can see your full JID.
     RealJidsForAll = 100,
-    /// The room shows affiliates who are not in it from now on.
+    /// The room now shows affiliates who are not in it.
     AbsentShown = 102,
     /// The room no longer shows affiliates who are not in it.
     AbsentHidden = 103,
@@ -38,13 +38,13 @@ pub enum Status {
     AffiliationLost = 321,
     /// The occupant is removed because the room is now for members only.
     MembersOnly = 322,
-    /// The occupant is removed because the service ends.
+    /// The occupant is removed because the service is shutting down.
     Shutdown = 332,
     /// The occupant is removed because of a technical problem.
     Failure = 333,
 }
 
-impl Status {
+impl StatusCode {
     /// `<status code='…'/>`.
     pub fn to_element(self) -> Element {
         Element::new("status", ns::MUC_USER).with("code", &(self as u16).to_string())

@@ -1,4 +1,4 @@
-//! A summary of a room for the people who run the service, and its current seating for a new sender of effects.
+//! Read-only summaries of a room: its properties for operators, and its current seating.
 
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
@@ -7,18 +7,18 @@ use crate::effect::SeatChange;
 use crate::role::Role;
 use crate::room::Room;
 
-/// The unusual traits of a room.
+/// The notable properties of a room, for operators.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Summary {
     /// Whether the room stays when everybody has left.
     pub persistent: bool,
-    /// The other traits, in words.
+    /// The other properties that apply, such as "locked" or "moderated".
     pub traits: Vec<String>,
 }
 
-/// What an account is in a room.
+/// An account's affiliation and nicks in a room.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct AccountInRoom {
     /// Its affiliation.
     pub affiliation: Affiliation,
     /// The nicks under which it is in the room.
@@ -26,16 +26,16 @@ pub struct Standing {
 }
 
 impl Room {
-    /// What an account is in the room; `None` if it is not there and has no affiliation of its own.
-    pub fn standing_of(&self, account: &BareJid) -> Option<Standing> {
+    /// The account's affiliation and nicks; `None` if it is not an occupant and has no affiliation of its own.
+    pub fn account_in_room(&self, account: &BareJid) -> Option<AccountInRoom> {
         let existing = self.existing.as_deref()?;
         let present = existing.occupants.values().filter(|occupant| occupant.jid == *account);
         let nicks: Vec<Nick> = present.map(|occupant| occupant.nick.clone()).collect();
         let is_known = !nicks.is_empty() || existing.affiliates.contains_key(account);
-        is_known.then(|| Standing { affiliation: existing.affiliation(account), nicks })
+        is_known.then(|| AccountInRoom { affiliation: existing.affiliation(account), nicks })
     }
 
-    /// The summary for the people who run the service. It shows no password.
+    /// The summary for operators. It never includes the password.
     pub fn summary(&self, now: Timestamp) -> Summary {
         let Some(existing) = self.existing.as_deref() else { return Summary::default() };
         let config = &existing.config;
@@ -51,7 +51,7 @@ impl Room {
         Summary { persistent: config.persistent, traits }
     }
 
-    /// The current seating, as the changes that lead to it. A new [`crate::seats::Seats`] starts with them.
+    /// The seat changes that rebuild the current seating in an empty [`crate::seats::Seats`].
     pub fn seating(&self) -> Vec<SeatChange> {
         let Some(existing) = self.existing.as_deref() else { return Vec::new() };
         let mut changes = vec![SeatChange::RealJidsForAll(existing.config.non_anonymous)];

@@ -40,12 +40,12 @@ pub struct Orders {
     /// Milliseconds that a failing call takes before it returns its error.
     pub slow_fail_ms: Option<u64>,
     /// The volume that the directory is on, in place of the real one.
-    pub volume: Option<Volume>,
+    pub volume: Option<LimitedVolume>,
 }
 
 /// A volume of limited size. `statvfs` reports it, and a file that outgrows it gets `ENOSPC`.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Volume {
+pub struct LimitedVolume {
     /// In bytes.
     pub size: u64,
     /// The bytes that other programs have taken.
@@ -120,7 +120,7 @@ impl Disk {
         for (text, at) in [(&orders.fail, FAIL_AT), (&orders.lie, LIE_AT)] {
             control.write_all_at(&padded(text.as_deref().unwrap_or_default())?, at)?;
         }
-        let Volume { size, taken } = orders.volume.unwrap_or_default();
+        let LimitedVolume { size, taken } = orders.volume.unwrap_or_default();
         control.write_all_at(&[size.to_ne_bytes(), taken.to_ne_bytes()].concat(), VOLUME_AT)?;
         // This must be last: when the library sees a new number, it reads the other fields.
         control.write_all_at(&(word(&control, TOLD_AT)? + 1).to_ne_bytes(), TOLD_AT)

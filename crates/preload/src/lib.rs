@@ -16,7 +16,7 @@ use std::process::Command;
 
 pub use clock::Clock;
 pub use dice::Dice;
-pub use disk::{Disk, Lost, Orders, Volume};
+pub use disk::{Disk, LimitedVolume, Lost, Orders};
 
 /// Puts one more library before the others.
 fn put_before(command: &mut Command, library: &str) {

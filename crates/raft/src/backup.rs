@@ -1,20 +1,20 @@
-//! The state of a group for a backup, from whichever node leads the group.
+//! Fetches a group's state for a backup from the node that leads the group.
 
 use std::io;
 use std::time::{Duration, Instant};
 
-use crate::applied::Pair;
 use crate::disk::BACKUPS;
 use crate::state::SnapshotFile;
-use crate::{GroupId, Later, Node, NodeId, consensus, recovery};
+use crate::steps::Pair;
+use crate::{GroupId, Later, NodeId, RaftNode, consensus, recovery};
 
-/// How long a group may be without a leader that gives its state. An election takes about a second, a barrier without a majority five.
+/// How long a backup waits for a leader to supply the state. An election takes about 1 s; a barrier times out after 5 s.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Between two rounds over all nodes.
+/// The pause after every node has failed to supply the state.
 const ROUND: Duration = Duration::from_millis(300);
 
-/// The state of a group at one index, in a file of this node. The file is deleted with this.
+/// The state of a group at one log index, in a local file. Dropping this value deletes the file.
 #[derive(Debug)]
 pub struct GroupState {
     file: SnapshotFile,
@@ -22,7 +22,7 @@ pub struct GroupState {
 }
 
 impl GroupState {
-    /// The last entry that is folded in.
+    /// The index of the last entry applied to this state.
     pub fn index(&self) -> u64 {
         self.file.index
     }
@@ -32,17 +32,17 @@ impl GroupState {
         self.from
     }
 
-    /// All of it, read from the file, which is checked again. After an error nothing comes.
+    /// Reads all pairs from the file, and verifies it again. The iterator ends after an error.
     pub fn pairs(&self) -> impl Iterator<Item = io::Result<Pair>> + use<> {
         self.file.pairs().map(|pair| pair.map_err(io::Error::other))
     }
 }
 
-impl Node {
-    /// A state of the group that holds everything that was acknowledged before this call. It comes from the leader, and leadership may move meanwhile.
+impl RaftNode {
+    /// Fetches from the leader a state that includes every entry acknowledged before this call. The leader may change meanwhile.
     ///
     /// # Errors
-    /// No leader gave it within a while; the text has what each node said.
+    /// No leader supplied the state in time. The string lists each node's error.
     pub fn acknowledged_state(&self, group: GroupId) -> Later<'_, Result<GroupState, String>> {
         Box::pin(async move {
             let began = Instant::now();
@@ -57,7 +57,7 @@ impl Node {
         })
     }
 
-    /// Asks this node, then the one that it takes for the leader, then the others.
+    /// Asks this node first, then the presumed leader, then the other peers.
     async fn ask_all(&self, group: GroupId) -> Result<GroupState, String> {
         let (mut said, mut leader) = (Vec::new(), None);
         if let Some(replica) = self.0.replicas.get(group) {

@@ -1,6 +1,6 @@
-//! Everything of a node that is on disk, opened and checked.
+//! Opens and verifies everything that a node stores on disk.
 
-mod compacting;
+mod compaction;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,27 +12,27 @@ use crate::node::held;
 use crate::open_error::advice;
 use crate::state::{self, SnapshotFile, StateError, StateStore, Stored};
 use crate::transport::Life;
-use crate::{GroupId, OpenError, Settings, Sizes, fatal, formats, memory};
+use crate::{GroupId, OpenError, RaftSettings, Sizes, fatal, formats, memory};
 
-/// The maximum bytes queued for the log writer, over all groups. A write that would exceed it waits.
+/// Writes wait while more bytes than this are queued for the log writer, over all groups.
 const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Where states of other nodes are put together for a backup. They are of no use after a restart.
+/// The directory that receives peers' snapshots for a backup. Startup deletes it.
 pub(crate) const BACKUPS: &str = "backups";
 
-/// Log, state, and who we are.
+/// A node's log, state store and identity.
 pub(crate) struct Disk {
     pub life: Life,
     pub log: Log,
     pub state: StateStore,
-    /// What was read while everything was checked, until its group starts.
+    /// The states that were loaded for verification at startup. Each is cached until its group starts.
     stored: Mutex<BTreeMap<u32, Stored>>,
-    /// Keeps the directory ours.
+    /// Holds the directory's lock.
     dir: Mutex<DataDir>,
 }
 
 impl Disk {
-    pub fn open(settings: &Settings) -> Result<Self, OpenError> {
+    pub fn open(settings: &RaftSettings) -> Result<Self, OpenError> {
         let dir = &settings.dir;
         formats::refuse_newer(dir)?;
         let mut data_dir = DataDir::open(dir, &settings.identity.cluster, settings.identity.node, &settings.accept_loss)?;
@@ -55,7 +55,7 @@ impl Disk {
         self.log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).map(GroupId).collect()
     }
 
-    /// What is stored of a group. The first call has it at hand from when the node was opened.
+    /// Loads a group's last checkpoint. The first call takes it from the startup cache.
     pub fn stored(&self, group: GroupId) -> Result<Option<Stored>, StateError> {
         match held(&self.stored).remove(&group.0) {
             Some(stored) => Ok(Some(stored)),
@@ -68,7 +68,7 @@ impl Disk {
         held(&self.dir).record.alone
     }
 
-    /// Notes that there are peers, once.
+    /// Records in the identity file that this node has had a peer, unless it says so already.
     pub fn set_not_alone(&self) {
         let mut dir = held(&self.dir);
         if dir.record.alone
@@ -112,7 +112,7 @@ pub(crate) fn log_settings(sizes: Sizes, data_dir: &DataDir) -> LogSettings {
     }
 }
 
-/// A first start that did not get to its end: nothing was acknowledged, so it begins again.
+/// Deletes the files of an interrupted first start. That is safe, because the node had acknowledged nothing yet.
 fn remove_beginnings(data_dir: &DataDir) -> Result<(), OpenError> {
     for part in [data_dir.log(), data_dir.path.join("state"), data_dir.path.join("state.saves")] {
         let removed = if part.is_dir() {
@@ -127,7 +127,7 @@ fn remove_beginnings(data_dir: &DataDir) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Opens the database and reads all of it. If it cannot be trusted it is moved aside, and each group finds what it needs in the log or at a peer.
+/// Opens and verifies the state database. A corrupt one is moved aside; groups then rebuild from the log or a peer.
 fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored>), OpenError> {
     match read_state(dir, log) {
         Ok(opened) => Ok(opened),
@@ -156,8 +156,8 @@ pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<
     Ok((state, stored))
 }
 
-/// Snapshots that had come, but were in no use yet when the process ended, are deleted: the leader sends another. To install one now could contradict
-/// entries in the log that were to be truncated first.
+/// Deletes snapshots that were received but not installed before the last exit; the leader sends new ones. Installing one now
+/// could conflict with log entries that had to be truncated first.
 fn drop_pending(dir: &Path) -> Result<(), OpenError> {
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {
@@ -169,7 +169,7 @@ fn drop_pending(dir: &Path) -> Result<(), OpenError> {
     state::pending(dir).map(drop).map_err(|error| state_error(dir, error))
 }
 
-/// Puts a snapshot in the place of a group's state.
+/// Replaces a group's stored state with a snapshot.
 pub(crate) fn install(state: &StateStore, file: SnapshotFile) -> Result<(), StateError> {
     let SnapshotFile { group, index, count, hash, .. } = &file;
     tracing::info!(group, index, count, %hash, "replacing the state with a snapshot");

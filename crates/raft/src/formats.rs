@@ -1,8 +1,8 @@
-//! A newer version may have written what is on disk. That is not damage, and nothing of it may be touched.
+//! Detects data written by a newer version. Such data is not corrupt and must stay untouched.
 //!
-//! For this every format keeps, for ever, the place of its number and of the checksum over it: the first and the last line of the identity, the header of a
-//! segment, a slot of the count of saves, the head of a snapshot. A format that is written inside the state database is raised together with the number
-//! in the count of saves, since the database itself cannot be opened without being written to.
+//! Every format therefore keeps its version and the checksum over it in a fixed place: the first and last line of the identity
+//! file, a segment's header, a slot of the save counter, a snapshot's header. Opening the state database writes to it, so a
+//! format change inside the database must also raise the version of the save counter.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::log;
 use crate::state::{self, StateError};
 use crate::{OpenError, disk};
 
-/// Looks at all format numbers that can be read without changing anything. To be called before anything is changed.
+/// Checks all format versions that can be read without writing. Call this before changing any file.
 ///
 /// # Errors
 /// [`OpenError::Newer`]. The code that opens the files reports all other faults.
@@ -42,14 +42,14 @@ mod tests {
     use crate::log::Log;
     use crate::state::{SnapshotFile, StateStore};
     use crate::transport::tests::authority::Authority;
-    use crate::{NodeId, Settings, Sizes, Timing, accept_loss, inspect};
+    use crate::{NodeId, RaftSettings, Sizes, Timing, accept_loss, inspect};
 
-    /// Small enough to be compared byte by byte.
+    /// Keeps the files small enough to compare byte by byte.
     fn sizes() -> Sizes {
         Sizes { segment_bytes: 4096, ..Sizes::default() }
     }
 
-    /// The directory of a node that was alone, with a snapshot that had come and one that was to be sent.
+    /// Creates the directory of a stopped node without peers, with one received and one outgoing snapshot.
     fn stopped() -> TempDir {
         let dir = tempfile::tempdir().unwrap();
         let mut data_dir = DataDir::open(dir.path(), "c", NodeId(1), "").unwrap();
@@ -85,7 +85,7 @@ mod tests {
         files.find(|path| path.extension().is_some_and(|found| found == extension)).unwrap()
     }
 
-    /// As the next version may write it: another number, and the checksum that belongs to it.
+    /// Rewrites the identity file as a future version might: with a higher format version and a valid checksum.
     fn raise_identity(dir: &std::path::Path) {
         let file = dir.join("identity");
         let text = fs::read_to_string(&file).unwrap().replace("format 1", "format 2").replace("alone = ", "peers = ");
@@ -133,7 +133,7 @@ mod tests {
             let dir = stopped();
             raise(dir.path());
             let before = content(dir.path());
-            let settings = Settings {
+            let settings = RaftSettings {
                 dir: dir.path().to_owned(),
                 identity: authority.identity("c", NodeId(1)),
                 timing: Timing::default(),

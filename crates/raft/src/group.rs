@@ -1,4 +1,4 @@
-//! The face of one group on one node.
+//! The public handle of one group's replica on this node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,47 +7,50 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::consensus::{self, Proposed, Replica};
-use crate::{GroupId, Later, LeaderWatch, Leadership, NodeId, NotCommitted, Refusal, StateHash};
+use crate::{GroupId, GroupRefusal, Later, LeaderWatch, Leadership, NodeId, NotCommitted, StateHash};
 
-/// A replica of a group. Cheap to clone. All calls may be made on any replica; those that only the leader can do are refused elsewhere.
+/// A replica of a group. Cheap to clone. A follower refuses the operations that only a leader can perform.
 #[derive(Clone)]
 pub struct Group(pub(crate) Arc<Replica>);
 
 impl Group {
-    /// Which group.
+    /// The id of the group.
     pub fn id(&self) -> GroupId {
         self.0.group
     }
 
-    /// Proposes `bytes`, to be taken only by `expected`, and waits. The index at which they are committed: then they are on disk on a majority, and have been
-    /// handed to this node's [`crate::Applied`].
+    /// Proposes `bytes` and returns the index at which they are committed. Refused unless `expected` is still the leadership. On
+    /// success, the entry is on disk on a majority and has been sent to this node's [`crate::Applied`].
     pub fn propose(&self, expected: Leadership, bytes: Bytes) -> Later<'_, Result<u64, NotCommitted>> {
         Box::pin(async move { self.submit(expected, bytes).await?.outcome().await })
     }
 
-    /// The first half of [`Group::propose`]: entries stand in the log in the order in which these calls were made. Waits while too much is in flight.
-    pub fn submit(&self, expected: Leadership, bytes: Bytes) -> Later<'_, Result<Proposed, Refusal>> {
+    /// Like [`Group::propose`], but returns once the entry is queued. The log keeps the order of these calls. Waits while too
+    /// many bytes are in flight.
+    pub fn submit(&self, expected: Leadership, bytes: Bytes) -> Later<'_, Result<Proposed, GroupRefusal>> {
         Box::pin(async move { consensus::submit(&self.0, expected, bytes).await })
     }
 
-    /// Asks a majority whether this node still leads. The index up to which everything that was acknowledged before the call is in this
-    /// node's [`crate::Applied`]: answer from the state only when you are there. Calls at the same time share one round.
-    pub fn read_barrier(&self) -> Later<'_, Result<u64, Refusal>> {
+    /// Confirms with a majority that this node still leads (ReadIndex). Concurrent calls share one round of heartbeats.
+    ///
+    /// Returns an index that includes every entry acknowledged before the call. Answer a read only after applying the steps of
+    /// [`crate::Applied`] up to that index.
+    pub fn read_barrier(&self) -> Later<'_, Result<u64, GroupRefusal>> {
         Box::pin(async move { self.0.barrier.pass().await })
     }
 
-    /// Who leads.
+    /// Returns a watch of the group's leader.
     pub fn leader(&self) -> LeaderWatch {
         LeaderWatch::new(self.0.clone())
     }
 
-    /// Hands the leadership to another voter, and returns the new leader. The leader asks `to` first, and then the others by the length of their logs.
-    /// Each voter has half a second to take over. The leader never asks a voter in `barred`.
-    pub fn transfer(&self, to: Option<NodeId>, barred: Vec<NodeId>) -> Later<'_, Result<NodeId, Refusal>> {
+    /// Transfers the leadership to another voter, and returns the new leader. Tries `to` first, then the other voters, longest
+    /// log first. Each has half a second to take over. Voters in `barred` are never tried.
+    pub fn transfer(&self, to: Option<NodeId>, barred: Vec<NodeId>) -> Later<'_, Result<NodeId, GroupRefusal>> {
         Box::pin(async move { consensus::transfer(&self.0, to, barred).await })
     }
 
-    /// Has `node` learn without a vote. It must have been started there.
+    /// Adds `node` as a learner. The group must already be started on that node.
     pub fn add_learner(&self, node: NodeId) -> Later<'_, Result<(), NotCommitted>> {
         Box::pin(async move { consensus::add_learner(&self.0, node).await })
     }
@@ -57,24 +60,25 @@ impl Group {
         Box::pin(async move { consensus::promote(&self.0, node).await })
     }
 
-    /// Puts the learner `new` in the place of the voter `old`, once it has caught up.
+    /// Replaces the voter `old` with the learner `new`, once `new` has caught up.
     pub fn replace(&self, old: NodeId, new: NodeId) -> Later<'_, Result<(), NotCommitted>> {
         Box::pin(async move { consensus::replace(&self.0, old, new).await })
     }
 
-    /// Takes a voter or learner out. A leader that is to take itself out hands over, and refuses with the name of the new one.
+    /// Removes a voter or learner. To remove itself, a leader transfers its leadership, then refuses and names the new leader.
     pub fn remove(&self, node: NodeId) -> Later<'_, Result<(), NotCommitted>> {
         Box::pin(async move { consensus::remove(&self.0, node).await })
     }
 
-    /// Writes a checkpoint now. The index it holds; `None` when there is none, or the group was stopped. Whoever takes the steps out of
-    /// [`crate::Applied`] must not wait for this, nor for a proposal: both need the steps to be taken.
+    /// Writes a checkpoint now and returns its index. `None` if nothing was applied yet, or the group was stopped.
+    ///
+    /// The task that reads [`crate::Applied`] must not await this call or a proposal: both wait for that task and would deadlock.
     pub fn checkpoint(&self) -> Later<'_, Option<u64>> {
         Box::pin(async move { self.0.checkpoint().await })
     }
 
-    /// How the replica is.
-    pub fn status(&self) -> Status {
+    /// Returns the replica's current status.
+    pub fn status(&self) -> ReplicaStatus {
         consensus::status(&self.0)
     }
 }
@@ -85,33 +89,33 @@ impl std::fmt::Debug for Group {
     }
 }
 
-/// One replica at one moment. Indexes are of the last entry of which it holds; `None` when there is none.
+/// The status of a replica. An index is `None` if there is no such entry.
 #[derive(Debug, Clone)]
-pub struct Status {
+pub struct ReplicaStatus {
     /// Raft's term.
     pub term: u64,
-    /// Who leads, by what was heard last; no proof, see [`Group::leader`].
+    /// The last known leader, which may be outdated. [`Group::leader`] is stricter.
     pub leader: Option<NodeId>,
-    /// In the log.
+    /// The index of the last entry in the log.
     pub last: Option<u64>,
-    /// On a majority.
+    /// The index of the last committed entry.
     pub committed: Option<u64>,
-    /// Handed to [`crate::Applied`].
+    /// The index of the last entry sent to [`crate::Applied`].
     pub applied: Option<u64>,
-    /// In a checkpoint on disk, with the hash of the state at it.
+    /// The index and state hash of the last checkpoint on disk.
     pub checkpoint: Option<(u64, StateHash)>,
-    /// No longer in the log.
+    /// The index of the last entry purged from the log.
     pub purged: Option<u64>,
-    /// Nodes with a vote.
+    /// The members that vote.
     pub voters: Vec<NodeId>,
-    /// Nodes without.
+    /// The members that receive entries but do not vote.
     pub learners: Vec<NodeId>,
     /// On the leader: the last entry that each other replica has on disk.
     pub matched: BTreeMap<NodeId, Option<u64>>,
-    /// On the leader: for how long each other replica has acknowledged nothing; a missing one never did.
+    /// On the leader: the time since each other replica last answered. Replicas that never answered are absent.
     pub silent_for: BTreeMap<NodeId, Duration>,
-    /// On the leader: since when no majority has confirmed it.
+    /// On the leader: the time since a majority last confirmed its leadership.
     pub unconfirmed_for: Option<Duration>,
-    /// Why the replica does no more work, if so.
+    /// The error that stopped the replica; `None` while it runs.
     pub failure: Option<String>,
 }

@@ -1,26 +1,28 @@
-//! Many Raft groups on one node: opaque entries in, the same entries out on every replica, in one order, and never lost once committed.
+//! Runs many Raft groups on one node. All replicas get a group's opaque entries in one order, and no committed entry is lost.
 //!
 //! ```text
-//! Node::open(settings, listener)      the directory, checked byte by byte; the connections to peers
-//!   .set_peers(..)                    who they are
-//!   .create(group, voters)            a new group, on one node; .start(group) on the others and after a restart
+//! RaftNode::open(settings, listener)  verifies the data directory, and listens for peers
+//!   .set_peers(..)                    lists the peers and their addresses
+//!   .create(group, voters)            creates a group, on one node; .start(group) on the others and after a restart
 //!        -> Group                     propose, read_barrier, leader, transfer, add_learner, promote, replace, remove, status
-//!        -> Applied                   Step::State, then Step::Entry after Step::Entry; Step::Changes and Step::Freeze ask for what goes to disk
+//!        -> Applied                   Step::State, then a Step::Entry for each entry;
+//!                                     Step::Changes and Step::Freeze request the data for checkpoints and snapshots
 //! ```
 //!
-//! Promised: an entry whose proposal came back with an index is on disk on a majority, is in every replica's stream once, and survives the death of
-//! any minority and the power loss of all. A refused one is in no stream. Of an unknown one only the stream can tell. Damage on disk is found and said,
-//! never read around. A disk that fails to write ends the process.
+//! Guarantees: if a proposal returns an index, its entry is on disk on a majority and appears once in every replica's stream. It
+//! survives the loss of any minority, and a power loss of all nodes. A refused proposal appears in no stream. If the outcome is
+//! unknown, only the stream shows whether it was committed. Corruption on disk is reported, never skipped. A failed disk write
+//! ends the process.
 //!
-//! Not promised: that an unknown proposal is not committed later (recognise repeats yourself); that a node alone survives the loss of its disk; that damage to
-//! the very last frame of the log is told from a torn write when the power went at the same moment.
+//! Limits: a proposal with an unknown outcome may still commit later, so the caller must detect duplicates. A node without peers
+//! does not survive the loss of its disk. After a power loss, a corrupt last frame of the log looks like a torn write.
 //!
-//! Invariants of `docs/guarantees.md` that this crate keeps: an acknowledged entry is on disk on a majority (I3), a minority passes no barrier (I18), a
-//! dead leader is replaced at once (I20), every replica gets the same entries (I21), and old entries are purged (I23).
+//! This crate keeps these invariants of `docs/guarantees.md`: an acknowledged entry is on disk on a majority (I3), a minority
+//! passes no barrier (I18), a dead leader is replaced at once (I20), every replica gets the same entries (I21), and old entries
+//! are purged (I23).
 
 #![warn(missing_docs)]
 
-mod applied;
 mod backup;
 mod consensus;
 mod data_dir;
@@ -36,38 +38,39 @@ mod log;
 mod memory;
 mod node;
 mod node_id;
+mod offline_reader;
 mod open_error;
 mod outcome;
 pub mod planted;
 mod recovery;
 mod repair;
-mod restoring;
+mod restore;
 mod settings;
 mod state;
-mod stopped;
+mod steps;
 mod transport;
 
-pub use applied::{Answer, Applied, Change, Frozen, Pair, Step};
 pub use backup::GroupState;
 pub use consensus::{LeaderWatch, PROPOSAL_BYTES_MAX, Proposed};
-pub use group::{Group, Status};
+pub use group::{Group, ReplicaStatus};
 pub use group_id::GroupId;
 pub use inspection::{Inspected, InspectedEntry, inspect};
 pub use leadership::{Leader, Leadership, NotALeadership};
 pub use log::LogStats;
-pub use node::Node;
+pub use node::RaftNode;
 pub use node_id::NodeId;
-pub use open_error::{OpenError, StartError};
-pub use outcome::{NotCommitted, Refusal};
+pub use offline_reader::{Position, Stopped};
+pub use open_error::{GroupStartError, OpenError};
+pub use outcome::{GroupRefusal, NotCommitted};
 pub use repair::{Loss, accept_loss};
-pub use restoring::Restoring;
-pub use settings::{Settings, Sizes, Timing};
+pub use restore::Restoring;
+pub use settings::{RaftSettings, Sizes, Timing};
 pub use state::StateHash;
-pub use stopped::{Position, Stopped};
+pub use steps::{AnswerSender, Applied, Frozen, KeyChange, Pair, Step};
 pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus, Progress, TrackedChannel};
 
-/// What will be known later. Functions return this rather than being `async`, so that the future is compiled here: every crate that awaits an `async fn` compiles it
-/// again, and with it all of openraft that it reaches.
+/// A boxed future. Public functions return it instead of being `async`, so that the future is compiled only in this crate. Every
+/// crate that awaits an `async fn` compiles it again, along with all the openraft code that it reaches.
 pub type Later<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The generated records and calls of `proto/raft.proto`. Only the codec and the transport see them.

@@ -14,41 +14,41 @@ use crate::consensus::{self, Mine, Replicas, Service, Streams, Turns};
 use crate::disk::{Disk, unreadable};
 use crate::memory::PeerMemory;
 use crate::transport::{Channel, Death, Transport, TransportLimits};
-use crate::{Applied, Group, GroupId, Later, LogStats, NodeId, OpenError, PeerStatus, Settings, StartError};
+use crate::{Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerStatus, RaftSettings};
 
 /// A node with all its groups. Cheap to clone.
 #[derive(Clone)]
-pub struct Node(pub(crate) Arc<Inner>);
+pub struct RaftNode(pub(crate) Arc<Inner>);
 
 pub(crate) struct Inner {
     pub id: NodeId,
-    pub settings: Settings,
+    pub settings: RaftSettings,
     pub disk: Disk,
     pub transport: Arc<Transport>,
     pub streams: Arc<Streams>,
     pub replicas: Replicas,
     pub turns: Turns,
-    /// Held while a state for a backup comes from a peer. Another transfer of the same group would take its place.
+    /// Held while a backup fetches a state from a peer: a second transfer of the same group would delete the partial file.
     pub backup: tokio::sync::Mutex<()>,
-    /// Why the node should end, once there is a reason.
+    /// The reason why the node must exit; `None` while it is healthy.
     pub failure: tokio::sync::watch::Sender<Option<String>>,
-    /// All groups go by it when they write together.
+    /// The start of the checkpoint interval, shared by all groups so that they write checkpoints together.
     pub began: Instant,
     pub stop: CancellationToken,
 }
 
-impl Node {
+impl RaftNode {
     /// Opens the node's directory, verifies all of its data, and listens for peers on `listener`. Groups do not run yet, and no
-    /// peer is accepted before [`Node::set_peers`].
+    /// peer is accepted before [`RaftNode::set_peers`].
     ///
     /// # Errors
-    /// [`OpenError`]; nothing is repaired in silence. A state database that cannot be trusted is moved aside, since log and peers have what was in it.
-    pub fn open(settings: Settings, listener: TcpListener) -> Later<'static, Result<Self, OpenError>> {
+    /// [`OpenError`]; nothing is repaired silently. A corrupt state database is moved aside: the log or a peer rebuilds it.
+    pub fn open(settings: RaftSettings, listener: TcpListener) -> Later<'static, Result<Self, OpenError>> {
         Self::open_with(settings, listener, Routes::default())
     }
 
-    /// As [`Node::open`], with gRPC services of your own on the same connections.
-    pub fn open_with(settings: Settings, listener: TcpListener, services: Routes) -> Later<'static, Result<Self, OpenError>> {
+    /// As [`RaftNode::open`], with gRPC services of your own on the same connections.
+    pub fn open_with(settings: RaftSettings, listener: TcpListener, services: Routes) -> Later<'static, Result<Self, OpenError>> {
         Box::pin(async move {
             let to_open = settings.clone();
             let disk = tokio::task::spawn_blocking(move || Disk::open(&to_open)).await;
@@ -73,19 +73,19 @@ impl Node {
         })
     }
 
-    /// Which node this is.
+    /// The id of this node.
     pub fn id(&self) -> NodeId {
         self.0.id
     }
 
-    /// How often its directory was started, this time included.
+    /// The number of starts on this data directory, including the current one.
     pub fn incarnation(&self) -> u64 {
         self.0.disk.life.incarnation
     }
 
     /// Sets the allowed peers and their addresses (`host:port`). This node may be among them. A peer that is no longer listed is
     /// disconnected. `last` is the highest node id assigned so far. Ids are never reused, so an unlisted node with an id up to
-    /// `last` was removed, and is rejected permanently ([`Node::failed`]). With `None`, an unlisted node may retry indefinitely.
+    /// `last` was removed, and is rejected permanently ([`RaftNode::failed`]). With `None`, an unlisted node may retry forever.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         let others: BTreeMap<_, _> = peers.into_iter().filter(|(node, _)| *node != self.0.id).collect();
         if !others.is_empty() {
@@ -94,19 +94,18 @@ impl Node {
         self.0.transport.set_peers(others, last);
     }
 
-    /// Sets further addresses (`host:port`) at which a peer is looked for while it does not answer at its own. It has to prove its
-    /// identity there as anywhere else.
+    /// Sets fallback addresses (`host:port`) to try while a peer does not answer at its own. The peer is authenticated there too.
     pub fn set_hints(&self, peer: NodeId, addresses: Vec<String>) {
         self.0.transport.set_hints(peer, addresses);
     }
 
-    /// How each peer is reached.
+    /// The connection status of each peer.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.0.transport.status()
     }
 
-    /// Changes whenever a node is refused that has proved its number, was not named by [`Node::set_peers`], and is not known to have been removed: it may be
-    /// one that is not known here yet.
+    /// Changes whenever this node rejects an authenticated node that [`RaftNode::set_peers`] did not list, unless that node is
+    /// known to be removed. It may be a new member that this node has not learned of yet.
     pub fn strangers(&self) -> watch::Receiver<Option<NodeId>> {
         self.0.transport.strangers()
     }
@@ -121,13 +120,13 @@ impl Node {
         self.0.disk.log.stats()
     }
 
-    /// Groups that have something on this node's disk, running or not.
+    /// The groups that have data on this node's disk, whether they run or not.
     pub fn stored_groups(&self) -> Vec<GroupId> {
         self.0.disk.groups()
     }
 
-    /// Makes a new group of these voters, of which this node must be one. On one node only; the others [`Node::start`] it.
-    pub fn create<'a>(&'a self, group: GroupId, voters: &'a [NodeId]) -> Later<'a, Result<(Group, Applied), StartError>> {
+    /// Creates a group with these voters, which must include this node. The other voters call [`RaftNode::start`] instead.
+    pub fn create<'a>(&'a self, group: GroupId, voters: &'a [NodeId]) -> Later<'a, Result<(Group, Applied), GroupStartError>> {
         Box::pin(async move {
             let (started, applied) = self.start(group).await?;
             match consensus::create(&started.0, voters).await {
@@ -140,12 +139,14 @@ impl Node {
         })
     }
 
-    /// Starts this node's replica of a group: with what is on disk, or with nothing, to be found by the leader. If its state is lost it is fetched from a
-    /// peer first, however long that takes. Everything in [`Applied`] must be taken, or the group stands still.
-    pub fn start(&self, group: GroupId) -> Later<'_, Result<(Group, Applied), StartError>> {
+    /// Starts this node's replica of a group from the data on disk. Without data, it starts empty and waits for the leader.
+    ///
+    /// If the state is lost, this first fetches it from a peer, without a timeout. The caller must keep reading [`Applied`], or
+    /// the group stalls.
+    pub fn start(&self, group: GroupId) -> Later<'_, Result<(Group, Applied), GroupStartError>> {
         Box::pin(async move {
             if group.0 >= GroupId::RESERVED {
-                return Err(StartError::Reserved(group));
+                return Err(GroupStartError::Reserved(group));
             }
             let mine = self.0.turns.start(group).await;
             let (replica, applied) = consensus::start(&self.0, group, &mine).await?;
@@ -172,8 +173,8 @@ impl Node {
         }
     }
 
-    /// Stops this node's replica and deletes its data, except the vote: call it when the node has been taken out of the group. It may come back later, as a
-    /// learner first.
+    /// Stops this node's replica and deletes its data, except the vote. Call it after the node was removed from the group. The
+    /// node may later rejoin as a learner.
     pub fn forget(&self, group: GroupId) -> Later<'_, ()> {
         Box::pin(async move {
             let mine = self.0.turns.stop(group).await;
@@ -182,18 +183,18 @@ impl Node {
         })
     }
 
-    /// Waits until the node can do no more good, and says why: a group has failed, or the peers refuse this node for good, as one that was removed or
-    /// lost its data. End the process then.
+    /// Waits for a fatal failure and returns the reason; the caller should then exit. Either a group has failed, or a peer has
+    /// rejected this node permanently because it was removed or lost data.
     pub async fn failed(&self) -> String {
         let mut failure = self.0.failure.subscribe();
         match failure.wait_for(Option::is_some).await.map(|reason| reason.clone()) {
             Ok(Some(reason)) => reason,
-            // The sender is in `self`.
+            // Unreachable, because `self` owns the sender.
             Ok(None) | Err(_) => std::future::pending().await,
         }
     }
 
-    /// Ends everything in order. Leadership is not handed over: do that before, group by group.
+    /// Stops all groups, then closes the connections and the disk. It transfers no leadership: do that first, for each group.
     pub fn shutdown(&self) -> Later<'_, ()> {
         Box::pin(async move {
             self.0.stop.cancel();
@@ -210,7 +211,7 @@ impl Node {
         while let Some(death) = self.0.stop.run_until_cancelled(deaths.recv()).await {
             match death {
                 Ok(death) => self.on_death(&death),
-                // More at once than are remembered: the timeouts decide about those.
+                // The channel overflowed. Election timeouts cover the peer failures that were dropped.
                 Err(RecvError::Lagged(missed)) => {
                     tracing::warn!(missed, "missed some peer failure notifications; falling back to election timeouts")
                 }
@@ -241,13 +242,13 @@ impl Node {
     }
 }
 
-impl std::fmt::Debug for Node {
+impl std::fmt::Debug for RaftNode {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("Node").field("id", &self.0.id).finish()
+        formatter.debug_struct("RaftNode").field("id", &self.0.id).finish()
     }
 }
 
-/// A lock whose holder cannot have left anything half done.
+/// Locks a mutex and ignores poisoning. Use it only where a panic cannot leave the data inconsistent.
 pub(crate) fn held<T>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,27 +1,27 @@
-//! What can still be read of the directory of a node that does not run. Parts may be damaged, and the rest counts all the same.
+//! Reads what is still intact in the directory of a stopped node, even if its log or its state database is corrupt.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::applied::Pair;
 use crate::data_dir::DataDir;
 use crate::log::Log;
 use crate::state::StateStore;
+use crate::steps::Pair;
 use crate::{GroupId, InspectedEntry, NodeId, OpenError, Sizes, consensus, disk, formats};
 
-/// Bytes of entries that are read at once.
+/// The maximum bytes of entries in one read.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The last entry of a replica. Of two replicas, the greater one goes further: raft elects by the same order.
+/// The term and index of a replica's last entry. The greater position is more up to date, as in a Raft election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// The term in which the entry was written.
     pub term: u64,
-    /// Its place in the log.
+    /// The log index.
     pub index: u64,
 }
 
-/// A directory that this process has for itself.
+/// The data directory of a stopped node, locked by this process.
 pub struct Stopped {
     data_dir: DataDir,
     log: Option<Log>,
@@ -30,7 +30,7 @@ pub struct Stopped {
     faults: Vec<String>,
 }
 
-/// What is there of one group.
+/// The positions of one group's checkpoint and last usable entry.
 #[derive(Clone, Copy)]
 struct Stored {
     checkpoint: Option<Position>,
@@ -41,7 +41,7 @@ impl Stopped {
     /// Opens the directory. This repairs what a start would repair, such as a torn last frame, and does not count as a start.
     ///
     /// # Errors
-    /// [`OpenError`], if the directory is in use, of a newer version, or none of a node.
+    /// [`OpenError`], if the directory is in use, was written by a newer version, or is not a data directory.
     pub fn open(dir: &Path) -> Result<Stopped, OpenError> {
         if !dir.is_dir() {
             let source = std::io::ErrorKind::NotFound.into();
@@ -63,32 +63,32 @@ impl Stopped {
         &self.data_dir.record.cluster
     }
 
-    /// The node.
+    /// The node that owned the directory.
     pub fn node(&self) -> NodeId {
         self.data_dir.record.node
     }
 
-    /// What cannot be read, in words for people.
+    /// One message for the operator about each part that cannot be read.
     pub fn faults(&self) -> &[String] {
         &self.faults
     }
 
-    /// How far the replica of each group goes. Groups of which too little is left are missing.
+    /// The last usable entry of each group. Groups with neither a checkpoint nor a usable log are absent.
     pub fn replicas(&self) -> BTreeMap<GroupId, Position> {
         self.replicas.iter().map(|(group, stored)| (*group, stored.last)).collect()
     }
 
-    /// The last checkpoint of a group: its last entry, and its state. Nothing if the log has all entries from the first on.
+    /// The index and pairs of a group's last checkpoint. Without one, returns `None` and no pairs; the log is then complete.
     ///
     /// # Errors
-    /// It is not as it was written.
+    /// The checkpoint is corrupt or cannot be read.
     pub fn checkpoint(&self, group: GroupId) -> Result<(Option<u64>, Vec<Pair>), OpenError> {
         let Some(state) = self.state.as_ref().filter(|_| self.has_checkpoint(group)) else { return Ok((None, Vec::new())) };
         let loaded = state.load(group.0).map_err(|error| disk::state_error(self.dir(), error))?;
         Ok(loaded.map_or((None, Vec::new()), |stored| (Some(stored.index), stored.pairs)))
     }
 
-    /// The entries after the checkpoint. The last ones may not be committed. After an error nothing comes.
+    /// The entries after the checkpoint. The last ones may not be committed. The iterator ends after an error.
     pub fn entries(&self, group: GroupId) -> impl Iterator<Item = Result<InspectedEntry, OpenError>> {
         let stored = self.replicas.get(&group).copied();
         let mut next = stored.map(|stored| stored.checkpoint.map_or(0, |checkpoint| checkpoint.index + 1));
@@ -127,7 +127,7 @@ impl Stopped {
         }
     }
 
-    /// The last entry of the log, if the log goes on where the checkpoint ends.
+    /// The last entry of the log; `None` unless the log continues the checkpoint without a gap or a conflict.
     fn last_after(&self, group: u32, checkpoint: Option<Position>) -> Option<Position> {
         let log = self.log.as_ref()?;
         let extent = log.extent(group);
@@ -135,7 +135,7 @@ impl Stopped {
         let last = extent.last.filter(|last| *last >= next && extent.first <= next)?;
         let at =
             |index: u64| consensus::entries(log, group, index, 1).ok()?.first().filter(|entry| entry.index == index).cloned();
-        // If another entry stands where the checkpoint ends, the log was never committed from there on.
+        // If the log has another term at the checkpoint's index, its entries from that index on were never committed.
         let contradicts = |checkpoint: Position| at(checkpoint.index).is_some_and(|entry| entry.term != checkpoint.term);
         if checkpoint.is_some_and(contradicts) {
             return None;

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use crate::{GroupId, NodeId};
 
-/// Nothing was changed, except that a state database that could not be trusted may have been moved aside.
+/// Why a node could not be opened. No data was changed, except that a corrupt state database may have been moved aside.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process has the directory.
+    /// Another process has locked the directory.
     #[error("{}: another process uses this directory; each node needs its own data directory", .dir.display())]
     InUse {
         /// The data directory.
@@ -22,34 +22,34 @@ pub enum OpenError {
     OtherNode {
         /// The data directory.
         dir: PathBuf,
-        /// Its cluster.
+        /// The cluster that the directory belongs to.
         cluster: String,
-        /// Its node.
+        /// The node that the directory belongs to.
         node: NodeId,
     },
-    /// The disk or the system does not let us.
+    /// A file operation failed.
     #[error("could not {what} {}: {source}", .path.display())]
     Io {
-        /// What was tried.
+        /// The operation, as a verb that completes "could not ...".
         what: &'static str,
-        /// On what.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// What is on disk is not what was written.
+    /// A file is corrupt or missing.
     #[error("{}{}: {reason}. {advice}", .file.display(), .offset.map(|offset| format!(", byte {offset}")).unwrap_or_default())]
     Damaged {
         /// The file.
         file: PathBuf,
-        /// The first byte that is wrong, where that can be said.
+        /// The offset of the first corrupt byte, if known.
         offset: Option<u64>,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         reason: String,
         /// What the operator can do.
         advice: String,
     },
-    /// It may be quite whole, but this version cannot read it.
+    /// A newer version wrote a file. It may be intact, but this version cannot read it.
     #[error(
         "{} was written by a newer version of Conclave: {what}. Nothing was changed: run that version or a later one",
         .file.display()
@@ -57,27 +57,27 @@ pub enum OpenError {
     Newer {
         /// The file.
         file: PathBuf,
-        /// What this version does not know.
+        /// The format or record type that this version does not know.
         what: String,
     },
-    /// The peers' side could not be set up.
+    /// The transport could not start, for example because of an invalid certificate.
     #[error("{0}")]
     Transport(String),
 }
 
 /// Why a group does not start on this node.
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The number is not for groups.
+pub enum GroupStartError {
+    /// The group id is reserved.
     #[error("group {0}: group ids from {max} up are reserved", max = GroupId::RESERVED)]
     Reserved(GroupId),
-    /// It runs already.
+    /// The group already runs on this node.
     #[error("group {0} is already running on this node")]
     Running(GroupId),
     /// The group was already created.
     #[error("group {0} already exists")]
     Exists(GroupId),
-    /// Its state is lost, its log does not reach back to the beginning, and there is no peer that could help.
+    /// The group's state is lost, the start of its log is purged, and no peer can supply the state.
     #[error(
         "group {group}: its state is lost, its log starts after entry {purged}, and there is no peer to fetch the state \
          from. {advice}"
@@ -90,7 +90,7 @@ pub enum StartError {
         /// What the operator can do.
         advice: String,
     },
-    /// It failed while it started.
+    /// The start failed for another reason.
     #[error("group {group}: {reason}")]
     Failed {
         /// The group.

@@ -1,39 +1,39 @@
-//! What became of what was asked of a group.
+//! The ways in which a request to a group can fail.
 
 use crate::NodeId;
 
-/// Why something is not known to be committed.
+/// Why a proposal or membership change is not known to be committed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotCommitted {
-    /// It is not in the log and will not be. Ask again elsewhere, or otherwise.
+    /// The entry is not in the log and never will be, so a retry is safe.
     #[error("refused: {0}")]
-    Refused(Refusal),
-    /// It may be in the log, now or later. Only what is applied in the end can tell.
+    Refused(GroupRefusal),
+    /// The entry may be committed, now or later. Only the stream of applied entries shows whether it was.
     #[error("unknown: {0}")]
     Unknown(String),
 }
 
-/// Why a group did not take something.
+/// Why a group refused a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
-    /// This node does not lead the group, or not in the time that was named.
+pub enum GroupRefusal {
+    /// This node does not lead the group, or its leadership is not the one that the caller expected.
     #[error("{}", match .leader { Some(node) => format!("leader {node}"), None => "no leader is known".to_owned() })]
     NotLeader {
-        /// Who does, by what was heard last.
+        /// The last known leader, if any.
         leader: Option<NodeId>,
     },
     /// No majority answers at the moment.
     #[error("no majority of the group is reachable: retry, or check the other nodes")]
     NoMajority,
-    /// A proposal may not be this long.
+    /// The proposal exceeds the size limit.
     #[error("the proposal has {bytes} bytes; the maximum is {max}")]
     TooLong {
-        /// Its length.
+        /// The proposal's size in bytes.
         bytes: usize,
-        /// The most there may be.
+        /// The limit in bytes.
         max: usize,
     },
-    /// The membership does not allow it; the text says why.
+    /// The group's membership does not allow the request; the string says why.
     #[error("{0}")]
     Membership(String),
     /// The group has been stopped on this node, or has failed; the text says why.
@@ -41,8 +41,8 @@ pub enum Refusal {
     Stopped(String),
 }
 
-impl From<Refusal> for NotCommitted {
-    fn from(refusal: Refusal) -> Self {
+impl From<GroupRefusal> for NotCommitted {
+    fn from(refusal: GroupRefusal) -> Self {
         Self::Refused(refusal)
     }
 }

@@ -1,15 +1,16 @@
-//! A data directory made of states that another cluster had. Each group begins with its state, and with this node as its only voter.
+//! Builds a data directory from another cluster's states. Each group starts from its state, with this node as its only voter.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::applied::Pair;
 use crate::data_dir::DataDir;
 use crate::log::Log;
 use crate::state::{StateError, StateStore};
+use crate::steps::Pair;
 use crate::{GroupId, NodeId, OpenError, Sizes, consensus, disk, fatal};
 
-/// A directory that is being made. Unless [`Restoring::finish`] completes it, it is removed with the one around it, also when the disk fails.
+/// A data directory under construction. Unless [`Restoring::finish`] succeeds, it is removed with its parent directory, even if a
+/// disk failure ends the process.
 pub struct Restoring {
     around: PathBuf,
     data_dir: DataDir,
@@ -21,10 +22,10 @@ pub struct Restoring {
 }
 
 impl Restoring {
-    /// Begins the directory of this name in `around`. Neither may exist.
+    /// Creates the directory `name` inside the directory `around`. The caller must ensure that neither exists.
     ///
     /// # Errors
-    /// [`OpenError`], and nothing is left of them.
+    /// [`OpenError`]. Both directories are then removed.
     pub fn begin(around: &Path, name: &str) -> Result<Restoring, OpenError> {
         fatal::set_unfinished(Some(around.to_owned()));
         let dir = &around.join(name);
@@ -44,10 +45,10 @@ impl Restoring {
         }
     }
 
-    /// Puts in the state of a group, which goes on after this index.
+    /// Stores the state of a group. The group's log will continue after `index`.
     ///
     /// # Errors
-    /// The first error among the pairs, or one of the directory. Only [`Restoring`]'s end is left to do then.
+    /// The first error in `pairs`, or a storage error. The caller must then drop this [`Restoring`].
     pub fn put<E: From<OpenError>>(
         &mut self,
         group: GroupId,
@@ -61,7 +62,7 @@ impl Restoring {
                 StateError::Closed
             })
         });
-        // Its note names the node, whose number is known at the end.
+        // The checkpoint's note stays empty until `finish`, because it contains the node id.
         let put = self.state.replace(group.0, index, bytes::Bytes::new(), pairs);
         match (failed, put) {
             (Some(error), _) => Err(error),
@@ -73,10 +74,10 @@ impl Restoring {
         }
     }
 
-    /// Makes the directory that of a node. When this returns, the disk has all of it.
+    /// Assigns the directory to a node, and syncs everything to disk.
     ///
     /// # Errors
-    /// [`OpenError`], and nothing is left of the directory.
+    /// [`OpenError`]. The directory is then removed.
     pub fn finish(mut self, cluster: &str, node: NodeId) -> Result<(), OpenError> {
         let dir = self.data_dir.path.clone();
         for (group, index) in &self.groups {
@@ -108,7 +109,7 @@ impl Drop for Restoring {
 }
 
 fn remove(around: &Path) {
-    // What cannot be removed is no node's directory: it has no identity.
+    // A failure is harmless: without an identity file, no node starts on what remains.
     let _ = std::fs::remove_dir_all(around);
     fatal::set_unfinished(None);
 }
@@ -122,7 +123,7 @@ mod tests {
 
     use super::*;
     use crate::transport::tests::authority::Authority;
-    use crate::{Leader, Node, Settings, Step, Stopped, Timing};
+    use crate::{Leader, RaftNode, RaftSettings, Step, Stopped, Timing};
 
     const GROUP: GroupId = GroupId(5);
     const NODE: NodeId = NodeId(9);
@@ -147,14 +148,14 @@ mod tests {
         assert_eq!((stopped.cluster(), stopped.faults().len()), ("new", 0));
         drop(stopped);
         for (start, first) in [(1, 701), (2, 703)] {
-            let settings = Settings {
+            let settings = RaftSettings {
                 dir: around.join("raft"),
                 identity: Authority::new().identity("new", NODE),
                 timing: Timing::default(),
                 sizes: Sizes::default(),
                 accept_loss: String::new(),
             };
-            let node = Node::open(settings, TcpListener::bind("127.0.0.1:0").await.unwrap()).await.unwrap();
+            let node = RaftNode::open(settings, TcpListener::bind("127.0.0.1:0").await.unwrap()).await.unwrap();
             assert_eq!(node.incarnation(), start);
             let (group, mut applied) = node.start(GROUP).await.unwrap();
             let Some(Step::State { index: Some(700), pairs: mut found }) = applied.next().await else { panic!("no state") };

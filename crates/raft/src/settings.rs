@@ -1,47 +1,47 @@
-//! What a node can be told.
+//! The settings of a Raft node.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::Identity;
 
-/// Everything that [`crate::Node::open`] needs to know.
+/// The arguments of [`crate::RaftNode::open`].
 #[derive(Debug, Clone)]
-pub struct Settings {
-    /// Where all of the node's data are. Made when it does not exist. One process at a time.
+pub struct RaftSettings {
+    /// The data directory. It is created if missing, and only one process can use it at a time.
     pub dir: PathBuf,
-    /// Who the node is, and how it proves that.
+    /// The node's id and TLS credentials.
     pub identity: Identity,
-    /// How fast the node notices that others are silent.
+    /// The heartbeat and election timeouts.
     pub timing: Timing,
-    /// How much it keeps.
+    /// The checkpoint intervals and the size limits of the log.
     pub sizes: Sizes,
-    /// The command by which a person can have [`crate::accept_loss`] run on this directory, for the errors that have to name it.
+    /// The command line that runs [`crate::accept_loss`] on this directory. Error messages suggest it to the operator.
     pub accept_loss: String,
 }
 
-/// Times of elections. The same on all nodes.
+/// The heartbeat and election timeouts. They must be the same on all nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
-    /// A leader sends a replica no sign of life of its own if that replica has acknowledged something within this time.
+    /// A leader sends no heartbeat to a replica that has answered within this time.
     pub heartbeat: Duration,
-    /// A follower stands for election when it has heard nothing for the longest timeout and then for a random time between the two. The shortest
-    /// should be three heartbeats.
+    /// The shortest election timeout; it should be three heartbeats. After the leader falls silent, a follower waits for
+    /// `election_max` and then for an election timeout before it starts an election.
     pub election_min: Duration,
-    /// Elect at once when a leader's connection breaks and its address refuses another, which proves that the process is gone. To be turned off where something
-    /// between the nodes could refuse in its place: a firewall that resets, an address that moves.
+    /// Elect at once if the leader's connection breaks and a reconnect is refused, which proves that its process is gone. Turn it
+    /// off if something else can refuse the reconnect, such as a firewall that sends resets or an address that moves.
     pub elect_on_death: bool,
-    /// See [`Timing::election_min`]. For this long a follower that heard a leader votes for no other.
+    /// The longest election timeout; see [`Timing::election_min`]. A follower that hears its leader refuses votes this long.
     pub election_max: Duration,
 }
 
 impl Timing {
-    /// How long after a confirmation by a majority no other leader can have been elected, with a tenth off for clocks that run differently.
+    /// How long a majority's confirmation rules out another leader. It is 10% less than `election_max`, to allow for clock drift.
     pub(crate) fn lease(self) -> Duration {
         self.election_max * 9 / 10
     }
 
-    /// The time between two pulses. A lease outlasts two that are lost.
+    /// The time between two pulses. A lease survives two lost pulses.
     pub(crate) fn pulse(self) -> Duration {
         self.election_max * 2 / 7
     }
@@ -58,19 +58,19 @@ impl Default for Timing {
     }
 }
 
-/// Sizes and counts. Each node may have its own.
+/// The checkpoint intervals and the size limits of the log. They may differ between nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Sizes {
-    /// A checkpoint is written after this many entries of a group: what is applied again after a crash, at most twice as many.
+    /// A group writes a checkpoint after this many entries. After a crash, it applies at most twice as many again.
     pub checkpoint_entries: u64,
-    /// And when this time is over, if there are fewer: all groups of a node at the same moment, so that they share a sync. After a crash the entries of up to this time
-    /// are applied again.
+    /// A group with fewer new entries writes a checkpoint at this interval. All groups of a node do so at the same moment, to
+    /// share a sync. After a crash, a group applies the entries of at most this interval again.
     pub checkpoint_interval: Duration,
-    /// Entries that are kept behind a checkpoint, for followers that are a little late: a later one gets a snapshot.
+    /// The number of entries kept before a checkpoint, for lagging followers. A follower that lags further gets a snapshot.
     pub keep_entries: u64,
-    /// Bytes of one segment of the log. The log grows and shrinks by whole segments, which are smaller on a disk with little space.
+    /// The bytes of one log segment. The log grows and shrinks by whole segments, which are smaller on a nearly full disk.
     pub segment_bytes: u64,
-    /// Bytes of entries that are kept in memory, over all groups: those that followers and this node still read.
+    /// The bytes of recent entries cached in memory, over all groups, for replication and for applying.
     pub tail_bytes: usize,
 }
 

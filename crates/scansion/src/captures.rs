@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use conclave_xmpp::element::Attribute;
-use conclave_xmpp::{Element, Node};
+use conclave_xmpp::{Child, Element};
 
 use crate::expect::satisfies;
 
@@ -39,8 +39,8 @@ impl Captures {
         }
         for node in element.nodes() {
             match node {
-                Node::Text(text) => filled.push_text(&value(text)),
-                Node::Element(child) => filled.push(self.filled(child)),
+                Child::Text(text) => filled.push_text(&value(text)),
+                Child::Element(child) => filled.push(self.filled(child)),
             }
         }
         filled

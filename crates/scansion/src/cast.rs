@@ -3,11 +3,11 @@
 use conclave_xmpp::{FullJid, Jid};
 
 use crate::block::is_comment;
-use crate::stanza_text::Fault;
+use crate::stanza_text::LineError;
 
 /// A client of a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Client {
+pub struct ScriptClient {
     /// The client's name in the script.
     pub name: String,
     /// The client's full address. If the script gives no resource, one is made from the name, so that the address is known before
@@ -26,7 +26,7 @@ pub struct Client {
 pub(crate) struct Cast {
     pub title: Option<String>,
     pub tags: Vec<String>,
-    pub clients: Vec<Client>,
+    pub clients: Vec<ScriptClient>,
 }
 
 /// A client whose lines are still being read.
@@ -40,7 +40,7 @@ const KEYS: [&str; 5] = ["jid", "password", "resource", "connect_host", "connect
 
 impl Cast {
     /// Reads the lines up to the line of dashes, and that line.
-    pub fn parse<'a>(lines: &mut impl Iterator<Item = (usize, &'a str)>) -> Result<Cast, Fault> {
+    pub fn parse<'a>(lines: &mut impl Iterator<Item = (usize, &'a str)>) -> Result<Cast, LineError> {
         let mut cast = Cast::default();
         let mut draft: Option<Draft> = None;
         let mut last = 1;
@@ -57,11 +57,11 @@ impl Cast {
                 cast.note(text);
             } else {
                 let what = || format!("`{text}`: expected `[Client] NAME`, `key: value` or a line of dashes");
-                let draft = draft.as_mut().ok_or_else(|| Fault { line, what: what() })?;
-                draft.set(line, text.split_once(':').ok_or_else(|| Fault { line, what: what() })?)?;
+                let draft = draft.as_mut().ok_or_else(|| LineError { line, what: what() })?;
+                draft.set(line, text.split_once(':').ok_or_else(|| LineError { line, what: what() })?)?;
             }
         }
-        Err(Fault { line: last, what: "the line of dashes after the clients is missing".to_owned() })
+        Err(LineError { line: last, what: "the line of dashes after the clients is missing".to_owned() })
     }
 
     /// The first comment is the title. Comments with two marks are tags.
@@ -73,37 +73,37 @@ impl Cast {
         }
     }
 
-    fn draft(&self, line: usize, name: &str) -> Result<Draft, Fault> {
+    fn draft(&self, line: usize, name: &str) -> Result<Draft, LineError> {
         if name.is_empty() {
-            return Err(Fault { line, what: "the client has no name: write `[Client] NAME`".to_owned() });
+            return Err(LineError { line, what: "the client has no name: write `[Client] NAME`".to_owned() });
         }
         if self.clients.iter().any(|client| client.name == name) {
-            return Err(Fault { line, what: format!("duplicate client `{name}`") });
+            return Err(LineError { line, what: format!("duplicate client `{name}`") });
         }
         Ok(Draft { line, name: name.to_owned(), values: Default::default() })
     }
 
-    fn admit(&mut self, draft: Option<Draft>) -> Result<(), Fault> {
+    fn admit(&mut self, draft: Option<Draft>) -> Result<(), LineError> {
         let Some(draft) = draft else { return Ok(()) };
         let line = draft.line;
-        self.clients.push(draft.finish().map_err(|what| Fault { line, what })?);
+        self.clients.push(draft.finish().map_err(|what| LineError { line, what })?);
         Ok(())
     }
 }
 
 impl Draft {
-    fn set(&mut self, line: usize, (key, value): (&str, &str)) -> Result<(), Fault> {
+    fn set(&mut self, line: usize, (key, value): (&str, &str)) -> Result<(), LineError> {
         let key = key.trim();
         let known = KEYS.iter().position(|known| *known == key);
         let known =
-            known.ok_or_else(|| Fault { line, what: format!("unknown key `{key}`; valid keys are {}", KEYS.join(", ")) })?;
+            known.ok_or_else(|| LineError { line, what: format!("unknown key `{key}`; valid keys are {}", KEYS.join(", ")) })?;
         match self.values[known].replace(value.trim().to_owned()) {
             None => Ok(()),
-            Some(_) => Err(Fault { line, what: format!("duplicate key `{key}`") }),
+            Some(_) => Err(LineError { line, what: format!("duplicate key `{key}`") }),
         }
     }
 
-    fn finish(self) -> Result<Client, String> {
+    fn finish(self) -> Result<ScriptClient, String> {
         let name = self.name;
         let [jid, password, resource, connect_host, connect_port] = self.values;
         let missing = |key: &str| format!("client `{name}` has no `{key}`");
@@ -119,7 +119,7 @@ impl Draft {
                 Some(port.parse().map_err(|_| format!("client `{name}`: connect_port `{port}` is not a port number (1-65535)"))?)
             }
         };
-        Ok(Client { password: password.ok_or_else(|| missing("password"))?, jid, connect_host, connect_port, name })
+        Ok(ScriptClient { password: password.ok_or_else(|| missing("password"))?, jid, connect_host, connect_port, name })
     }
 }
 

@@ -9,18 +9,18 @@ use conclave_xmpp::{Element, Jid, ns};
 
 use crate::expect::satisfies;
 use crate::extra::Extra;
-use crate::ledger::{Fate, Ledger};
-use crate::outcome::Reason;
+use crate::ledger::{Arrivals, Fate};
+use crate::outcome::FailureReason;
 use crate::pairing::pair;
 use crate::play::{Player, Seat};
-use crate::script::{Act, Script};
+use crate::script::{Script, StepAction};
 
 /// Reads, for every client, all stanzas that follow from what was sent so far.
 ///
 /// Each client pings its own server and every entity that the script speaks to, and waits for the answers. An entity's answer
 /// comes after everything that the entity had sent before. This happens twice. After the first round the server has dealt with
 /// everything that the clients have sent. The second round then reads what the others received because of that.
-pub(crate) async fn drain(player: &mut Player<'_>) -> Result<(), Reason> {
+pub(crate) async fn drain(player: &mut Player<'_>) -> Result<(), FailureReason> {
     for round in 1..=2 {
         let mut asked = Vec::new();
         for client in 0..player.seats.len() {
@@ -54,7 +54,7 @@ async fn ask(player: &mut Player<'_>, client: usize, round: usize) -> BTreeMap<S
 /// The server itself, and the bare addresses on this server to which the script sends.
 fn entities(script: &Script, domain: &str) -> BTreeSet<String> {
     let sent = script.steps.iter().filter_map(|step| match &step.act {
-        Act::Send(stanzas) => Some(stanzas),
+        StepAction::Send(stanzas) => Some(stanzas),
         _ => None,
     });
     let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
@@ -64,14 +64,14 @@ fn entities(script: &Script, domain: &str) -> BTreeSet<String> {
     entities
 }
 
-async fn await_answers(player: &mut Player<'_>, client: usize, mut open: BTreeMap<String, String>) -> Result<(), Reason> {
+async fn await_answers(player: &mut Player<'_>, client: usize, mut open: BTreeMap<String, String>) -> Result<(), FailureReason> {
     let deadline = player.deadline();
     let Seat::Online(connection) = &mut player.seats[client] else { return Ok(()) };
     while let Some(to) = open.values().next().cloned() {
         match connection.next(deadline).await {
             Ok(Some(stanza)) if is_answer(&stanza) && open.remove(stanza.attribute("id").unwrap_or_default()).is_some() => {}
-            Ok(Some(stanza)) => player.ledger.enter(client, stanza, Fate::Waiting).map_err(Reason::Flood)?,
-            Ok(None) => return Err(Reason::NotDrained { client: player.script.clients[client].name.clone(), to }),
+            Ok(Some(stanza)) => player.ledger.enter(client, stanza, Fate::Waiting).map_err(FailureReason::Flood)?,
+            Ok(None) => return Err(FailureReason::NotDrained { client: player.script.clients[client].name.clone(), to }),
             Err(ConnectionError::Closed | ConnectionError::Broken(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         }
@@ -85,7 +85,7 @@ fn is_answer(stanza: &Element) -> bool {
 }
 
 /// Pairs the stanzas that no line of the script expects with entries of the `.extra` file, as many as possible.
-pub(crate) fn judge(ledger: &mut Ledger, extra: Extra, clients: usize) -> Option<Reason> {
+pub(crate) fn judge(ledger: &mut Arrivals, extra: Extra, clients: usize) -> Option<FailureReason> {
     let mut stale = Vec::new();
     let mut unexpected = 0;
     let mut by_client: Vec<Vec<_>> = (0..clients).map(|_| Vec::new()).collect();
@@ -103,5 +103,5 @@ pub(crate) fn judge(ledger: &mut Ledger, extra: Extra, clients: usize) -> Option
             }
         }
     }
-    (unexpected > 0 || !stale.is_empty()).then_some(Reason::NotExact { unexpected, stale })
+    (unexpected > 0 || !stale.is_empty()).then_some(FailureReason::NotExact { unexpected, stale })
 }

@@ -39,20 +39,20 @@ pub fn satisfies(received: &Element, expected: &Element) -> bool {
 /// All differences that keep `received` from satisfying `expected`. There are none if it does.
 pub fn differences(received: &Element, expected: &Element) -> Vec<Difference> {
     let mut found = Vec::new();
-    compare(received, expected, Place { path: expected.name().to_owned(), foreign: false }, &mut found);
+    compare(received, expected, ComparedElement { path: expected.name().to_owned(), foreign: false }, &mut found);
     found
 }
 
 /// The element that is being compared.
-struct Place {
+struct ComparedElement {
     path: String,
     /// Whether the element stands below one that is not of `jabber:client`.
     foreign: bool,
 }
 
-impl Place {
-    fn below(&self, child: &Element, foreign: bool) -> Place {
-        Place { path: format!("{}/{}", self.path, child.name()), foreign }
+impl ComparedElement {
+    fn below(&self, child: &Element, foreign: bool) -> ComparedElement {
+        ComparedElement { path: format!("{}/{}", self.path, child.name()), foreign }
     }
 
     fn differs(&self, what: String) -> Difference {
@@ -60,7 +60,7 @@ impl Place {
     }
 }
 
-fn compare(received: &Element, expected: &Element, place: Place, found: &mut Vec<Difference>) {
+fn compare(received: &Element, expected: &Element, place: ComparedElement, found: &mut Vec<Difference>) {
     if !received.is(expected.name(), expected.namespace()) {
         found.push(place.differs(format!("is {}, expected {}", named(received), named(expected))));
         return;
@@ -86,7 +86,13 @@ fn is_directive(attribute: &Attribute) -> bool {
     attribute.namespace.as_deref() == Some(SCANSION)
 }
 
-fn compare_attributes(received: &Element, expected: &Element, strict: bool, place: &Place, found: &mut Vec<Difference>) {
+fn compare_attributes(
+    received: &Element,
+    expected: &Element,
+    strict: bool,
+    place: &ComparedElement,
+    found: &mut Vec<Difference>,
+) {
     for wanted in expected.attributes().iter().filter(|a| !is_directive(a)) {
         match received.attributes().iter().find(|a| same_name(a, wanted)) {
             None => found.push(place.differs(format!("lacks {}='{}'", wanted.name, wanted.value))),
@@ -114,14 +120,20 @@ fn is_any(value: &str) -> bool {
     value == "{scansion:any}" || is_capture(value)
 }
 
-fn compare_text(received: &Element, expected: &Element, place: &Place, found: &mut Vec<Difference>) {
+fn compare_text(received: &Element, expected: &Element, place: &ComparedElement, found: &mut Vec<Difference>) {
     let (wanted, got) = (expected.text(), received.text());
     if !wanted.trim().is_empty() && wanted.trim() != got.trim() {
         found.push(place.differs(format!("has the text \"{}\", expected \"{}\"", got.trim(), wanted.trim())));
     }
 }
 
-fn compare_children_in_order(received: &Element, expected: &Element, foreign: bool, place: &Place, found: &mut Vec<Difference>) {
+fn compare_children_in_order(
+    received: &Element,
+    expected: &Element,
+    foreign: bool,
+    place: &ComparedElement,
+    found: &mut Vec<Difference>,
+) {
     let same_names = received.children().map(named).eq(expected.children().map(named));
     if !same_names {
         found.push(place.differs(format!("contains {}, expected {}", contents(received), contents(expected))));
@@ -133,7 +145,13 @@ fn compare_children_in_order(received: &Element, expected: &Element, foreign: bo
 }
 
 /// Each expected child needs a received child of its own, at any place.
-fn compare_children_anywhere(received: &Element, expected: &Element, foreign: bool, place: &Place, found: &mut Vec<Difference>) {
+fn compare_children_anywhere(
+    received: &Element,
+    expected: &Element,
+    foreign: bool,
+    place: &ComparedElement,
+    found: &mut Vec<Difference>,
+) {
     let got: Vec<&Element> = received.children().collect();
     let wanted: Vec<&Element> = expected.children().collect();
     let fits = |w: usize, g: usize| {

@@ -6,7 +6,7 @@ use conclave_xmpp::Element;
 
 use crate::block::{Block, blocks};
 use crate::script::{Script, ScriptError, no_client, whose};
-use crate::stanza_text::{Fault, stanzas};
+use crate::stanza_text::{LineError, stanzas};
 
 /// The stanzas that may come beyond the script.
 #[derive(Debug, Default)]
@@ -14,12 +14,12 @@ pub struct Extra {
     /// The file, if there is one.
     pub path: Option<PathBuf>,
     /// Its entries.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<ExtraStanza>,
 }
 
 /// A stanza that must come beyond the script, exactly once and at any point.
 #[derive(Debug)]
-pub struct Entry {
+pub struct ExtraStanza {
     /// The line on which the stanza stands, from 1.
     pub line: usize,
     /// The client that receives it, as an index into the script's clients.
@@ -54,10 +54,10 @@ impl Extra {
     }
 }
 
-fn parse(text: &str, script: &Script) -> Result<Vec<Entry>, Fault> {
+fn parse(text: &str, script: &Script) -> Result<Vec<ExtraStanza>, LineError> {
     let lines = text.lines().enumerate().map(|(index, line)| (index + 1, line));
     let blocks =
-        blocks(lines).map_err(|line| Fault { line, what: "this line must follow a `NAME may receive:` line".to_owned() })?;
+        blocks(lines).map_err(|line| LineError { line, what: "this line must follow a `NAME may receive:` line".to_owned() })?;
     let mut entries = Vec::new();
     for block in &blocks {
         entries.extend(entries_of(block, script)?);
@@ -65,8 +65,8 @@ fn parse(text: &str, script: &Script) -> Result<Vec<Entry>, Fault> {
     Ok(entries)
 }
 
-fn entries_of(block: &Block<'_>, script: &Script) -> Result<Vec<Entry>, Fault> {
-    let fault = |what: String| Fault { line: block.line, what };
+fn entries_of(block: &Block<'_>, script: &Script) -> Result<Vec<ExtraStanza>, LineError> {
+    let fault = |what: String| LineError { line: block.line, what };
     let (client, rest) = whose(block.head, &script.clients).ok_or_else(|| fault(no_client(block.head, &script.clients)))?;
     if rest.trim_end_matches(':').trim_end() != "may receive" {
         return Err(fault(format!("`{rest}`: write `NAME may receive:`")));
@@ -78,7 +78,7 @@ fn entries_of(block: &Block<'_>, script: &Script) -> Result<Vec<Entry>, Fault> {
     if stanzas.is_empty() {
         return Err(fault("a stanza is missing: write it indented below this line".to_owned()));
     }
-    let entry = |(line, stanza)| Entry { line, client, stanza, reason: block.comment.clone() };
+    let entry = |(line, stanza)| ExtraStanza { line, client, stanza, reason: block.comment.clone() };
     Ok(stanzas.into_iter().map(entry).collect())
 }
 

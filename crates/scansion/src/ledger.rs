@@ -29,9 +29,9 @@ pub struct Arrival {
 
 /// All arrivals of one play. Those of each client are in the order in which it received them.
 #[derive(Clone, Debug, Default)]
-pub struct Ledger(Vec<Arrival>);
+pub struct Arrivals(Vec<Arrival>);
 
-impl Ledger {
+impl Arrivals {
     /// All arrivals of all clients.
     pub fn arrivals(&self) -> &[Arrival] {
         &self.0

@@ -58,7 +58,7 @@ pub mod stream;
 pub mod target;
 
 pub use hook::Hook;
-pub use outcome::{Failure, Outcome, Reason};
+pub use outcome::{FailureReason, PlayOutcome, ScriptFailure};
 pub use play::{Options, play, play_file};
-pub use script::{Act, Script, ScriptError, Step};
+pub use script::{Script, ScriptError, ScriptStep, StepAction};
 pub use target::{TargetError, Targets};

@@ -5,24 +5,24 @@ use std::time::Duration;
 use conclave_client::ConnectionError;
 use conclave_xmpp::Element;
 
-use crate::extra::Entry;
-use crate::ledger::Ledger;
-use crate::script::{Script, Step};
+use crate::extra::ExtraStanza;
+use crate::ledger::Arrivals;
+use crate::script::{Script, ScriptStep};
 
 /// A script that was played. `Display` writes the report.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct PlayOutcome {
     /// The script that was played.
     pub script: Script,
     /// Whether stanzas beyond the script counted as failures.
     pub exact: bool,
     /// Everything that the clients received.
-    pub ledger: Ledger,
+    pub ledger: Arrivals,
     /// The first thing that went wrong, if anything did.
-    pub failure: Option<Failure>,
+    pub failure: Option<ScriptFailure>,
 }
 
-impl Outcome {
+impl PlayOutcome {
     /// Whether the server did all that the script expects.
     pub fn passed(&self) -> bool {
         self.failure.is_none()
@@ -31,17 +31,17 @@ impl Outcome {
 
 /// Where a script failed, and why.
 #[derive(Debug)]
-pub struct Failure {
+pub struct ScriptFailure {
     /// The index of the step. `None` if every step was played.
     pub step: Option<usize>,
     /// The line in the script; 0 if every step was played.
     pub line: usize,
-    pub reason: Reason,
+    pub reason: FailureReason,
 }
 
 /// What went wrong.
 #[derive(Debug, thiserror::Error)]
-pub enum Reason {
+pub enum FailureReason {
     /// The connection between a client and the server failed.
     #[error(transparent)]
     Connection(#[from] ConnectionError),
@@ -94,17 +94,17 @@ pub enum Reason {
         /// How many stanzas no line expects.
         unexpected: usize,
         /// The entries for which no stanza came.
-        stale: Vec<Entry>,
+        stale: Vec<ExtraStanza>,
     },
 }
 
-impl Failure {
-    pub(crate) fn at(index: usize, step: &Step, reason: Reason) -> Failure {
-        let line = if let Reason::NotReceived { line, .. } = reason { line } else { step.line };
-        Failure { step: Some(index), line, reason }
+impl ScriptFailure {
+    pub(crate) fn at(index: usize, step: &ScriptStep, reason: FailureReason) -> ScriptFailure {
+        let line = if let FailureReason::NotReceived { line, .. } = reason { line } else { step.line };
+        ScriptFailure { step: Some(index), line, reason }
     }
 
-    pub(crate) fn at_the_end(reason: Reason) -> Failure {
-        Failure { step: None, line: 0, reason }
+    pub(crate) fn at_the_end(reason: FailureReason) -> ScriptFailure {
+        ScriptFailure { step: None, line: 0, reason }
     }
 }

@@ -12,9 +12,9 @@ use crate::exact;
 use crate::expect::satisfies;
 use crate::extra::Extra;
 use crate::hook::Hook;
-use crate::ledger::{Fate, Ledger};
-use crate::outcome::{Failure, Outcome, Reason};
-use crate::script::{Act, Script, ScriptError, Step};
+use crate::ledger::{Arrivals, Fate};
+use crate::outcome::{FailureReason, PlayOutcome, ScriptFailure};
+use crate::script::{Script, ScriptError, ScriptStep, StepAction};
 use crate::stanza_text::without_directives;
 use crate::target::Targets;
 
@@ -54,12 +54,12 @@ impl Default for Options {
 
 /// Reads a script and plays it once. An error means that the script cannot be played. If the server does something wrong, the
 /// outcome says so.
-pub async fn play_file(path: &Path, options: &Options) -> Result<Outcome, ScriptError> {
+pub async fn play_file(path: &Path, options: &Options) -> Result<PlayOutcome, ScriptError> {
     play(&Script::read(path)?, options).await
 }
 
 /// Plays a script once. At the end every client has closed its stream, even after a failure.
-pub async fn play(script: &Script, options: &Options) -> Result<Outcome, ScriptError> {
+pub async fn play(script: &Script, options: &Options) -> Result<PlayOutcome, ScriptError> {
     let extra = match options.exact {
         true => Extra::of(script, options.extra_dir.as_deref())?,
         false => Extra::default(),
@@ -67,13 +67,13 @@ pub async fn play(script: &Script, options: &Options) -> Result<Outcome, ScriptE
     let mut player = Player::new(script, options);
     let mut failure = player.play().await;
     if let Err(reason) = player.leave().await {
-        failure = failure.or(Some(Failure::at_the_end(reason)));
+        failure = failure.or(Some(ScriptFailure::at_the_end(reason)));
     }
     let mut ledger = player.ledger;
     if failure.is_none() && options.exact {
-        failure = exact::judge(&mut ledger, extra, script.clients.len()).map(Failure::at_the_end);
+        failure = exact::judge(&mut ledger, extra, script.clients.len()).map(ScriptFailure::at_the_end);
     }
-    Ok(Outcome { script: script.clone(), exact: options.exact, ledger, failure })
+    Ok(PlayOutcome { script: script.clone(), exact: options.exact, ledger, failure })
 }
 
 /// The state of a client's connection.
@@ -87,89 +87,89 @@ pub(crate) struct Player<'a> {
     pub script: &'a Script,
     pub options: &'a Options,
     pub seats: Vec<Seat>,
-    pub ledger: Ledger,
+    pub ledger: Arrivals,
     captures: Captures,
 }
 
 impl<'a> Player<'a> {
     fn new(script: &'a Script, options: &'a Options) -> Player<'a> {
         let seats = script.clients.iter().map(|_| Seat::Absent).collect();
-        Player { script, options, seats, ledger: Ledger::default(), captures: Captures::default() }
+        Player { script, options, seats, ledger: Arrivals::default(), captures: Captures::default() }
     }
 
-    async fn play(&mut self) -> Option<Failure> {
+    async fn play(&mut self) -> Option<ScriptFailure> {
         let script = self.script;
         for (index, step) in script.steps.iter().enumerate() {
             let mut played = self.step(step).await;
             if let (Ok(()), Some((after, hook))) = (&played, &self.options.after_step)
                 && *after == index + 1
             {
-                played = hook.run().await.map_err(Reason::Hook);
+                played = hook.run().await.map_err(FailureReason::Hook);
             }
             if let Err(reason) = played {
-                return Some(Failure::at(index, step, reason));
+                return Some(ScriptFailure::at(index, step, reason));
             }
         }
-        self.finish().await.err().map(Failure::at_the_end)
+        self.finish().await.err().map(ScriptFailure::at_the_end)
     }
 
     /// Checks the rest after the last step.
-    async fn finish(&mut self) -> Result<(), Reason> {
+    async fn finish(&mut self) -> Result<(), FailureReason> {
         match &self.options.after_step {
             Some((after, _)) if !(1..=self.script.steps.len()).contains(after) => {
-                return Err(Reason::Hook(format!("there is no step {after}: the script has {}", self.script.steps.len())));
+                return Err(FailureReason::Hook(format!("there is no step {after}: the script has {}", self.script.steps.len())));
             }
             _ => {}
         }
         if self.options.exact { exact::drain(self).await } else { Ok(()) }
     }
 
-    async fn step(&mut self, step: &Step) -> Result<(), Reason> {
+    async fn step(&mut self, step: &ScriptStep) -> Result<(), FailureReason> {
         match &step.act {
-            Act::Connect => self.connect(step.client).await,
-            Act::Disconnect => self.disconnect(step.client).await,
-            Act::Send(stanzas) => self.send(step.client, stanzas).await,
-            Act::Receive(expected) => {
+            StepAction::Connect => self.connect(step.client).await,
+            StepAction::Disconnect => self.disconnect(step.client).await,
+            StepAction::Send(stanzas) => self.send(step.client, stanzas).await,
+            StepAction::Receive(expected) => {
                 for (line, stanza) in expected {
                     self.receive(step.client, *line, stanza).await?;
                 }
                 Ok(())
             }
-            Act::ReceiveNothing => self.receive_nothing(step.client).await,
+            StepAction::ReceiveNothing => self.receive_nothing(step.client).await,
         }
     }
 
-    async fn connect(&mut self, client: usize) -> Result<(), Reason> {
+    async fn connect(&mut self, client: usize) -> Result<(), FailureReason> {
         if matches!(self.seats[client], Seat::Online(_)) {
-            return Err(Reason::OnlineAlready);
+            return Err(FailureReason::OnlineAlready);
         }
         let wanted = &self.script.clients[client];
         let address = self.options.targets.address(client, wanted);
         let deadline = self.deadline();
         let opened = Connection::open(&address, wanted.jid.clone(), &wanted.password, deadline).await;
         let connection = opened.map_err(|error| match error {
-            ConnectionError::OtherAddress { bound, wished } => Reason::OtherAddress { bound, wished },
+            ConnectionError::OtherAddress { bound, wished } => FailureReason::OtherAddress { bound, wished },
             other => other.into(),
         })?;
         self.seats[client] = Seat::Online(Box::new(connection));
         Ok(())
     }
 
-    async fn disconnect(&mut self, client: usize) -> Result<(), Reason> {
+    async fn disconnect(&mut self, client: usize) -> Result<(), FailureReason> {
         if self.options.exact {
             exact::drain(self).await?;
         }
         let deadline = self.deadline();
         match std::mem::replace(&mut self.seats[client], Seat::Left) {
             Seat::Online(connection) => Ok(connection.close(deadline).await?),
-            Seat::Absent | Seat::Left => Err(Reason::NotOnline),
+            Seat::Absent | Seat::Left => Err(FailureReason::NotOnline),
         }
     }
 
-    async fn send(&mut self, client: usize, stanzas: &[Element]) -> Result<(), Reason> {
+    async fn send(&mut self, client: usize, stanzas: &[Element]) -> Result<(), FailureReason> {
         let deadline = self.deadline();
         match &mut self.seats[client] {
-            Seat::Absent => return Err(Reason::NotOnline),
+            Seat::Absent => return Err(FailureReason::NotOnline),
             // In the scansion language, a client that has disconnected may still send, and nothing happens.
             Seat::Left => {}
             Seat::Online(connection) => {
@@ -181,7 +181,7 @@ impl<'a> Player<'a> {
         Ok(())
     }
 
-    async fn receive(&mut self, client: usize, line: usize, expected: &Element) -> Result<(), Reason> {
+    async fn receive(&mut self, client: usize, line: usize, expected: &Element) -> Result<(), FailureReason> {
         let deadline = self.deadline();
         let passed_over = if self.options.unordered { Fate::Waiting } else { Fate::PassedOver };
         for index in self.ledger.waiting(client) {
@@ -192,32 +192,32 @@ impl<'a> Player<'a> {
             }
             self.ledger.settle(index, passed_over);
         }
-        let Seat::Online(connection) = &mut self.seats[client] else { return Err(Reason::NotOnline) };
+        let Seat::Online(connection) = &mut self.seats[client] else { return Err(FailureReason::NotOnline) };
         let closed = loop {
             match connection.next(deadline).await {
                 Ok(Some(stanza)) if satisfies(&stanza, expected) => {
                     self.captures.note(&stanza, expected);
-                    return self.ledger.enter(client, stanza, Fate::Expected(line)).map_err(Reason::Flood);
+                    return self.ledger.enter(client, stanza, Fate::Expected(line)).map_err(FailureReason::Flood);
                 }
-                Ok(Some(stanza)) => self.ledger.enter(client, stanza, passed_over).map_err(Reason::Flood)?,
+                Ok(Some(stanza)) => self.ledger.enter(client, stanza, passed_over).map_err(FailureReason::Flood)?,
                 Ok(None) => break None,
                 Err(error) => break Some(error),
             }
         };
-        Err(Reason::NotReceived { line, expected: expected.clone(), waited: self.options.timeout, closed })
+        Err(FailureReason::NotReceived { line, expected: expected.clone(), waited: self.options.timeout, closed })
     }
 
-    async fn receive_nothing(&mut self, client: usize) -> Result<(), Reason> {
+    async fn receive_nothing(&mut self, client: usize) -> Result<(), FailureReason> {
         let deadline = Instant::now() + self.options.silence;
         if !self.options.unordered && self.ledger.waiting(client).next().is_some() {
-            return Err(Reason::NotSilent);
+            return Err(FailureReason::NotSilent);
         }
         match &mut self.seats[client] {
             Seat::Absent | Seat::Left => Ok(()),
             Seat::Online(connection) => match connection.next(deadline).await {
                 Ok(Some(stanza)) => {
-                    self.ledger.enter(client, stanza, Fate::Waiting).map_err(Reason::Flood)?;
-                    Err(Reason::NotSilent)
+                    self.ledger.enter(client, stanza, Fate::Waiting).map_err(FailureReason::Flood)?;
+                    Err(FailureReason::NotSilent)
                 }
                 Ok(None) | Err(ConnectionError::Closed) => Ok(()),
                 Err(error) => Err(error.into()),
@@ -226,14 +226,14 @@ impl<'a> Player<'a> {
     }
 
     /// Closes all connections that are still open.
-    async fn leave(&mut self) -> Result<(), Reason> {
+    async fn leave(&mut self) -> Result<(), FailureReason> {
         let mut left = Ok(());
         for client in 0..self.seats.len() {
             let deadline = self.deadline();
             if let Seat::Online(connection) = std::mem::replace(&mut self.seats[client], Seat::Left)
                 && let Err(error) = connection.close(deadline).await
             {
-                left = Err(Reason::Connection(error));
+                left = Err(FailureReason::Connection(error));
             }
         }
         left

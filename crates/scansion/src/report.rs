@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use conclave_xmpp::{Element, Node, ns};
+use conclave_xmpp::{Child, Element, ns};
 
 use crate::expect::{Difference, SCANSION, differences};
-use crate::extra::Entry;
+use crate::extra::ExtraStanza;
 use crate::ledger::Fate;
-use crate::outcome::{Failure, Outcome, Reason};
+use crate::outcome::{FailureReason, PlayOutcome, ScriptFailure};
 
-impl fmt::Display for Outcome {
+impl fmt::Display for PlayOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = self.script.path.display();
         match &self.failure {
@@ -27,7 +27,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-impl Outcome {
+impl PlayOutcome {
     /// For each client, everything that it received, in order, and the line that took it. The report on a failure in exact mode
     /// has this too.
     pub fn order(&self) -> String {
@@ -41,7 +41,7 @@ impl Outcome {
         out
     }
 
-    fn write_failure(&self, f: &mut fmt::Formatter<'_>, failure: &Failure) -> fmt::Result {
+    fn write_failure(&self, f: &mut fmt::Formatter<'_>, failure: &ScriptFailure) -> fmt::Result {
         let path = self.script.path.display();
         match failure.step.map(|index| (index, &self.script.steps[index])) {
             Some((index, step)) => writeln!(f, "{path}:{}: step {}: `{}`", failure.line, index + 1, step.text)?,
@@ -49,7 +49,7 @@ impl Outcome {
         }
         writeln!(f, "  {}", failure.reason)?;
         match (&failure.reason, failure.step) {
-            (Reason::NotReceived { expected, waited, closed, .. }, Some(index)) => {
+            (FailureReason::NotReceived { expected, waited, closed, .. }, Some(index)) => {
                 match closed {
                     Some(error) => writeln!(f, "  because {error}")?,
                     None => writeln!(f, "  within {} ms", waited.as_millis())?,
@@ -57,7 +57,7 @@ impl Outcome {
                 writeln!(f, "  expected:\n{}", indented(&pretty(expected), 4))?;
                 self.write_received(f, self.script.steps[index].client, Some(expected))
             }
-            (Reason::NotExact { stale, .. }, _) => self.write_not_exact(f, stale),
+            (FailureReason::NotExact { stale, .. }, _) => self.write_not_exact(f, stale),
             (_, Some(index)) => self.write_received(f, self.script.steps[index].client, None),
             (_, None) => Ok(()),
         }
@@ -83,7 +83,7 @@ impl Outcome {
         Ok(())
     }
 
-    fn write_not_exact(&self, f: &mut fmt::Formatter<'_>, stale: &[Entry]) -> fmt::Result {
+    fn write_not_exact(&self, f: &mut fmt::Formatter<'_>, stale: &[ExtraStanza]) -> fmt::Result {
         for (client, cast) in self.script.clients.iter().enumerate() {
             for arrival in self.ledger.of(client).filter(|a| matches!(a.fate, Fate::Waiting | Fate::PassedOver)) {
                 writeln!(f, "  {} received, and no line expects:\n{}", cast.name, indented(&pretty(&arrival.stanza), 4))?;
@@ -140,8 +140,8 @@ fn write_pretty(element: &Element, context: &str, depth: usize, out: &mut String
     for node in element.nodes() {
         out.push('\n');
         match node {
-            Node::Element(child) => write_pretty(child, element.namespace(), depth + 1, out),
-            Node::Text(text) => out.push_str(&format!("{margin}  {}", text.trim())),
+            Child::Element(child) => write_pretty(child, element.namespace(), depth + 1, out),
+            Child::Text(text) => out.push_str(&format!("{margin}  {}", text.trim())),
         }
     }
     out.push_str(&format!("\n{margin}</{}>", element.name()));

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use conclave_xmpp::{Element, FullJid};
 
 use crate::block::{Block, blocks, is_comment};
-use crate::cast::{Cast, Client};
-use crate::stanza_text::{Fault, stanzas};
+use crate::cast::{Cast, ScriptClient};
+use crate::stanza_text::{LineError, stanzas};
 
 /// A `.scs` file.
 #[derive(Clone, Debug)]
@@ -18,14 +18,14 @@ pub struct Script {
     /// Its `## tag` lines.
     pub tags: Vec<String>,
     /// The clients, in order of appearance.
-    pub clients: Vec<Client>,
+    pub clients: Vec<ScriptClient>,
     /// The steps, in order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<ScriptStep>,
 }
 
 /// One thing that a client does or sees.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct ScriptStep {
     /// The line on which it begins, from 1.
     pub line: usize,
     /// The text of that line.
@@ -33,12 +33,12 @@ pub struct Step {
     /// The client of the step, as an index into [`Script::clients`].
     pub client: usize,
     /// The action of the client.
-    pub act: Act,
+    pub act: StepAction,
 }
 
 /// What a step does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum StepAction {
     /// Logs in and binds a resource. The client sends no initial presence.
     Connect,
     /// Closes the stream.
@@ -86,43 +86,43 @@ impl Script {
     }
 }
 
-impl Fault {
+impl LineError {
     /// The same fault, with the name of the file.
     pub fn in_file(self, path: &Path) -> ScriptError {
         ScriptError::Wrong { path: path.to_owned(), line: self.line, what: self.what }
     }
 }
 
-fn parse(path: &Path, text: &str) -> Result<Script, Fault> {
+fn parse(path: &Path, text: &str) -> Result<Script, LineError> {
     let mut lines = text.lines().enumerate().map(|(index, line)| (index + 1, line));
     let cast = Cast::parse(&mut lines)?;
-    let blocks = blocks(lines).map_err(|line| Fault { line, what: "this line must follow a step".to_owned() })?;
+    let blocks = blocks(lines).map_err(|line| LineError { line, what: "this line must follow a step".to_owned() })?;
     let steps = blocks.iter().map(|block| step(block, &cast.clients)).collect::<Result<_, _>>()?;
     Ok(Script { path: path.to_owned(), title: cast.title, tags: cast.tags, clients: cast.clients, steps })
 }
 
-fn names(clients: &[Client]) -> Vec<(&str, &FullJid)> {
+fn names(clients: &[ScriptClient]) -> Vec<(&str, &FullJid)> {
     clients.iter().map(|client| (client.name.as_str(), &client.jid)).collect()
 }
 
-fn step(block: &Block<'_>, clients: &[Client]) -> Result<Step, Fault> {
-    let fault = |what: String| Fault { line: block.line, what };
+fn step(block: &Block<'_>, clients: &[ScriptClient]) -> Result<ScriptStep, LineError> {
+    let fault = |what: String| LineError { line: block.line, what };
     let (client, rest) = whose(block.head, clients).ok_or_else(|| fault(no_client(block.head, clients)))?;
     let (verb, behind) = verb(rest);
     let act = match verb {
-        "connects" => alone(block, behind, Act::Connect)?,
-        "disconnects" => alone(block, behind, Act::Disconnect)?,
-        "receives" if behind == "nothing" => alone(block, "", Act::ReceiveNothing)?,
-        "sends" => Act::Send(written(block, behind, clients)?.into_iter().map(|(_, stanza)| stanza).collect()),
-        "receives" => Act::Receive(written(block, behind, clients)?),
+        "connects" => alone(block, behind, StepAction::Connect)?,
+        "disconnects" => alone(block, behind, StepAction::Disconnect)?,
+        "receives" if behind == "nothing" => alone(block, "", StepAction::ReceiveNothing)?,
+        "sends" => StepAction::Send(written(block, behind, clients)?.into_iter().map(|(_, stanza)| stanza).collect()),
+        "receives" => StepAction::Receive(written(block, behind, clients)?),
         other => return Err(fault(format!("unknown action `{other}`; use `connects`, `disconnects`, `sends:` or `receives:`"))),
     };
-    Ok(Step { line: block.line, text: block.head.to_owned(), client, act })
+    Ok(ScriptStep { line: block.line, text: block.head.to_owned(), client, act })
 }
 
 /// The client whose name begins the line, and the rest of the line. The longest name wins, so `Anna's phone` is not taken for
 /// `Anna`.
-pub(crate) fn whose<'a>(head: &'a str, clients: &[Client]) -> Option<(usize, &'a str)> {
+pub(crate) fn whose<'a>(head: &'a str, clients: &[ScriptClient]) -> Option<(usize, &'a str)> {
     let named = clients.iter().enumerate().filter_map(|(index, client)| {
         let rest = head.strip_prefix(client.name.as_str())?;
         rest.starts_with([' ', '\t']).then_some((index, client.name.len(), rest.trim()))
@@ -130,7 +130,7 @@ pub(crate) fn whose<'a>(head: &'a str, clients: &[Client]) -> Option<(usize, &'a
     named.max_by_key(|(_, length, _)| *length).map(|(index, _, rest)| (index, rest))
 }
 
-pub(crate) fn no_client(head: &str, clients: &[Client]) -> String {
+pub(crate) fn no_client(head: &str, clients: &[ScriptClient]) -> String {
     let known: Vec<&str> = clients.iter().map(|client| client.name.as_str()).collect();
     format!("`{head}` does not begin with a client's name; the clients are: {}", known.join(", "))
 }
@@ -142,22 +142,22 @@ fn verb(rest: &str) -> (&str, &str) {
     (&rest[..end], behind.strip_prefix(':').unwrap_or(behind).trim())
 }
 
-fn alone(block: &Block<'_>, behind: &str, act: Act) -> Result<Act, Fault> {
+fn alone(block: &Block<'_>, behind: &str, act: StepAction) -> Result<StepAction, LineError> {
     let below = block.body.iter().find(|(_, line)| !is_comment(line));
     match below {
-        Some((line, _)) => Err(Fault { line: *line, what: format!("`{}` takes no indented lines", block.head) }),
+        Some((line, _)) => Err(LineError { line: *line, what: format!("`{}` takes no indented lines", block.head) }),
         None if behind.is_empty() => Ok(act),
-        None => Err(Fault { line: block.line, what: format!("unexpected `{behind}`") }),
+        None => Err(LineError { line: block.line, what: format!("unexpected `{behind}`") }),
     }
 }
 
 /// The stanzas of a step. They are on its line, below it, or both.
-fn written(block: &Block<'_>, behind: &str, clients: &[Client]) -> Result<Vec<(usize, Element)>, Fault> {
+fn written(block: &Block<'_>, behind: &str, clients: &[ScriptClient]) -> Result<Vec<(usize, Element)>, LineError> {
     let first = (!behind.is_empty()).then_some((block.line, behind));
     let body: Vec<(usize, &str)> = first.into_iter().chain(block.body.iter().copied()).collect();
     let stanzas = stanzas(&body, &names(clients))?;
     if stanzas.is_empty() {
-        return Err(Fault { line: block.line, what: "a stanza is missing: write it indented below this line".to_owned() });
+        return Err(LineError { line: block.line, what: "a stanza is missing: write it indented below this line".to_owned() });
     }
     Ok(stanzas)
 }

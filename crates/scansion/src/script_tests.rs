@@ -70,7 +70,7 @@ fn the_longest_name_wins() {
     let client = |name: &str| format!("[Client] {name}\njid: a@one.example\npassword: x\n");
     let text = [client("Anna"), client("Anna sends"), "--\nAnna sends connects\nAnna sends: <a/>\n".to_owned()].concat();
     let script = Script::parse(Path::new("t.scs"), &text).expect("a script");
-    let shown: Vec<(usize, bool)> = script.steps.iter().map(|step| (step.client, step.act == Act::Connect)).collect();
+    let shown: Vec<(usize, bool)> = script.steps.iter().map(|step| (step.client, step.act == StepAction::Connect)).collect();
     assert_eq!(shown, [(1, true), (0, false)]);
 }
 

@@ -1,14 +1,14 @@
 //! Reads the stanzas in a script, and puts the addresses of its clients into them.
 
 use conclave_xmpp::element::{Attribute, escape_attribute};
-use conclave_xmpp::{Element, FullJid, Node};
+use conclave_xmpp::{Child, Element, FullJid};
 
 use crate::expect::SCANSION;
 use crate::stream::{Incoming, IncomingStream};
 
 /// A mistake in a line of a script.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct LineError {
     /// The line, from 1.
     pub line: usize,
     /// What is wrong, and how to write it.
@@ -16,13 +16,13 @@ pub struct Fault {
 }
 
 /// A client's name and its full address, which is known before it connects.
-pub type Named<'a> = (&'a str, &'a FullJid);
+pub type ClientName<'a> = (&'a str, &'a FullJid);
 
 /// Reads any number of stanzas. Returns each with the line on which it begins.
 ///
 /// `${N's JID}` and `${N's full JID}` are replaced before the XML is read. The addresses are escaped, so they may contain an
 /// apostrophe.
-pub fn stanzas(body: &[(usize, &str)], clients: &[Named<'_>]) -> Result<Vec<(usize, Element)>, Fault> {
+pub fn stanzas(body: &[(usize, &str)], clients: &[ClientName<'_>]) -> Result<Vec<(usize, Element)>, LineError> {
     let mut stream = IncomingStream::of_script();
     let mut found = Vec::new();
     let mut begun: Option<usize> = None;
@@ -33,10 +33,10 @@ pub fn stanzas(body: &[(usize, &str)], clients: &[Named<'_>]) -> Result<Vec<(usi
             continue;
         }
         let first = *begun.get_or_insert(line);
-        let text = with_addresses(text, clients).map_err(|what| Fault { line, what })?;
+        let text = with_addresses(text, clients).map_err(|what| LineError { line, what })?;
         stream.push(if between { text.trim_start() } else { &text }.as_bytes());
         stream.push(b"\n");
-        while let Some(incoming) = stream.read().map_err(|what| Fault { line, what })? {
+        while let Some(incoming) = stream.read().map_err(|what| LineError { line, what })? {
             match incoming {
                 Incoming::Opened => {}
                 Incoming::Stanza(mut stanza) => {
@@ -45,18 +45,18 @@ pub fn stanzas(body: &[(usize, &str)], clients: &[Named<'_>]) -> Result<Vec<(usi
                     begun = None;
                 }
                 Incoming::Closed => {
-                    return Err(Fault { line, what: "use `disconnects` to close a stream".to_owned() });
+                    return Err(LineError { line, what: "use `disconnects` to close a stream".to_owned() });
                 }
             }
         }
     }
     match begun {
         None => Ok(found),
-        Some(line) => Err(Fault { line, what: "the stanza that starts here is not closed".to_owned() }),
+        Some(line) => Err(LineError { line, what: "the stanza that starts here is not closed".to_owned() }),
     }
 }
 
-fn with_addresses(text: &str, clients: &[Named<'_>]) -> Result<String, String> {
+fn with_addresses(text: &str, clients: &[ClientName<'_>]) -> Result<String, String> {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, reference)) = rest.split_once("${") {
@@ -69,7 +69,7 @@ fn with_addresses(text: &str, clients: &[Named<'_>]) -> Result<String, String> {
     Ok(out)
 }
 
-fn address(reference: &str, clients: &[Named<'_>]) -> Result<String, String> {
+fn address(reference: &str, clients: &[ClientName<'_>]) -> Result<String, String> {
     let full = reference.strip_suffix("'s full JID");
     let name = full.or_else(|| reference.strip_suffix("'s JID"));
     let name = name.ok_or_else(|| format!("`${{{reference}}}`: write `${{NAME's JID}}` or `${{NAME's full JID}}`"))?;
@@ -87,9 +87,9 @@ fn without_layout(element: &mut Element) {
     let mut kept = hull(element, |_| true);
     for node in element.nodes() {
         match node {
-            Node::Text(text) if is_layout(text) => {}
-            Node::Text(text) => kept.push_text(text),
-            Node::Element(child) => {
+            Child::Text(text) if is_layout(text) => {}
+            Child::Text(text) => kept.push_text(text),
+            Child::Element(child) => {
                 let mut child = child.clone();
                 without_layout(&mut child);
                 kept.push(child);
@@ -104,8 +104,8 @@ pub fn without_directives(element: &Element) -> Element {
     let mut kept = hull(element, |attribute| attribute.namespace.as_deref() != Some(SCANSION));
     for node in element.nodes() {
         match node {
-            Node::Text(text) => kept.push_text(text),
-            Node::Element(child) => kept.push(without_directives(child)),
+            Child::Text(text) => kept.push_text(text),
+            Child::Element(child) => kept.push(without_directives(child)),
         }
     }
     kept
@@ -124,7 +124,7 @@ fn hull(element: &Element, keep: impl Fn(&Attribute) -> bool) -> Element {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Vec<(usize, String)>, Fault> {
+    fn read(text: &str) -> Result<Vec<(usize, String)>, LineError> {
         let jid = FullJid::parse("mara@hall.example/o'clock").expect("a JID");
         let body: Vec<(usize, &str)> = text.lines().enumerate().map(|(index, line)| (index + 1, line)).collect();
         let read = stanzas(&body, &[("Mara", &jid), ("Mara's phone", &jid)])?;

@@ -2,7 +2,7 @@
 
 use conclave_client::LIMITS;
 use conclave_xmpp::Element;
-use conclave_xmpp::parser::{Event, Parser};
+use conclave_xmpp::parser::{Parser, XmlEvent};
 
 use crate::expect::SCANSION;
 
@@ -41,9 +41,9 @@ impl IncomingStream {
     /// The next part that has been pushed completely. The error says what is wrong with the XML.
     pub fn read(&mut self) -> Result<Option<Incoming>, String> {
         Ok(self.parser.next().map_err(|error| error.to_string())?.map(|event| match event {
-            Event::StreamOpen(_) => Incoming::Opened,
-            Event::Element(element) => Incoming::Stanza(element),
-            Event::StreamClose => Incoming::Closed,
+            XmlEvent::StreamOpen(_) => Incoming::Opened,
+            XmlEvent::Element(element) => Incoming::Stanza(element),
+            XmlEvent::StreamClose => Incoming::Closed,
         }))
     }
 }

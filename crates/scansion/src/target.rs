@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use crate::cast::Client;
+use crate::cast::ScriptClient;
 
 /// RFC 6120 §14.7: the default port of a server.
 const C2S_PORT: u16 = 5222;
@@ -68,7 +68,7 @@ impl Targets {
     }
 
     /// The address for the client with this index in the script (from 0).
-    pub(crate) fn address(&self, index: usize, client: &Client) -> String {
+    pub(crate) fn address(&self, index: usize, client: &ScriptClient) -> String {
         if !self.addresses.is_empty() {
             return self.addresses[(index + self.rotation) % self.addresses.len()].clone();
         }

@@ -6,26 +6,20 @@ use thiserror::Error;
 /// Why a segment cannot be read or written.
 #[derive(Debug, Error)]
 pub enum SegmentError {
-    /// The file does not hold the bytes that were written to it. The program leaves the file as it is.
+    /// The file is corrupt. It is left unchanged.
     #[error("{} is corrupt at byte {offset}: {reason}", file.display())]
-    Damaged {
-        file: PathBuf,
-        /// In bytes from the beginning of the file.
-        offset: u64,
-        reason: String,
-    },
-    /// A newer version of this program wrote the file. This version leaves it as it is.
+    Damaged { file: PathBuf, offset: u64, reason: String },
+    /// A newer version of this program wrote the file. It is left unchanged.
     #[error("{} was written by a newer version: {what}", file.display())]
     Newer {
         file: PathBuf,
-        /// The format that this version does not know, in words.
+        /// A description of the unknown format.
         what: String,
     },
-    /// The file could not be read or written.
     #[error("could not {what} {}: {source}", file.display())]
     Io {
         file: PathBuf,
-        /// The failed attempt, in words, as in "could not write to".
+        /// The verb that completes "could not", such as "write to".
         what: &'static str,
         source: io::Error,
     },

@@ -9,7 +9,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-/// Bytes before the body.
+/// The length of a frame's header.
 pub const HEAD_BYTES: usize = 24;
 
 /// Frames begin at multiples of this.
@@ -17,28 +17,28 @@ pub const ALIGN_BYTES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u32)]
-pub enum Kind {
-    /// The first frame of a segment. It repeats what the log knows from the segments before it, so that they can be removed.
+pub enum FrameKind {
+    /// The first frame of a segment. It repeats the log's state from earlier segments, so that those can be removed.
     Start = 1,
     Changes = 2,
     /// The last frame of a segment. Another segment follows.
     Last = 3,
-    /// Says that every frame before it is synced. The next frame is written over it and has the same number.
+    /// Marks all earlier frames as synced. The next frame overwrites it and reuses its number.
     Seal = 4,
-    /// Any other number. A newer version wrote the frame; this version never writes this kind.
+    /// A kind that a newer version wrote. This version never writes it.
     Unknown = u32::MAX,
 }
 
-/// The storage id and the number of a segment. The checksum of each frame in the segment begins with them.
+/// Binds frames to their segment: the storage id and the segment's number seed each frame's checksum.
 #[derive(Debug, Clone)]
 pub struct Binding(crc32fast::Hasher);
 
-/// A valid frame.
+/// A frame whose checksum was verified.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Frame {
+pub struct DiskFrame {
     pub number: u64,
-    pub kind: Kind,
-    /// The place of the body in the segment.
+    pub kind: FrameKind,
+    /// The byte range of the body within the segment.
     pub body: Range<usize>,
     /// The offset at which the next frame begins.
     pub end: usize,
@@ -60,14 +60,14 @@ impl Binding {
     }
 }
 
-/// Empties the buffer and makes room for the head. Next, the caller appends the body and calls [`finish`].
+/// Clears the buffer and reserves space for the header. The caller then appends the body and calls [`finish`].
 pub fn begin(buffer: &mut Vec<u8>) {
     buffer.clear();
     buffer.resize(HEAD_BYTES, 0);
 }
 
-pub fn finish(buffer: &mut Vec<u8>, kind: Kind, number: u64, binding: &Binding) {
-    // The length fits: a segment has less than 4 GiB.
+pub fn finish(buffer: &mut Vec<u8>, kind: FrameKind, number: u64, binding: &Binding) {
+    // The cast is safe: a segment is smaller than 4 GiB.
     let length = (buffer.len() - HEAD_BYTES) as u32;
     buffer.resize(padded(buffer.len()), 0);
     buffer[..4].copy_from_slice(&length.to_le_bytes());
@@ -78,7 +78,7 @@ pub fn finish(buffer: &mut Vec<u8>, kind: Kind, number: u64, binding: &Binding) 
 }
 
 /// A frame without a body.
-pub fn bare(kind: Kind, number: u64, binding: &Binding) -> Vec<u8> {
+pub fn bare(kind: FrameKind, number: u64, binding: &Binding) -> Vec<u8> {
     let mut buffer = Vec::with_capacity(HEAD_BYTES);
     begin(&mut buffer);
     finish(&mut buffer, kind, number, binding);
@@ -86,17 +86,17 @@ pub fn bare(kind: Kind, number: u64, binding: &Binding) -> Vec<u8> {
 }
 
 /// The frame that begins at `offset`, if it is valid.
-pub fn read(segment: &[u8], offset: usize, binding: &Binding) -> Option<Frame> {
+pub fn read(segment: &[u8], offset: usize, binding: &Binding) -> Option<DiskFrame> {
     let head = segment.get(offset..offset.checked_add(HEAD_BYTES)?)?;
     let kind = kind(word(head, 16))?;
     let body = offset + HEAD_BYTES..(offset + HEAD_BYTES).checked_add(word(head, 0) as usize)?;
     let end = offset + padded(body.end - offset);
     let whole = segment.get(offset..end)?;
-    (binding.sum(whole) == word(head, 4)).then(|| Frame { number: number(head), kind, body, end })
+    (binding.sum(whole) == word(head, 4)).then(|| DiskFrame { number: number(head), kind, body, end })
 }
 
 /// The first valid frame at or after `from` that has one of these numbers.
-pub fn find(segment: &[u8], from: usize, numbers: RangeInclusive<u64>, binding: &Binding) -> Option<(usize, Frame)> {
+pub fn find(segment: &[u8], from: usize, numbers: RangeInclusive<u64>, binding: &Binding) -> Option<(usize, DiskFrame)> {
     let plausible =
         |offset: &usize| segment.get(*offset..*offset + HEAD_BYTES).is_some_and(|head| numbers.contains(&number(head)));
     (from.next_multiple_of(ALIGN_BYTES)..segment.len())
@@ -126,9 +126,10 @@ pub fn padded(length: usize) -> usize {
 }
 
 /// Zeros are unwritten space, not a frame.
-fn kind(number: u32) -> Option<Kind> {
-    let known = [Kind::Start, Kind::Changes, Kind::Last, Kind::Seal].into_iter().find(|kind| *kind as u32 == number);
-    known.or((number != 0).then_some(Kind::Unknown))
+fn kind(number: u32) -> Option<FrameKind> {
+    let known =
+        [FrameKind::Start, FrameKind::Changes, FrameKind::Last, FrameKind::Seal].into_iter().find(|kind| *kind as u32 == number);
+    known.or((number != 0).then_some(FrameKind::Unknown))
 }
 
 fn word(bytes: &[u8], at: usize) -> u32 {
@@ -148,7 +149,7 @@ mod tests {
         let mut buffer = Vec::new();
         begin(&mut buffer);
         buffer.extend_from_slice(body);
-        finish(&mut buffer, Kind::Changes, number, &binding);
+        finish(&mut buffer, FrameKind::Changes, number, &binding);
         (buffer, binding)
     }
 
@@ -156,7 +157,7 @@ mod tests {
     fn a_flipped_bit_anywhere_makes_it_invalid() {
         let (written, binding) = frame(b"body", 5);
         assert_eq!(written.len(), 32);
-        assert_eq!(read(&written, 0, &binding), Some(Frame { number: 5, kind: Kind::Changes, body: 24..28, end: 32 }));
+        assert_eq!(read(&written, 0, &binding), Some(DiskFrame { number: 5, kind: FrameKind::Changes, body: 24..28, end: 32 }));
         for bit in 0..written.len() * 8 {
             let mut flipped = written.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);

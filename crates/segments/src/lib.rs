@@ -1,9 +1,9 @@
-//! Append-only files of checksummed frames. A frame is valid only in the segment for which it was written, so a reader tells a
-//! written frame from what a crash or a broken disk left.
+//! Append-only files of checksummed frames. A frame is valid only in the segment for which it was written, so a reader can
+//! distinguish it from the debris of a crash or a failing disk.
 //!
-//! This crate writes, syncs and reads the files. Its user decides what the frames mean.
+//! This crate writes, syncs and reads the files. The caller decides what the frames mean.
 //!
-//! Invariant of `docs/guarantees.md` that this crate keeps: a frame that was synced is read back, or its damage is named (I3).
+//! The crate keeps invariant I3 of `docs/guarantees.md`: a synced frame is either read back or reported as damaged.
 
 pub mod error;
 pub mod frame;
@@ -14,5 +14,5 @@ pub mod planted;
 pub mod segment;
 
 pub use error::SegmentError;
-pub use frame::{Binding, Frame, Kind};
+pub use frame::{Binding, DiskFrame, FrameKind};
 pub use segment::{BadHeader, Header, Segment};

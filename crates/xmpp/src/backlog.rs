@@ -1,13 +1,13 @@
-//! The stanzas to one session, from their arrival until its client has them.
+//! The queue of stanzas to one session, from their arrival until the client acknowledges them.
 //!
 //! ```text
 //!  push ─► held back (XEP-0352) ─► waiting ─► released ─► written ─► acknowledged (XEP-0198)
 //! ```
 //!
-//! A stanza gets its number after it was held back. In the other order, a dropped stanza would shift all later numbers.
+//! A stanza gets its XEP-0198 number only after the held-back stage. That stage drops stanzas, which would shift later numbers.
 //!
-//! Each stanza keeps the time at which it was sent. If it waits for a resumption, it gets that time as a delay (XEP-0203) when it
-//! is written. The backlog keeps it without, so all receivers go on sharing its bytes.
+//! Each stanza is stored with the time at which it was sent. If it is written after a resumption, a `<delay/>` with that time
+//! (XEP-0203) is added on the fly. The stored bytes stay unchanged, so all receivers can share them.
 
 #[cfg(test)]
 mod tests;
@@ -26,11 +26,11 @@ use crate::timestamp::Timestamp;
 /// A stanza to a session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Outgoing {
-    /// The JID of the session is spliced in.
+    /// A shared stanza without `to`. The session's JID is inserted when it is written.
     Stanza(Encoded),
-    /// The stanza has its `to`. It goes back to its sender if the client never takes it.
+    /// A complete stanza, including `to`. It bounces to its sender if the client never receives it.
     Whole(Bytes),
-    /// The stanza has its `to`, and other sessions of the account get it, too. It does not go back.
+    /// A complete stanza that other sessions of the account also get. It never bounces.
     Copy(Bytes),
 }
 
@@ -43,7 +43,7 @@ impl Outgoing {
         }
     }
 
-    /// This stanza as `from` delivers it late (XEP-0203); `None` if it goes as it is. No stanza gets two delays.
+    /// This stanza with a `<delay/>` by `from` (XEP-0203). `None` if it needs none, for example because it has one already.
     pub fn delayed(&self, from: &str, sent: Timestamp) -> Option<Outgoing> {
         let whole = |bytes: &Bytes| stamped(StanzaName::of(bytes)?, bytes, from, sent).map(Bytes::from);
         Some(match self {
@@ -56,47 +56,47 @@ impl Outgoing {
     }
 }
 
-/// An amount of stanzas.
+/// A quantity of stanzas, by count and by size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Amount {
-    /// Their number.
+    /// The number of stanzas.
     pub stanzas: usize,
-    /// Their bytes on the wire.
+    /// Their total size on the wire.
     pub bytes: usize,
 }
 
 impl Amount {
-    /// This amount and another one together.
+    /// The sum of both amounts.
     pub fn plus(self, other: Amount) -> Amount {
         Amount { stanzas: self.stanzas + other.stanzas, bytes: self.bytes + other.bytes }
     }
 
-    /// Whether neither the stanzas nor the bytes are more than in `max`.
+    /// Whether both the count and the size are at most those of `max`.
     pub fn is_within(self, max: Amount) -> bool {
         self.stanzas <= max.stanzas && self.bytes <= max.bytes
     }
 }
 
-/// A backlog as another node keeps it, or the changes of a backlog since its last excerpt.
+/// A standby's copy of a backlog, or the changes to a backlog since its last excerpt.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Excerpt {
-    /// So many stanzas are no longer kept.
+    /// How many stanzas have been discarded from the front.
     pub before: u64,
-    /// So many stanzas have a number.
+    /// How many stanzas have been numbered in total.
     pub end: u64,
-    /// The last of these.
+    /// The newest numbered stanzas; the last one has the number `end`.
     pub stanzas: VecDeque<Outgoing>,
-    /// When each of them was sent; zero if that is not known.
+    /// When each of `stanzas` was sent; zero if unknown.
     pub times: VecDeque<Timestamp>,
-    /// Whether the presences that were held back earlier have got numbers.
+    /// Whether the presences held back in earlier excerpts have been queued since, so that `held` replaces them.
     pub is_held_over: bool,
-    /// Presences that are held back.
+    /// Presences that are held back while the client is inactive.
     pub held: Vec<Held>,
 }
 
 impl Excerpt {
-    /// Adds the changes that follow this excerpt.
-    pub fn fold(&mut self, next: Excerpt) {
+    /// Applies the changes in `next`, the excerpt that follows this one.
+    pub fn apply(&mut self, next: Excerpt) {
         self.stanzas.extend(next.stanzas);
         self.times.extend(next.times);
         (self.before, self.end) = (next.before, next.end);
@@ -117,25 +117,25 @@ impl Excerpt {
         self.stanzas.iter().zip(self.times.iter().copied().chain(std::iter::repeat(Timestamp::default())))
     }
 
-    /// Whether a client that has `h` stanzas can go on with these.
+    /// Whether a client that has received `h` stanzas can resume from this excerpt.
     pub fn fits(&self, h: u32) -> bool {
         counted(h, self.before, self.end).is_ok()
     }
 }
 
-/// The stanzas that a client may lack. The numbers count from the moment in which stream management was enabled.
+/// The stanzas that a client may not have received yet. Numbering starts when stream management is enabled.
 #[derive(Debug)]
 pub struct Backlog {
     stanzas: VecDeque<(Outgoing, Timestamp)>,
-    /// The room that `stanzas` had when it last gave its memory back.
+    /// The capacity of `stanzas` when its memory was last freed.
     last_room: u16,
     before: u64,
     written: u64,
-    /// The highest count that the client has named.
+    /// The highest count that the client has acknowledged.
     acknowledged: u64,
-    /// No later stanza is written yet.
+    /// Stanzas after this number must not be written yet.
     released: u64,
-    /// The same until the client has said something at this node: see [`Backlog::of`].
+    /// A second limit like `released`, in force until the client has sent data to this node. See [`Backlog::of`].
     proven: u64,
     /// Length of the session's escaped JID.
     to_len: usize,
@@ -143,24 +143,24 @@ pub struct Backlog {
     written_bytes: usize,
     /// Whether written stanzas are kept until the client acknowledges them.
     is_counted: bool,
-    /// Only while the client is inactive.
+    /// `Some` while the client is inactive (XEP-0352).
     held_back: Option<Box<HeldBack>>,
-    /// Only if another node follows the backlog by excerpts.
+    /// `Some` if a standby mirrors the backlog through excerpts.
     told: Option<Box<Told>>,
-    /// Only if the session has been resumed at this node.
+    /// `Some` if the session has been resumed at this node.
     resumed: Option<Box<Resumed>>,
 }
 
-/// The last resumption.
+/// Which stanzas need a `<delay/>` after the last resumption.
 #[derive(Debug)]
 struct Resumed {
-    /// So many stanzas had a number then.
+    /// The number of the last stanza that was queued at the resumption.
     end: u64,
-    /// The server, in whose name they are delayed.
+    /// The server's domain, which is the `from` of the `<delay/>`.
     domain: String,
 }
 
-/// The last excerpt, and the presences that were held back since.
+/// Where the last excerpt ended, and how the held-back presences have changed since.
 #[derive(Debug, Default)]
 struct Told {
     end: u64,
@@ -189,10 +189,11 @@ impl Backlog {
         }
     }
 
-    /// The backlog that another node had. The client may have any of the numbered stanzas.
+    /// Rebuilds a backlog from another node's excerpt. The client may already have received any of the numbered stanzas.
     ///
-    /// Later stanzas wait for [`Backlog::prove`]. The client may have given up this attempt to resume, and may have got other
-    /// stanzas under the same numbers from the other node. Its next count then has to be found too high.
+    /// Newer stanzas are not written until [`Backlog::prove`]. The client may have abandoned this resumption, and received
+    /// different stanzas with the same numbers from the other node. Waiting ensures that its next count is then detected as too
+    /// high.
     pub fn of(excerpt: Excerpt, to_len: usize) -> Backlog {
         let written_bytes = excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)).sum();
         let (before, written) = (excerpt.before, excerpt.before + excerpt.stanzas.len() as u64);
@@ -209,7 +210,7 @@ impl Backlog {
         backlog
     }
 
-    /// Takes the next stanza, which was sent at this time.
+    /// Queues a stanza that was sent at `time`. While the client is inactive, the stanza may be held back or dropped.
     pub fn push(&mut self, outgoing: Outgoing, time: Timestamp) {
         let outgoing = match &outgoing {
             Outgoing::Whole(stanza) | Outgoing::Copy(stanza) if self.held_back.is_some() => {
@@ -231,7 +232,7 @@ impl Backlog {
         }
     }
 
-    /// Whether somebody looks at the client.
+    /// Sets the client's state (XEP-0352). Becoming active queues the held-back presences.
     pub fn set_active(&mut self, is_active: bool) {
         if is_active {
             self.let_out();
@@ -241,43 +242,44 @@ impl Backlog {
         }
     }
 
-    /// The next stanza that is written is the first that counts.
+    /// Starts counting for stream management, from the next stanza that is written.
     pub fn begin_counting(&mut self) {
         (self.is_counted, self.before, self.written) = (true, 0, 0);
     }
 
-    /// The client has all that was written, or will not ask for it again. All stanzas are released.
+    /// Stops counting: discards the written stanzas, which the client will not need again, and releases all others.
     pub fn end_counting(&mut self) {
         self.forget(self.written);
         (self.is_counted, self.released, self.proven) = (false, u64::MAX, u64::MAX);
     }
 
-    /// Whether written stanzas are kept.
+    /// Whether written stanzas are kept until the client acknowledges them.
     pub fn is_counted(&self) -> bool {
         self.is_counted
     }
 
-    /// Later stanzas wait until they are released.
+    /// Makes stanzas that are queued from now on wait for `release`.
     pub fn withhold(&mut self) {
         self.released = self.released.min(self.end());
     }
 
-    /// So many stanzas may be written.
+    /// Allows the stanzas up to the number `end` to be written.
     pub fn release(&mut self, end: u64) {
         self.released = self.released.max(end);
     }
 
-    /// The client uses a connection at this node.
+    /// Records that the client really uses its connection to this node, so that newer stanzas may be written.
     pub fn prove(&mut self) {
         self.proven = u64::MAX;
     }
 
-    /// Whether it has done so.
+    /// False if the backlog came from another node and `prove` has not been called since.
     pub fn is_proven(&self) -> bool {
         self.proven == u64::MAX
     }
 
-    /// How many stanzas are written, if `h` is more, and no former node can have written the others.
+    /// If the client's count `h` is too high, returns how many stanzas were written. Always `None` before `prove`, because the
+    /// former node may have written the extra stanzas.
     pub fn falls_short_of(&self, h: u32) -> Option<u64> {
         match counted(h, self.before, self.written) {
             Err(Miscount::High(sent)) if self.is_proven() => Some(sent),
@@ -295,13 +297,13 @@ impl Backlog {
         Amount { stanzas: (self.written - self.before) as usize, bytes: self.written_bytes }
     }
 
-    /// How many stanzas are written, and how many may be.
+    /// How many stanzas have been written, and the number up to which they may be written.
     pub fn progress(&self) -> (u64, u64) {
         (self.written, self.released.min(self.proven).min(self.end()))
     }
 
-    /// The next stanza to write. Of the written ones at most `kept_max` stay: with more, the client keeps its connection, but
-    /// cannot resume before them.
+    /// Takes the next stanza to write. Keeps at most `kept_max` written stanzas and discards older ones. The client then stays
+    /// connected, but cannot resume from before the discarded stanzas.
     pub fn write_next(&mut self, kept_max: Amount) -> Option<Cow<'_, Outgoing>> {
         if self.written >= self.released.min(self.proven) {
             return None;
@@ -322,29 +324,29 @@ impl Backlog {
         }
         let (stanza, time) = self.stanzas.get((self.written - 1 - self.before) as usize)?;
         let waited_for = self.resumed.as_ref().filter(|resumed| self.written <= resumed.end);
-        // A whole room shares the stanza, so a clone would make the cores fight for its counter.
+        // Borrow the stanza: a whole room shares it, so cloning would make the cores contend for its reference count.
         Some(waited_for.and_then(|resumed| stanza.delayed(&resumed.domain, *time)).map_or(Cow::Borrowed(stanza), Cow::Owned))
     }
 
-    /// The client has `h` stanzas.
+    /// Handles the client's acknowledgement of `h` stanzas, and discards them.
     pub fn acknowledge(&mut self, h: u32) -> Result<(), Miscount> {
         self.acknowledged = counted(h, self.before, self.written)?;
         self.forget(self.acknowledged);
         Ok(())
     }
 
-    /// Whether a client that has `h` stanzas can go on.
+    /// Whether a client that has received `h` stanzas can resume.
     pub fn fits(&self, h: u32) -> bool {
         counted(h, self.before, self.written).is_ok()
     }
 
-    /// Whether the client has said that it has more than `h` stanzas.
+    /// Whether the client has already acknowledged more than `h` stanzas.
     pub fn is_acknowledged_beyond(&self, h: u32) -> bool {
         counted(h, self.acknowledged, self.written) == Err(Miscount::Low)
     }
 
-    /// The client is back with `h` stanzas, and gets the others again, delayed by the server `domain`. XEP-0352 §5.2: it is
-    /// active.
+    /// Resumes for a client that has received `h` stanzas. The later ones are written again, with a `<delay/>` from `domain`. The
+    /// client becomes active (XEP-0352 §5.2).
     pub fn resume(&mut self, h: u32, domain: &str) -> Result<(), Miscount> {
         self.acknowledge(h)?;
         self.written = self.before;
@@ -354,14 +356,14 @@ impl Backlog {
         Ok(())
     }
 
-    /// All that the client may lack.
+    /// An excerpt of the entire backlog.
     pub fn whole(&self) -> Excerpt {
         let held = self.held_back.iter().flat_map(|held_back| held_back.presences().to_vec()).collect();
         let (stanzas, times) = self.stanzas.iter().cloned().unzip();
         Excerpt { before: self.before, end: self.end(), stanzas, times, is_held_over: true, held }
     }
 
-    /// The changes since the last call, or the whole backlog.
+    /// The changes since the last call. Returns the entire backlog on the first call, or if `is_whole` is true.
     pub fn excerpt(&mut self, is_whole: bool) -> Excerpt {
         let end = self.end();
         let told = self.told.as_deref_mut().map(|told| std::mem::replace(told, Told { end, ..Told::default() }));
@@ -373,7 +375,7 @@ impl Backlog {
         Excerpt { before: self.before, end, stanzas, times, is_held_over, held }
     }
 
-    /// Takes out all numbered stanzas.
+    /// Resets the backlog, and returns its numbered stanzas.
     pub fn take(&mut self) -> VecDeque<Outgoing> {
         std::mem::replace(self, Backlog::new(self.to_len)).stanzas.into_iter().map(|(stanza, _)| stanza).collect()
     }
@@ -385,7 +387,7 @@ impl Backlog {
     fn append(&mut self, outgoing: Outgoing, time: Timestamp) {
         self.waiting_bytes += outgoing.len_with(self.to_len);
         if self.stanzas.len() == IDLE_STANZAS_MAX {
-            // A busy room fills the backlog as far as last time, and growing step by step would cost more than the stanzas.
+            // A busy room will probably fill the queue as far as last time. One allocation is much cheaper than repeated growth.
             self.stanzas.reserve(usize::from(std::mem::take(&mut self.last_room)).saturating_sub(IDLE_STANZAS_MAX));
         }
         self.stanzas.push_back((outgoing, time));
@@ -406,7 +408,7 @@ impl Backlog {
         self.shrink();
     }
 
-    /// An idle session is small.
+    /// Frees the memory of an empty queue, to keep idle sessions small.
     fn shrink(&mut self) {
         if self.stanzas.is_empty() && self.stanzas.capacity() > IDLE_STANZAS_MAX {
             self.last_room = self.stanzas.capacity().min(RESERVED_STANZAS_MAX) as u16;
@@ -415,8 +417,8 @@ impl Backlog {
     }
 }
 
-/// Room for so many stanzas stays in an empty backlog, so that a lone message allocates nothing.
+/// The capacity that an empty backlog keeps, so that a single message needs no allocation.
 const IDLE_STANZAS_MAX: usize = 4;
 
-/// Room for so many stanzas is made at once, at most.
+/// The largest capacity that is reserved in one step.
 const RESERVED_STANZAS_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! A small owned XML tree: what a stanza carries.
+//! A small owned XML tree, for the payloads of stanzas.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,13 +7,13 @@ use compact_str::CompactString;
 
 use crate::ns;
 
-/// An element with its namespace resolved: prefixes are gone, and are made anew only where output needs one.
+/// An element with its namespace resolved. Prefixes are not stored; the writer generates them where it needs them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Element {
     name: CompactString,
     namespace: Cow<'static, str>,
     attributes: Vec<Attribute>,
-    children: Vec<Node>,
+    children: Vec<Child>,
 }
 
 /// An attribute; most have no namespace.
@@ -27,9 +27,9 @@ pub struct Attribute {
     pub value: CompactString,
 }
 
-/// What an element contains.
+/// A node inside an element.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Node {
+pub enum Child {
     /// A child element.
     Element(Element),
     /// Character data, unescaped.
@@ -52,12 +52,12 @@ impl Element {
         &self.namespace
     }
 
-    /// Whether this is the element that the standard calls `name` in `namespace`.
+    /// Whether the element has this name and namespace.
     pub fn is(&self, name: &str, namespace: &str) -> bool {
         self.name == name && self.namespace == namespace
     }
 
-    /// All attributes, in the order in which they came.
+    /// All attributes, in document order.
     pub fn attributes(&self) -> &[Attribute] {
         &self.attributes
     }
@@ -83,19 +83,19 @@ impl Element {
         self.attributes.retain(|a| a.namespace.is_some() || a.name != name);
     }
 
-    /// Adds an attribute as it was parsed; the parser has checked that it stands once.
+    /// Adds an attribute without checking for a duplicate; the parser has done that.
     pub fn push_attribute(&mut self, attribute: Attribute) {
         self.attributes.push(attribute);
     }
 
-    /// This element with one more attribute.
+    /// Sets an attribute, and returns the element.
     #[must_use]
     pub fn with(mut self, name: &str, value: &str) -> Element {
         self.set(name, value);
         self
     }
 
-    /// This element with one more attribute, if there is a value.
+    /// Like `with`, but does nothing if `value` is `None`.
     #[must_use]
     pub fn with_some(self, name: &str, value: Option<&str>) -> Element {
         match value {
@@ -104,7 +104,7 @@ impl Element {
         }
     }
 
-    /// This element in a language, if it does not say one itself.
+    /// Sets `xml:lang`, unless the element already has one.
     #[must_use]
     pub fn in_language(mut self, lang: &str) -> Element {
         if self.lang().is_none() {
@@ -113,21 +113,21 @@ impl Element {
         self
     }
 
-    /// This element with one more child.
+    /// Appends a child, and returns the element.
     #[must_use]
     pub fn with_child(mut self, child: Element) -> Element {
         self.push(child);
         self
     }
 
-    /// This element with more children.
+    /// Appends children, and returns the element.
     #[must_use]
     pub fn with_children(mut self, children: impl IntoIterator<Item = Element>) -> Element {
-        self.children.extend(children.into_iter().map(Node::Element));
+        self.children.extend(children.into_iter().map(Child::Element));
         self
     }
 
-    /// This element with character data behind what it has.
+    /// Appends character data, and returns the element.
     #[must_use]
     pub fn with_text(mut self, text: &str) -> Element {
         self.push_text(text);
@@ -136,36 +136,36 @@ impl Element {
 
     /// Adds a child.
     pub fn push(&mut self, child: Element) {
-        self.children.push(Node::Element(child));
+        self.children.push(Child::Element(child));
     }
 
-    /// Adds character data; adjacent pieces become one.
+    /// Appends character data, and merges it with a preceding text node.
     pub fn push_text(&mut self, text: &str) {
         match self.children.last_mut() {
-            Some(Node::Text(last)) => last.push_str(text),
+            Some(Child::Text(last)) => last.push_str(text),
             _ if text.is_empty() => {}
-            _ => self.children.push(Node::Text(text.to_owned())),
+            _ => self.children.push(Child::Text(text.to_owned())),
         }
     }
 
-    /// Everything inside, in order.
-    pub fn nodes(&self) -> &[Node] {
+    /// The child elements and text nodes, in order.
+    pub fn nodes(&self) -> &[Child] {
         &self.children
     }
 
     /// The child elements, in order.
     pub fn children(&self) -> impl Iterator<Item = &Element> {
         self.children.iter().filter_map(|node| match node {
-            Node::Element(element) => Some(element),
-            Node::Text(_) => None,
+            Child::Element(element) => Some(element),
+            Child::Text(_) => None,
         })
     }
 
-    /// The child elements, leaving the rest behind.
+    /// Consumes the element, and returns its child elements.
     pub fn into_children(self) -> impl Iterator<Item = Element> {
         self.children.into_iter().filter_map(|node| match node {
-            Node::Element(element) => Some(element),
-            Node::Text(_) => None,
+            Child::Element(element) => Some(element),
+            Child::Text(_) => None,
         })
     }
 
@@ -174,18 +174,18 @@ impl Element {
         self.children().find(|child| child.is(name, namespace))
     }
 
-    /// The character data directly inside.
+    /// The element's own character data, without that of its descendants.
     pub fn text(&self) -> String {
         self.children
             .iter()
             .filter_map(|node| match node {
-                Node::Text(text) => Some(text.as_str()),
-                Node::Element(_) => None,
+                Child::Text(text) => Some(text.as_str()),
+                Child::Element(_) => None,
             })
             .collect()
     }
 
-    /// Writes the element where `context` is the default namespace in force.
+    /// Serializes the element. `context` is the enclosing default namespace, which needs no `xmlns`.
     pub fn write(&self, out: &mut String, context: &str) {
         out.push('<');
         out.push_str(&self.name);
@@ -206,8 +206,8 @@ impl Element {
         out.push('>');
         for node in &self.children {
             match node {
-                Node::Element(child) => child.write(out, &self.namespace),
-                Node::Text(text) => escape_text(out, text),
+                Child::Element(child) => child.write(out, &self.namespace),
+                Child::Text(text) => escape_text(out, text),
             }
         }
         out.push_str("</");
@@ -216,7 +216,7 @@ impl Element {
     }
 }
 
-/// The prefix of a namespace is that of the first attribute in it, which declares it.
+/// `first` is the index of the first attribute in this namespace. That attribute declares the prefix `a{first}`.
 fn write_attribute(out: &mut String, attribute: &Attribute, first: usize, declares: bool) {
     use std::fmt::Write;
     out.push(' ');
@@ -239,7 +239,7 @@ fn write_attribute(out: &mut String, attribute: &Attribute, first: usize, declar
     out.push('\'');
 }
 
-/// Character data as XML (XML 1.0 §2.4). A carriage return would be read back as a line feed, so it is written as a reference.
+/// Escapes character data (XML 1.0 §2.4). A carriage return is escaped too, because a parser would turn it into a line feed.
 pub fn escape_text(out: &mut String, text: &str) {
     escape(out, text, |c| match c {
         '&' => Some("&amp;"),
@@ -250,12 +250,13 @@ pub fn escape_text(out: &mut String, text: &str) {
     });
 }
 
-/// An attribute's value as XML, for either quote. White space other than a blank would be normalised by the reader (XML 1.0 §3.3.3).
+/// Escapes an attribute value, for either kind of quote. Tabs and line breaks are escaped too, because a parser would turn them
+/// into spaces (XML 1.0 §3.3.3).
 pub fn escape_attribute(out: &mut String, text: &str) {
     escape(out, text, reference_in_attribute);
 }
 
-/// The bytes that [`escape_attribute`] writes. Character data takes no more.
+/// How many bytes [`escape_attribute`] writes for `text`. This is also an upper bound for character data.
 pub fn escaped_len(text: &str) -> usize {
     text.chars().map(|c| reference_in_attribute(c).map_or(c.len_utf8(), str::len)).sum()
 }
@@ -276,7 +277,7 @@ fn reference_in_attribute(c: char) -> Option<&'static str> {
 
 fn escape(out: &mut String, text: &str, reference: impl Fn(char) -> Option<&'static str>) {
     let mut written = 0;
-    // All escaped characters are ASCII, so byte positions are character positions.
+    // All escaped characters are ASCII, so slicing around them never splits a UTF-8 sequence.
     for (at, byte) in text.bytes().enumerate() {
         if let Some(reference) = reference(char::from(byte)).filter(|_| byte.is_ascii()) {
             out.push_str(&text[written..at]);
@@ -287,7 +288,7 @@ fn escape(out: &mut String, text: &str, reference: impl Fn(char) -> Option<&'sta
     out.push_str(&text[written..]);
 }
 
-/// As a stanza on a client's stream would carry it: `jabber:client` is in force.
+/// Serializes the element as on a client's stream, where `jabber:client` is the default namespace.
 impl fmt::Display for Element {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut out = String::new();

@@ -1,8 +1,7 @@
-//! The language that Conclave speaks: addresses, elements, stanzas and their errors, forms, and the machines that
-//! turn the bytes of a client into stanzas.
+//! The XMPP basics: JIDs, elements, stanzas, errors and forms, and the state machines that turn a client's bytes into stanzas.
 //!
-//! Everything here is pure. There is no socket, no clock, no random number and no thread: bytes, nonces and channel
-//! bindings come in as arguments, and what must happen next comes out as values.
+//! The crate is pure: it uses no socket, clock, randomness or thread. Bytes, nonces and channel bindings are arguments, and the
+//! actions for the caller are return values.
 
 #![warn(missing_docs)]
 
@@ -40,14 +39,14 @@ pub mod web_socket;
 pub use contacts::Contacts;
 pub use data_form::{DataForm, Field, FieldKind, FormError, FormKind};
 pub use data_table::DataTable;
-pub use element::{Element, Node};
+pub use element::{Child, Element};
 pub use encoded::{Encoded, Fragment, StanzaName, StanzaWriter};
 pub use jid::{BareJid, FullJid, Jid, JidError};
 pub use jid_escaping::unescaped;
 pub use keyed_hash::keyed_hash;
 pub use limit::{Limit, TooLong};
 pub use nick::{Nick, NickError};
-pub use parser::{Event, Limits, Parser, StreamHeader};
+pub use parser::{Parser, ParserLimits, StreamHeader, XmlEvent};
 pub use photo::{Photo, PhotoError};
 pub use sasl::{ChannelBinding, Credentials, CredentialsError, Mechanism, ScramKeys};
 pub use session::{Attachment, Session};

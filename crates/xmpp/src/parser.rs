@@ -1,13 +1,14 @@
-//! The bytes of an XML stream, as they come, made into the header and the complete children of the stream element.
+//! An incremental parser for XML streams. It yields the stream header, and then each complete child of the stream element. The
+//! comments call the header or one such child an *item*.
 //!
 //! ```text
 //!  bytes ─► buffer ─► scanner ─► well_formed ─► open_elements ─► tree ─► Element
-//!                     where a    is it a good   does it close    quick-xml, with
-//!                     tag ends   tag or text?   what is open?    the stream's namespaces
+//!                     finds each  checks tags    matches start    quick-xml, with
+//!                     tag's end   and text       and end tags     the stream's namespaces
 //! ```
 //!
-//! All but the last step happen tag by tag, so that an error is known as early as it can be, and a limit at the byte that
-//! passes it. Every byte is scanned once, however small the pieces are. Nobody validates: `invalid-xml` never comes.
+//! All steps but the last run on each tag, so errors are found early, and a limit fails at the byte that exceeds it. Each byte is
+//! scanned once, however the input is split. There is no schema validation, so the parser never returns `invalid-xml`.
 
 mod buffer;
 mod characters;
@@ -34,13 +35,13 @@ use fault::Fault;
 use limits::NAMESPACE_BYTES_FACTOR;
 use namespaces::Namespaces;
 use open_elements::OpenElements;
-use scanner::{Place, Scanner, Token, TokenKind};
+use scanner::{ScanContext, Scanner, Token, TokenKind};
 
-pub use limits::{Limits, NAMESPACES_MAX};
+pub use limits::{NAMESPACES_MAX, ParserLimits};
 
-/// Reads one XML stream after the other from the bytes of one connection.
+/// Parses the successive XML streams of one connection.
 pub struct Parser {
-    limits: Limits,
+    limits: ParserLimits,
     buffer: Buffer,
     /// Bytes consumed since the parser began.
     consumed: usize,
@@ -48,13 +49,13 @@ pub struct Parser {
     scanner: Scanner,
     open: OpenElements,
     namespaces: Namespaces,
-    /// The stream element's name as it is written, prefix and all.
+    /// The stream element's name as written, including its prefix.
     stream_name: CompactString,
 }
 
-/// What has arrived complete.
+/// A complete part of the stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Event {
+pub enum XmlEvent {
     /// `<stream:stream …>`
     StreamOpen(StreamHeader),
     /// A child of the stream element: a stanza, or a step of the negotiation.
@@ -63,36 +64,36 @@ pub enum Event {
     StreamClose,
 }
 
-/// The stream element's attributes (RFC 6120 §4.7), unescaped; none is demanded.
+/// The stream element's attributes (RFC 6120 §4.7), unescaped. The parser requires none of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StreamHeader {
     /// The receiver.
     pub to: Option<String>,
     /// The sender.
     pub from: Option<String>,
-    /// `1.0`, or what the sender thinks of it.
+    /// The XMPP version, normally `1.0`. The parser does not check it.
     pub version: Option<String>,
     /// `xml:lang`.
     pub lang: Option<String>,
     /// The stream's id, from a server.
     pub id: Option<String>,
-    /// The namespace of stanzas: `jabber:client` from a client. Empty if none is declared; the parser takes any.
+    /// The namespace of stanzas: `jabber:client` from a client. Empty if none is declared. The parser does not check it.
     pub default_namespace: String,
 }
 
 enum Phase {
-    /// The header must come.
+    /// Expects the stream header.
     Prolog,
-    /// Children of the stream may come.
+    /// Expects a child of the stream, or the closing tag.
     Stream,
-    /// The stream was closed; what follows is dropped (RFC 6120 §4.4).
+    /// The stream is closed, and further input is dropped (RFC 6120 §4.4).
     Closed,
     Failed(Box<StreamError>),
 }
 
-/// What a tag or a text turned out to be.
+/// What a token completes.
 enum Found {
-    /// More of the item must come.
+    /// Nothing: the current item needs more tokens.
     Piece,
     Header(StreamHeader),
     /// The end of a child of the stream.
@@ -107,7 +108,7 @@ enum Limit {
 }
 
 impl Limit {
-    fn text(self, limits: &Limits) -> String {
+    fn text(self, limits: &ParserLimits) -> String {
         match self {
             Limit::Stanza => format!("the stanza exceeds the maximum of {} bytes", limits.stanza_bytes_max),
             Limit::Stream => {
@@ -117,11 +118,11 @@ impl Limit {
     }
 }
 
-type Step = Result<ControlFlow<Option<Event>>, Fault>;
+type Step = Result<ControlFlow<Option<XmlEvent>>, Fault>;
 
 impl Parser {
     /// A parser for a connection on which nothing was read yet.
-    pub fn new(limits: Limits) -> Parser {
+    pub fn new(limits: ParserLimits) -> Parser {
         Parser {
             limits,
             buffer: Buffer::default(),
@@ -134,21 +135,21 @@ impl Parser {
         }
     }
 
-    /// Takes bytes as they come, in pieces of any size. They are held until [`Parser::next`] has gone through them: who
-    /// pushes without asking must count [`Parser::unread`].
+    /// Buffers input, in chunks of any size, until [`Parser::next`] consumes it. The buffer has no limit, so a caller that pushes
+    /// without calling `next` must watch [`Parser::unread`].
     pub fn push(&mut self, bytes: &[u8]) {
         if matches!(self.phase, Phase::Prolog | Phase::Stream) {
             self.buffer.push(bytes);
         }
     }
 
-    /// What has arrived complete, or none if more bytes are needed. After an error there is only that same error; after
-    /// the end of the stream there is nothing until [`Parser::restart`].
+    /// The next event, or `None` if more bytes are needed. After an error, every call returns that error. After the end of the
+    /// stream, every call returns `None` until [`Parser::restart`].
     ///
     /// Errors: `not-well-formed`, `restricted-xml`, `unsupported-encoding`, `invalid-namespace`, `bad-namespace-prefix`,
     /// `bad-format`, and `policy-violation` for a limit.
     #[allow(clippy::should_implement_trait, reason = "it fails, and it can go on after none")]
-    pub fn next(&mut self) -> Result<Option<Event>, StreamError> {
+    pub fn next(&mut self) -> Result<Option<XmlEvent>, StreamError> {
         loop {
             let item = match &self.phase {
                 Phase::Prolog => "header",
@@ -164,8 +165,8 @@ impl Parser {
         }
     }
 
-    /// Expects a new stream on the same connection (RFC 6120 §4.3.3). Bytes not consumed yet are its beginning, and those
-    /// consumed stay counted. An error stays.
+    /// Expects a new stream on the same connection (RFC 6120 §4.3.3), starting at the unconsumed bytes. Does not reset the byte
+    /// count, and does not clear an error.
     pub fn restart(&mut self) {
         if !matches!(self.phase, Phase::Failed(_)) {
             self.phase = Phase::Prolog;
@@ -175,26 +176,26 @@ impl Parser {
         }
     }
 
-    /// Bytes pushed and not consumed. Blanks between stanzas are consumed as [`Parser::next`] meets them, those that
-    /// precede a header together with it.
+    /// How many bytes were pushed but not yet consumed. [`Parser::next`] consumes white space between stanzas at once, but white
+    /// space before a header only together with that header.
     pub fn unread(&self) -> usize {
         self.buffer.unread().len()
     }
 
-    /// Bytes that the next child of the stream may have. A limit on the whole stream leaves less with every child.
+    /// The maximum size of the stream's next child. It shrinks with each child if the whole stream has a limit.
     pub(crate) fn next_bytes_max(&self) -> usize {
         self.room().0
     }
 
-    /// Sets other limits from here on; the bytes that were counted so far stay counted.
-    pub fn set_limits(&mut self, limits: Limits) {
+    /// Replaces the limits. Bytes already consumed still count towards the stream's limit.
+    pub fn set_limits(&mut self, limits: ParserLimits) {
         self.limits = limits;
     }
 
     /// Reads up to the end of the next tag or text.
     fn step(&mut self) -> Step {
         let place = self.place();
-        if place == Place::Stream && self.scanner.at() == 0 {
+        if place == ScanContext::Stream && self.scanner.at() == 0 {
             self.skip_blanks();
         }
         let (room, limit) = self.room();
@@ -207,22 +208,22 @@ impl Parser {
         }
     }
 
-    fn place(&self) -> Place {
+    fn place(&self) -> ScanContext {
         match self.phase {
-            Phase::Stream if self.open.is_empty() => Place::Stream,
-            Phase::Stream => Place::Stanza,
-            _ => Place::Prolog,
+            Phase::Stream if self.open.is_empty() => ScanContext::Stream,
+            Phase::Stream => ScanContext::Stanza,
+            _ => ScanContext::Prolog,
         }
     }
 
-    /// Keepalives between stanzas (RFC 6120 §4.6.1) leave nothing behind but their number.
+    /// Discards white space keepalives between stanzas (RFC 6120 §4.6.1). They still count towards the stream's limit.
     fn skip_blanks(&mut self) {
         let item = self.buffer.unread();
         let blanks = blanks_len(&item[..item.len().min(self.stream_room())]);
         self.consume(blanks);
     }
 
-    /// How many bytes the item may have, and because of which limit.
+    /// The maximum size of the current item, and the limit that sets it.
     fn room(&self) -> (usize, Limit) {
         match self.stream_room() {
             room if room < self.limits.stanza_bytes_max => (room, Limit::Stream),
@@ -234,41 +235,41 @@ impl Parser {
         self.limits.stream_bytes_max.map_or(usize::MAX, |max| max.saturating_sub(self.consumed))
     }
 
-    fn token(&mut self, token: &Token, place: Place) -> Step {
+    fn token(&mut self, token: &Token, place: ScanContext) -> Step {
         match self.examine(token, place).map_err(|fault| fault.within(token.bytes.start))? {
             Found::Piece => Ok(ControlFlow::Continue(())),
             Found::Header(header) => {
                 self.finish_item();
                 self.phase = Phase::Stream;
-                Ok(ControlFlow::Break(Some(Event::StreamOpen(header))))
+                Ok(ControlFlow::Break(Some(XmlEvent::StreamOpen(header))))
             }
             Found::Stanza => {
                 let element = self.stanza()?;
                 self.finish_item();
-                Ok(ControlFlow::Break(Some(Event::Element(element))))
+                Ok(ControlFlow::Break(Some(XmlEvent::Element(element))))
             }
             Found::Close => {
                 self.end(Phase::Closed);
-                Ok(ControlFlow::Break(Some(Event::StreamClose)))
+                Ok(ControlFlow::Break(Some(XmlEvent::StreamClose)))
             }
         }
     }
 
-    fn examine(&mut self, token: &Token, place: Place) -> Result<Found, Fault> {
+    fn examine(&mut self, token: &Token, place: ScanContext) -> Result<Found, Fault> {
         let item = self.buffer.unread();
         let text = str::from_utf8(&item[token.bytes.clone()]).map_err(|e| scanner::encoding(e.valid_up_to()))?;
         match (token.kind, place) {
             (TokenKind::Text, _) => well_formed::text(text)?,
             (TokenKind::Declaration, _) => well_formed::declaration(text)?,
-            (TokenKind::CData, Place::Stanza) => well_formed::cdata(text)?,
-            (TokenKind::StartTag, Place::Prolog) => {
+            (TokenKind::CData, ScanContext::Stanza) => well_formed::cdata(text)?,
+            (TokenKind::StartTag, ScanContext::Prolog) => {
                 let name = well_formed::start_tag(text)?;
                 self.stream_name = text[1..=name].into();
                 return header::read(text, &mut self.namespaces).map(Found::Header);
             }
-            (TokenKind::StartTag | TokenKind::EmptyTag, Place::Stream | Place::Stanza) => {
+            (TokenKind::StartTag | TokenKind::EmptyTag, ScanContext::Stream | ScanContext::Stanza) => {
                 let name = &text[1..=well_formed::start_tag(text)?];
-                if place == Place::Stream && name == self.stream_name {
+                if place == ScanContext::Stream && name == self.stream_name {
                     return Err(bad_format("duplicate stream header"));
                 }
                 let start = token.bytes.start + 1;
@@ -277,12 +278,16 @@ impl Parser {
                     self.open.close(item, name)?;
                 }
             }
-            (TokenKind::EndTag, Place::Stanza) => self.open.close(item, well_formed::end_tag(text)?)?,
-            (TokenKind::EndTag, Place::Stream) if well_formed::end_tag(text)? == self.stream_name => return Ok(Found::Close),
+            (TokenKind::EndTag, ScanContext::Stanza) => self.open.close(item, well_formed::end_tag(text)?)?,
+            (TokenKind::EndTag, ScanContext::Stream) if well_formed::end_tag(text)? == self.stream_name => {
+                return Ok(Found::Close);
+            }
             (TokenKind::EndTag, _) => return Err(Fault::malformed(0, "end tag without a matching start tag")),
-            (TokenKind::EmptyTag, Place::Prolog) => return Err(bad_format("the stream header must not be self-closing")),
-            (TokenKind::CData, Place::Prolog) => return Err(Fault::malformed(0, "the stream must start with a stream header")),
-            (TokenKind::CData, Place::Stream) => return Err(bad_format("text is not allowed outside a stanza")),
+            (TokenKind::EmptyTag, ScanContext::Prolog) => return Err(bad_format("the stream header must not be self-closing")),
+            (TokenKind::CData, ScanContext::Prolog) => {
+                return Err(Fault::malformed(0, "the stream must start with a stream header"));
+            }
+            (TokenKind::CData, ScanContext::Stream) => return Err(bad_format("text is not allowed outside a stanza")),
         }
         let complete = matches!(token.kind, TokenKind::EmptyTag | TokenKind::EndTag) && self.open.is_empty();
         Ok(if complete { Found::Stanza } else { Found::Piece })
@@ -305,7 +310,7 @@ impl Parser {
         self.consumed = self.consumed.saturating_add(count);
     }
 
-    /// Nothing will be read any more.
+    /// Enters a final phase, and frees the buffers.
     fn end(&mut self, phase: Phase) {
         self.phase = phase;
         self.scanner = Scanner::default();

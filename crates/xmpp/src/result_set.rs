@@ -5,52 +5,52 @@ use std::ops::Range;
 
 use crate::{Condition, Element, ErrorKind, Limit, StanzaError, ns};
 
-/// The key in `after` or `before`. The longest keys are JIDs with a prefix, and a list of rooms sends the key to every shard.
+/// Limits the key in `<after/>` or `<before/>`, which a room listing sends to every shard. The longest keys are prefixed JIDs.
 pub const KEY: Limit = Limit::bytes("an id in a result set", 4096);
 
-/// One page of a sorted list, and the `<set/>` that says where it lies in the whole.
+/// One page of a sorted list, and the `<set/>` that locates it in the list.
 pub struct Page<'a, T> {
     /// The items of the page.
     pub items: &'a [T],
-    /// What goes with them, if the list was asked for in pages.
+    /// The `<set/>` for the reply. `None` if the request had none and the whole list fits.
     pub set: Option<Element>,
 }
 
 /// The page that a client wants.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PageRequest {
-    /// Where it lies in the list.
-    pub place: Place,
-    /// Items, at most.
+    /// Where the page lies in the list.
+    pub place: PageAnchor,
+    /// The most items on the page.
     pub max: usize,
 }
 
 /// Where a page lies in a list that is sorted by keys.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Place {
-    /// It begins with the item at this zero-based index.
+pub enum PageAnchor {
+    /// The page begins at this zero-based index.
     Index(usize),
-    /// It begins after this key.
+    /// The page begins after this key.
     After(String),
-    /// It ends before this key.
+    /// The page ends before this key.
     Before(String),
-    /// It has the last items.
+    /// The page ends with the list's last item.
     Last,
 }
 
 impl PageRequest {
-    /// Reads the `<set/>` of a request. Without one, the client wants as many items as a page may have, which is `max`.
+    /// Parses a request's `<set/>`, and caps the page size at `max`. No `<set/>` means the first `max` items.
     pub fn read(set: Option<&Element>, max: usize) -> Result<PageRequest, StanzaError> {
         let text = |name| set.and_then(|set| set.child(name, ns::RSM)).map(Element::text);
         let wanted = text("max").map(|text| text.parse::<usize>().map_err(|_| bad("max"))).transpose()?;
         let (after, before) = (text("after"), text("before"));
         after.iter().chain(&before).try_for_each(|key| KEY.check(key)).map_err(|long| long.to_error(Condition::BadRequest))?;
         let place = match (after, before, text("index")) {
-            (Some(after), None, None) => Place::After(after),
-            (None, Some(before), None) if before.is_empty() => Place::Last,
-            (None, Some(before), None) => Place::Before(before),
-            (None, None, Some(index)) => Place::Index(index.parse().map_err(|_| bad("index"))?),
-            (None, None, None) => Place::Index(0),
+            (Some(after), None, None) => PageAnchor::After(after),
+            (None, Some(before), None) if before.is_empty() => PageAnchor::Last,
+            (None, Some(before), None) => PageAnchor::Before(before),
+            (None, None, Some(index)) => PageAnchor::Index(index.parse().map_err(|_| bad("index"))?),
+            (None, None, None) => PageAnchor::Index(0),
             _ => return Err(bad("combination of after, before and index")),
         };
         Ok(PageRequest { place, max: wanted.unwrap_or(max).min(max) })
@@ -61,15 +61,15 @@ impl PageRequest {
         let forwards = |start: usize| start.min(list.len())..start.saturating_add(self.max).min(list.len());
         let backwards = |end: usize| end.saturating_sub(self.max)..end;
         match &self.place {
-            Place::Index(index) => forwards(*index),
-            Place::After(after) => forwards(list.partition_point(|item| *key(item) <= **after)),
-            Place::Before(before) => backwards(list.partition_point(|item| *key(item) < **before)),
-            Place::Last => backwards(list.len()),
+            PageAnchor::Index(index) => forwards(*index),
+            PageAnchor::After(after) => forwards(list.partition_point(|item| *key(item) <= **after)),
+            PageAnchor::Before(before) => backwards(list.partition_point(|item| *key(item) < **before)),
+            PageAnchor::Last => backwards(list.len()),
         }
     }
 }
 
-/// The page that `request` asks for; without one the whole list, up to `max` items. `list` is sorted by `key`.
+/// The page that `request` asks for, or the first `max` items if it is `None`. `list` is sorted by `key`.
 pub fn page<'a, T>(
     list: &'a [T],
     key: impl Fn(&T) -> &str,
@@ -78,13 +78,14 @@ pub fn page<'a, T>(
 ) -> Result<Page<'a, T>, StanzaError> {
     let range = PageRequest::read(request, max)?.range(list, |item| key(item).into());
     let items = &list[range.clone()];
-    // A list that does not fit says so by its set, so that a client can ask for the rest.
+    // A truncated list always gets a `<set/>`, so that the client can ask for the rest.
     let has_set = request.is_some() || items.len() < list.len();
     let ends = items.first().zip(items.last()).map(|(first, last)| (key(first), key(last)));
     Ok(Page { items, set: has_set.then(|| set(ends, range.start, list.len())) })
 }
 
-/// The `<set/>` of a page: the keys of its first and its last item, the number of items before it, and that of all items.
+/// Builds a page's `<set/>`. `ends` are the keys of its first and last item, `index` is the first item's index, and `count` is
+/// the length of the whole list.
 pub fn set(ends: Option<(&str, &str)>, index: usize, count: usize) -> Element {
     let element = |name, text: &str| Element::new(name, ns::RSM).with_text(text);
     let set = Element::new("set", ns::RSM);

@@ -1,8 +1,8 @@
-//! SASL (RFC 6120 §6) as the server sees it: an exchange is fed with what the client says and what is stored of the
-//! account, and answers with the next step.
+//! The server's side of SASL (RFC 6120 §6). An exchange takes the client's messages and the account's stored credentials, and
+//! returns the next step.
 //!
-//! An account that does not exist and a password that is wrong are the same to the client: same messages, same work,
-//! and a failure only at the end.
+//! A client cannot distinguish an unknown account from a wrong password. Both cause the same messages and the same work, and both
+//! fail only at the last step.
 
 mod brake;
 mod buckets;
@@ -22,14 +22,14 @@ pub use buckets::Buckets;
 pub use channel_binding::ChannelBinding;
 pub use credentials::{Credentials, CredentialsError, Decoy, ITERATIONS_DEFAULT, ITERATIONS_MIN, SALT_BYTES, ScramKeys};
 pub use failure::{Failure, FailureCondition};
-pub use source::Source;
+pub use source::LoginSource;
 
 use crate::jid::BareJid;
 pub(crate) use hash::Hash;
 use plain::Plain;
 use scram::Scram;
 
-/// How a client can prove who it is.
+/// A supported SASL mechanism.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mechanism {
     /// RFC 7677, bound to the TLS connection.
@@ -45,11 +45,11 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// All of them, the strongest first.
+    /// All mechanisms, the strongest first.
     pub const ALL: [Mechanism; 5] =
         [Mechanism::ScramSha256Plus, Mechanism::ScramSha1Plus, Mechanism::ScramSha256, Mechanism::ScramSha1, Mechanism::Plain];
 
-    /// Its registered name.
+    /// The mechanism's registered name.
     pub fn as_str(self) -> &'static str {
         match self {
             Mechanism::ScramSha256Plus => "SCRAM-SHA-256-PLUS",
@@ -65,32 +65,32 @@ impl Mechanism {
         Mechanism::ALL.into_iter().find(|mechanism| mechanism.as_str() == name)
     }
 
-    /// Whether it needs a channel binding.
+    /// Whether the mechanism requires channel binding.
     pub fn is_plus(self) -> bool {
         matches!(self, Mechanism::ScramSha256Plus | Mechanism::ScramSha1Plus)
     }
 }
 
-/// What must happen next.
+/// What the caller of an exchange must do next.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Step {
-    /// Send this, and give the client's response to [`Exchange::respond`].
+pub enum SaslStep {
+    /// Send this challenge, and pass the client's response to [`Exchange::respond`].
     Challenge(Vec<u8>),
-    /// Give what is stored of this account to [`Exchange::credentials`].
+    /// Look up the account's credentials, and pass them to [`Exchange::credentials`].
     LookUp {
-        /// Prepared; perhaps nobody's.
+        /// The normalised JID. The account may not exist.
         account: BareJid,
     },
-    /// The client is who it says.
+    /// The client is authenticated.
     Success {
-        /// Who that is.
+        /// The authenticated account.
         account: BareJid,
-        /// What goes into `<success/>`.
+        /// The additional data for `<success/>`.
         additional: Option<Vec<u8>>,
     },
 }
 
-/// One attempt to log in. After a failure or a success nothing may follow.
+/// One login attempt. It must not be used after a failure or a success.
 pub struct Exchange {
     domain: String,
     mechanism: Running,
@@ -104,8 +104,8 @@ enum Running {
 }
 
 impl Exchange {
-    /// Begins. `domain` is prepared; `nonce` is printable ASCII without a comma, never used before, and only SCRAM
-    /// uses it. `binding` is what the connection offers, whichever mechanism was chosen.
+    /// Starts an exchange. `domain` must be normalised. `nonce`, which only SCRAM uses, must be unique printable ASCII without a
+    /// comma. `binding` is what the connection offers, even if the mechanism does not use it.
     pub fn new(mechanism: Mechanism, domain: &str, binding: ChannelBinding, nonce: String) -> Exchange {
         let scram = |hash: Hash| Running::Scram(Box::new(Scram::new(hash, mechanism.is_plus(), binding, nonce)));
         let running = match mechanism {
@@ -116,47 +116,47 @@ impl Exchange {
         Exchange { domain: domain.to_owned(), mechanism: running, account: None }
     }
 
-    /// Takes the initial response or a later one, decoded.
-    pub fn respond(&mut self, data: &[u8]) -> Result<Step, Failure> {
+    /// Handles the client's initial or next response, already decoded from base64.
+    pub fn respond(&mut self, data: &[u8]) -> Result<SaslStep, Failure> {
         let step = match &mut self.mechanism {
             Running::Plain(plain) => plain.respond(data, &self.domain),
             Running::Scram(scram) => scram.respond(data, &self.domain),
         };
-        if let Ok(Step::LookUp { account }) = &step {
+        if let Ok(SaslStep::LookUp { account }) = &step {
             self.account = Some(account.clone());
         }
         step
     }
 
-    /// Takes the answer to [`Step::LookUp`]; none where there is no such account.
-    pub fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<Step, Failure> {
+    /// Handles the result of [`SaslStep::LookUp`]; `None` if the account does not exist.
+    pub fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<SaslStep, Failure> {
         match &mut self.mechanism {
             Running::Plain(plain) => plain.credentials(found, decoy),
             Running::Scram(scram) => scram.credentials(found, decoy),
         }
     }
 
-    /// The attempt, if this result of a step says whether the name and the password were right.
-    pub(crate) fn attempt(&self, result: &Result<Step, Failure>) -> Option<Attempt> {
-        let is_right = matches!(result, Ok(Step::Success { .. }));
+    /// The attempt to report to the brake. `None` if `result` does not reveal whether the name and password were right.
+    pub(crate) fn attempt(&self, result: &Result<SaslStep, Failure>) -> Option<Attempt> {
+        let is_right = matches!(result, Ok(SaslStep::Success { .. }));
         (is_right || *result == Err(Failure::REJECTED)).then(|| Attempt { account: self.account.clone(), is_right })
     }
 }
 
-/// Who somebody says to be.
+/// The account that a client claims, before it is authenticated.
 pub(crate) struct Account(BareJid);
 
 impl Account {
-    /// The account of a simple user name (RFC 6120 §6.3.7: the localpart). A name that no account can have is refused at
-    /// once, which tells nobody anything.
+    /// Maps a simple user name, which is a localpart (RFC 6120 §6.3.7), to its account. An invalid name fails at once; that leaks
+    /// nothing, because no account can have it.
     fn named(name: &str, domain: &str) -> Result<Account, Failure> {
         let name = saslprep(name).map_err(|_| Failure::REJECTED)?;
         let account = BareJid::parse(&format!("{name}@{domain}")).map_err(|_| Failure::REJECTED)?;
-        // A name with an at sign or a slash would have moved the domain.
+        // An `@` or `/` in the name could have changed the parsed domain.
         if account.domain() == domain && account.local().is_some() { Ok(Account(account)) } else { Err(Failure::REJECTED) }
     }
 
-    /// RFC 6120 §6.3.8: nobody acts for anybody else here.
+    /// Accepts only an empty authorization identity or the account itself (RFC 6120 §6.3.8). Impersonation is not supported.
     fn check_authzid(&self, authzid: &str) -> Result<(), Failure> {
         if authzid.is_empty() || BareJid::parse(authzid).is_ok_and(|jid| jid == self.0) {
             return Ok(());

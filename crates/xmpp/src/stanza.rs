@@ -1,6 +1,6 @@
-//! Stanzas (RFC 6120 §8): a typed head, and the payload as it came.
+//! Stanzas (RFC 6120 §8), with typed attributes and uninterpreted payload elements.
 
-mod reading;
+mod validation;
 
 use compact_str::CompactString;
 
@@ -10,27 +10,27 @@ use crate::jid::{FullJid, Jid};
 use crate::limit::Limit;
 use crate::ns;
 use crate::stanza_error::StanzaError;
-pub use reading::StanzaFault;
+pub use validation::StanzaFault;
 
-/// Bytes of an id, at most: rooms repeat it to all and keep it with the history. XEP-0359 and clients use UUIDs and hashes.
+/// The maximum length of a stanza's id, which rooms broadcast and keep in their history. Clients use UUIDs and hashes (XEP-0359).
 pub const ID_BYTES_MAX: usize = 1024;
 
-/// Bytes of `xml:lang`, at most (RFC 5646 §4.4.1 asks for 35 or more).
+/// The maximum length of `xml:lang`. RFC 5646 §4.4.1 requires support for at least 35 bytes.
 pub const LANG_BYTES_MAX: usize = 64;
 
-/// The content of an unavailable presence. All rooms that the session leaves pass it on.
+/// Limits the payload of an unavailable presence, because every room that the session leaves broadcasts it.
 pub const PARTING: Limit = Limit::xml_bytes("an unavailable presence", 4096);
 
 /// The attributes that all stanzas share (RFC 6120 §8.1).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Head {
-    /// The addressee; none means the sender's own account.
+    /// The recipient; `None` means the sender's own account.
     pub to: Option<Jid>,
-    /// The addressee as the client wrote it, if its resource is another one by preparation: a room tells its occupant so (XEP-0045 §7.2.2).
+    /// `to` as the client wrote it, if normalisation changed its resource. A room reports the changed nick (XEP-0045 §7.2.2).
     pub to_written: Option<CompactString>,
-    /// The sender as it wrote itself; the server checks it and puts the truth in its place.
+    /// The sender. On a client's stream, the server replaces it with the session's JID.
     pub from: Option<Jid>,
-    /// The sender's mark.
+    /// The id that the sender chose.
     pub id: Option<CompactString>,
     /// `xml:lang`.
     pub lang: Option<CompactString>,
@@ -60,7 +60,7 @@ pub enum MessageKind {
 }
 
 impl MessageKind {
-    /// The value of `type`; nothing for `normal`, its default.
+    /// The value of `type`; `None` for `normal`, which is the default.
     pub fn as_str(self) -> Option<&'static str> {
         match self {
             MessageKind::Normal => None,
@@ -100,7 +100,7 @@ pub enum PresenceKind {
 }
 
 impl PresenceKind {
-    /// The value of `type`; nothing for available.
+    /// The value of `type`; `None` for an available presence.
     pub fn as_str(self) -> Option<&'static str> {
         match self {
             PresenceKind::Available => None,
@@ -149,18 +149,18 @@ impl IqKind {
 }
 
 impl Iq {
-    /// Whether it asks for an answer.
+    /// Whether the IQ is a `get` or a `set`, which requires a reply.
     pub fn is_request(&self) -> bool {
         matches!(self.kind, IqKind::Get | IqKind::Set)
     }
 
-    /// What a request asks.
+    /// The first child element, which is the only one in a request.
     pub fn payload(&self) -> Option<&Element> {
         self.payloads.first()
     }
 }
 
-/// Any of the three.
+/// A message, a presence or an IQ.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub enum Stanza {
@@ -170,7 +170,7 @@ pub enum Stanza {
 }
 
 impl Stanza {
-    /// Which of the three it is.
+    /// The kind of stanza.
     pub fn name(&self) -> StanzaName {
         match self {
             Stanza::Message(_) => StanzaName::Message,
@@ -204,7 +204,7 @@ impl Stanza {
         }
     }
 
-    /// Whether an error may be sent in answer (RFC 6120 §8.3.1: never to an error; a result wants none either).
+    /// Whether an error reply is allowed. Errors (RFC 6120 §8.3.1) and IQ results never get one.
     pub fn may_be_answered(&self) -> bool {
         match self {
             Stanza::Message(message) => message.kind != MessageKind::Error,
@@ -213,7 +213,7 @@ impl Stanza {
         }
     }
 
-    /// The error that goes back to the sender of this stanza, or nothing where none may.
+    /// The error reply to this stanza's sender; `None` if the stanza must not be answered.
     pub fn error_reply(&self, error: &StanzaError) -> Option<Encoded> {
         if !self.may_be_answered() {
             return None;
@@ -222,12 +222,12 @@ impl Stanza {
         Some(error_stanza(self.name(), from, self.head().id.as_deref(), self.payloads(), error))
     }
 
-    /// This stanza as its addressee gets it, from `sender`.
+    /// Serializes the stanza for its recipient, with `sender` as its `from`.
     pub fn relayed(&self, sender: &FullJid) -> Encoded {
         self.relayed_from(sender.as_str())
     }
 
-    /// The same from a sender that may have no resource.
+    /// Like `relayed`, but the sender may be a bare JID.
     pub fn relayed_from(&self, sender: &str) -> Encoded {
         let head = self.head();
         let writer = StanzaWriter::new(self.name())
@@ -240,8 +240,8 @@ impl Stanza {
 }
 
 impl Presence {
-    /// The payloads for those who do not get the head. A status inherits its language from there (RFC 6120 §8.1.5), so it says it itself.
-    /// There are none above [`PARTING`], so that a long one is not copied for each room only to be dropped there.
+    /// The payloads, for use without the presence's attributes. Each `<status/>` gets the `xml:lang` that it would inherit
+    /// (RFC 6120 §8.1.5). Empty if the payloads exceed [`PARTING`], so that they are not copied for each room only to be dropped.
     pub fn payloads_alone(&self) -> Vec<Element> {
         let alone = |payload: &Element| match &self.head.lang {
             Some(lang) if payload.is("status", ns::CLIENT) => payload.clone().in_language(lang),
@@ -253,7 +253,7 @@ impl Presence {
 }
 
 impl Iq {
-    /// The result of this request, from its addressee.
+    /// The result for this request. Its `from` is the request's `to`.
     pub fn result(&self, payload: Option<&Element>) -> Encoded {
         match payload {
             Some(payload) => self.result_head().element(payload).finish(),
@@ -261,7 +261,7 @@ impl Iq {
         }
     }
 
-    /// The result with a payload that is text already.
+    /// Like `result`, for a payload that is already serialized.
     pub fn result_of(&self, payload: &Fragment) -> Encoded {
         self.result_head().fragment(payload).finish()
     }
@@ -274,7 +274,7 @@ impl Iq {
     }
 }
 
-/// Clients recognise the answer to a join by the empty `<x/>` that XEP-0045's examples repeat.
+/// Builds an error stanza. A join's error echoes an empty MUC `<x/>`, as in XEP-0045's examples, because clients look for it.
 fn error_stanza(name: StanzaName, from: Option<&str>, id: Option<&str>, payloads: &[Element], error: &StanzaError) -> Encoded {
     let writer = StanzaWriter::new(name).attribute_some("from", from).attribute_some("id", id).attribute("type", "error");
     let joins = name == StanzaName::Presence && payloads.iter().any(|payload| payload.is("x", ns::MUC));

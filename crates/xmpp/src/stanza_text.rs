@@ -1,15 +1,15 @@
-//! A stanza as text between our own nodes, both ways.
+//! Serializes and parses the stanzas that nodes send to each other.
 
 use crate::element::Element;
 use crate::jid::{FullJid, Jid};
-use crate::parser::{Event, Limits, Parser};
+use crate::parser::{Parser, ParserLimits, XmlEvent};
 use crate::stanza::{Stanza, StanzaFault};
 
-/// In front of a stanza, as if it came from a client.
+/// The stream header that the parser gets before a stanza, so that the namespaces are those of a client's stream.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
 
 /// The limits for stanzas from our own nodes. Anything within a client's limits must pass, even if it grew when reserialized.
-const LIMITS: Limits = Limits {
+const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: usize::MAX / 8,
     depth_max: usize::MAX,
     attributes_max: usize::MAX,
@@ -17,12 +17,13 @@ const LIMITS: Limits = Limits {
     stream_bytes_max: None,
 };
 
-/// The text is no stanza.
+/// Why the bytes are not a valid stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NoStanza(pub String);
 
 impl Stanza {
-    /// The stanza from `from` to `to`, whatever its own head says of them. An address that preparation changed is written as it was.
+    /// Serializes the stanza with this `from` and `to` in place of its own. If normalisation changed `to`, writes the client's
+    /// original spelling.
     pub fn to_text(&self, from: &FullJid, to: &Jid) -> Vec<u8> {
         let written = self.head().to_written.as_deref().filter(|_| self.head().to.as_ref() == Some(to));
         self.relayed(from).for_receiver(written.unwrap_or(to.as_str()))
@@ -38,16 +39,16 @@ impl Stanza {
     }
 }
 
-/// Reads one element as it stands in a stream of clients.
+/// Parses one element, with the namespaces of a client's stream in scope.
 pub fn element(text: &[u8]) -> Result<Element, NoStanza> {
     let mut parser = Parser::new(LIMITS);
     parser.push(HEADER);
     parser.push(text);
     loop {
         match parser.next() {
-            Ok(Some(Event::StreamOpen(_))) => {}
-            Ok(Some(Event::Element(element))) => return Ok(element),
-            Ok(Some(Event::StreamClose) | None) => return Err(NoStanza("an incomplete element".to_owned())),
+            Ok(Some(XmlEvent::StreamOpen(_))) => {}
+            Ok(Some(XmlEvent::Element(element))) => return Ok(element),
+            Ok(Some(XmlEvent::StreamClose) | None) => return Err(NoStanza("an incomplete element".to_owned())),
             Err(error) => return Err(NoStanza(format!("{error:?}"))),
         }
     }

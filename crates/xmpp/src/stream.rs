@@ -1,27 +1,28 @@
-//! A client's stream (RFC 6120) as a machine: bytes in, actions out, from the first header to the last closing tag.
+//! A client's stream (RFC 6120) as a state machine, from the first header to the closing tag. Bytes go in, and actions come out.
 //!
 //! ```text
 //!  client bytes ──► received ─┐                    ┌─► Send        bytes for the client
 //!  TLS is up ─────► tls_established                ├─► StartTls    answered by tls_established
-//!  what is stored ► credentials ──► Stream ────────┼─► LookUp      answered by credentials
+//!  account store ─► credentials ──► Stream ────────┼─► LookUp      answered by credentials
 //!  the brake ─────► admitted  ─┤                   ├─► Admit       answered by admitted
 //!  the session ───► bound     ─┘                   ├─► Bind        answered by bound
-//!  we end it ─────► fail, close                    ├─► Authenticated, Stanza
+//!  server ends it ► fail, close                    ├─► Authenticated, Stanza
 //!                                                  └─► Closing     answered by close
 //!                                                      Close       the last one
 //! ```
 //!
-//! Steps come in one order only: header, STARTTLS, header, SASL, header, bind or resume, stanzas; or those of `inline`. While a question is open nothing
-//! is read, so that no answer can overtake another.
+//! The order of steps is fixed: header, STARTTLS, header, SASL, header, bind or resume, stanzas. `inline` has the shorter order
+//! of SASL2. An action that needs an answer is a *question*. The stream parses nothing while a question is open, so replies keep
+//! their order.
 
 mod action;
 mod authentication;
 mod bind;
-mod braking;
 mod features;
 mod header;
 mod inline;
 mod installation;
+mod login_delay;
 mod management;
 mod nonces;
 mod session;
@@ -36,8 +37,8 @@ use compact_str::CompactString;
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
-use crate::parser::{Event, Limits, Parser, StreamHeader};
-use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, Step};
+use crate::parser::{Parser, ParserLimits, StreamHeader, XmlEvent};
+use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, SaslStep};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{Frames, Framing};
@@ -48,46 +49,45 @@ pub use installation::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 
-/// Bytes that may wait while a question is open. A server that stops reading meanwhile never comes near; one that does
-/// not must not fill its memory for a client that nobody knows yet.
+/// The most bytes that are buffered while a question is open. A server that pauses reading stays far below this. The limit keeps
+/// an unauthenticated client from filling the memory of a server that does not pause.
 pub const WAITING_BYTES_MAX: usize = 64 * 1024;
 
-/// Attempts to log in on one stream (RFC 6120 §6.4.5 wants at least 2 and at most 5): the most, since clients go down a
-/// list of five mechanisms.
+/// The login attempts allowed on one stream. RFC 6120 §6.4.5 allows 2 to 5, and clients may try each of our five mechanisms.
 pub const SASL_TRIES_MAX: u8 = 5;
 
-/// Attempts to bind a resource on one stream (RFC 6120 §7.7.3 wants at least 5 and at most 10).
+/// The bind attempts allowed on one stream. RFC 6120 §7.7.3 allows 5 to 10.
 pub const BIND_TRIES_MAX: u8 = 10;
 
-/// What is the same for all streams of a listener. Not to be printed: it has a secret.
+/// The settings that all streams of a listener share. They contain a secret, so they must not be logged.
 #[derive(Clone)]
 pub struct StreamSettings {
-    /// Whom we are; prepared.
+    /// The server's domain, normalised.
     pub domain: String,
-    /// Whether TLS is offered on a stream that began without.
+    /// Whether a plaintext stream offers or requires STARTTLS.
     pub tls: TlsPolicy,
-    /// Whether a password may travel in the clear: for trials on loopback. With [`TlsPolicy::Required`] it does nothing.
+    /// Whether PLAIN is allowed without TLS, for experiments on loopback. Has no effect with [`TlsPolicy::Required`].
     pub plain_without_tls: bool,
-    /// Whether the features name stream management. Some libraries miscount where it is offered without resumption.
+    /// Whether the stream features offer stream management. Some libraries miscount if it is offered without resumption.
     pub offers_management: bool,
-    /// What a client may send before it has logged in.
-    pub before_authentication: Limits,
-    /// What it may send from then on.
-    pub authenticated: Limits,
-    /// Makes users that do not exist look like others. The same on all nodes and over restarts.
+    /// The parser's limits before login.
+    pub before_authentication: ParserLimits,
+    /// The parser's limits after login.
+    pub authenticated: ParserLimits,
+    /// The secret for the fake credentials of unknown accounts. It must be the same on all nodes and across restarts.
     pub decoy_secret: [u8; 32],
-    /// Rounds of PBKDF2 that new accounts get, so that those that do not exist show the same.
+    /// The PBKDF2 iterations of new accounts. Fake credentials report the same number.
     pub iterations: u32,
 }
 
 /// What a stream that began without TLS offers (RFC 6120 §5).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TlsPolicy {
-    /// Nothing but TLS.
+    /// The client must use STARTTLS before it logs in.
     Required,
-    /// TLS beside logging in without.
+    /// STARTTLS is offered, but the client may log in without it.
     Optional,
-    /// There is no certificate.
+    /// STARTTLS is not offered, because there is no certificate.
     Unavailable,
 }
 
@@ -95,10 +95,10 @@ pub enum TlsPolicy {
 pub struct Stream {
     settings: Arc<StreamSettings>,
     parser: Parser,
-    /// Only over WebSocket.
+    /// `Some` if the stream runs over WebSocket.
     frames: Option<Box<Frames>>,
     stage: Stage,
-    /// What is only needed until a resource is bound.
+    /// The state of login and binding. It is dropped once a resource is bound.
     negotiation: Option<Box<Negotiation>>,
     session: Option<FullJid>,
     /// `xml:lang` of the client's header, which its stanzas inherit.
@@ -112,13 +112,13 @@ pub struct Stream {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// The client's header must come.
+    /// Expects the client's stream header.
     Header,
-    /// Elements may come.
+    /// Expects children of the stream.
     Elements,
-    /// An answer must come, and until then nothing is read.
+    /// Waits for the caller to answer a question, and parses nothing meanwhile.
     Waiting(Question),
-    /// The client has closed, we have not.
+    /// The client has sent its closing tag, but the server has not.
     Closing,
     Closed,
 }
@@ -135,27 +135,27 @@ enum Question {
 
 struct Negotiation {
     nonces: Nonces,
-    /// What TLS offers, once it is up.
+    /// The connection's channel bindings; `None` until TLS is established.
     tls: Option<ChannelBinding>,
     /// The authentication exchange in progress.
     exchange: Option<Exchange>,
-    /// Only if that attempt is one of XEP-0388.
+    /// `Some` during a SASL2 login (XEP-0388).
     inline: Option<Box<Inline>>,
     has_brake: bool,
     /// The result that waits for [`Stream::admitted`].
-    withheld: Option<Result<Step, Failure>>,
+    withheld: Option<Result<SaslStep, Failure>>,
     failed_logins: u8,
-    /// Who the header says that the client is.
+    /// The `from` of the client's header, which is not authenticated.
     from: Option<BareJid>,
-    /// Who has logged in.
+    /// The authenticated account.
     account: Option<BareJid>,
     bind: Option<PendingBind>,
     failed_binds: u8,
 }
 
 impl Stream {
-    /// A stream on a new connection. The seed is secret and never used twice: stream ids, nonces and resources come from
-    /// it. `direct_tls` is there if TLS came first (XEP-0368).
+    /// A stream on a new connection. Stream ids, nonces and resources derive from `seed`, which must be secret and unique.
+    /// `direct_tls` is `Some` if the connection began with TLS (XEP-0368).
     pub fn new(settings: Arc<StreamSettings>, seed: [u8; 32], direct_tls: Option<ChannelBinding>) -> Stream {
         let negotiation = Negotiation {
             nonces: Nonces::new(seed),
@@ -184,23 +184,23 @@ impl Stream {
         }
     }
 
-    /// Announces that the server pings a session after so many seconds of silence (XEP-0478).
+    /// Announces that the server pings a session after `seconds` of silence (XEP-0478).
     #[must_use]
     pub fn idle_after(self, seconds: Option<u32>) -> Stream {
         Stream { idle_seconds: seconds, ..self }
     }
 
-    /// Takes what the client sent, in pieces of any size. Stops at the first action that asks something; what is behind
-    /// it waits, up to [`WAITING_BYTES_MAX`].
+    /// Handles bytes from the client, in chunks of any size. Parsing stops at the first action that needs an answer. Later bytes
+    /// are buffered, up to [`WAITING_BYTES_MAX`].
     pub fn received(&mut self, bytes: &[u8], out: &mut Vec<Action>) {
         if bytes.is_empty() {
             return;
         }
         let unread = self.frames.as_ref().map_or(self.parser.unread(), |frames| frames.unread());
         match self.stage {
-            // RFC 6120 §4.4: nothing may follow a closing tag, and we do not look.
+            // RFC 6120 §4.4: nothing may follow a closing tag, so ignore it.
             Stage::Closing | Stage::Closed => return,
-            // These bytes were sent before TLS was up, and after we said that TLS comes next.
+            // The client sent plaintext between `<proceed/>` and the end of the TLS handshake.
             Stage::Waiting(Question::Tls) => return self.end(out),
             Stage::Waiting(_) if unread + bytes.len() > WAITING_BYTES_MAX => {
                 let text = format!("more than {WAITING_BYTES_MAX} bytes were sent before the previous step was answered");
@@ -220,13 +220,12 @@ impl Stream {
             return;
         };
         negotiation.tls = Some(binding);
-        // RFC 6120 §5.4.3.3: all that was learnt before TLS is forgotten, so the parser is a new one.
+        // RFC 6120 §5.4.3.3: discard all state from before TLS, including the parser.
         self.parser = Parser::new(self.settings.before_authentication);
         self.expect_header();
     }
 
-    /// Answers [`Action::LookUp`]; none where there is no such account. With PLAIN this takes as long as one derivation
-    /// of keys.
+    /// Answers [`Action::LookUp`]; `found` is `None` if the account does not exist. With PLAIN, this runs a slow key derivation.
     pub fn credentials(&mut self, found: Option<&Credentials>, out: &mut Vec<Action>) {
         if self.stage == Stage::Waiting(Question::Credentials) {
             self.stage = Stage::Elements;
@@ -235,7 +234,7 @@ impl Stream {
         }
     }
 
-    /// Answers [`Action::Bind`] with the session, whose resource may be another than the one asked for.
+    /// Answers [`Action::Bind`] with the session's JID. Its resource may differ from the requested one.
     pub fn bound(&mut self, result: Result<FullJid, StanzaError>, out: &mut Vec<Action>) {
         if self.stage == Stage::Waiting(Question::Bind) {
             self.stage = Stage::Elements;
@@ -244,23 +243,23 @@ impl Stream {
         }
     }
 
-    /// Ends the stream from our side with an error: our header if it was not sent yet, the error, our closing tag.
+    /// Ends the stream with an error. Sends the server's header if it is still due, then the error, then the closing tag.
     pub fn fail(&mut self, error: StreamError, out: &mut Vec<Action>) {
         self.frames.iter_mut().for_each(|frames| frames.note_error(&error));
         self.end_with(&error.to_string(), out);
     }
 
-    /// Says our closing tag, in answer to the client's or by our own wish.
+    /// Sends the server's closing tag, either in reply to the client's or to end the stream first.
     pub fn close(&mut self, out: &mut Vec<Action>) {
         self.end_with("", out);
     }
 
-    /// The session, from the moment when it was bound.
+    /// The session's JID; `None` until a resource is bound.
     pub fn session(&self) -> Option<&FullJid> {
         self.session.as_ref()
     }
 
-    /// Whether the client has proved who it is.
+    /// Whether the client has logged in.
     pub fn is_authenticated(&self) -> bool {
         self.session.is_some() || self.account().is_some()
     }
@@ -289,16 +288,16 @@ impl Stream {
         }
     }
 
-    fn event(&mut self, event: Event, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    fn event(&mut self, event: XmlEvent, out: &mut Vec<Action>) -> Result<(), StreamError> {
         match (event, self.stage) {
-            (Event::StreamOpen(header), Stage::Header) => self.open(header, out),
-            (Event::Element(element), Stage::Elements) => self.element(element, out),
-            (Event::StreamClose, _) => {
+            (XmlEvent::StreamOpen(header), Stage::Header) => self.open(header, out),
+            (XmlEvent::Element(element), Stage::Elements) => self.element(element, out),
+            (XmlEvent::StreamClose, _) => {
                 self.stage = Stage::Closing;
                 out.push(Action::Closing);
                 Ok(())
             }
-            (Event::StreamOpen(_) | Event::Element(_), _) => {
+            (XmlEvent::StreamOpen(_) | XmlEvent::Element(_), _) => {
                 Err(error(StreamCondition::BadFormat, "the stream header must come first, and only once"))
             }
         }
@@ -322,13 +321,13 @@ impl Stream {
     }
 
     fn limits_feature(&self) -> Element {
-        // Before the login nobody is pinged: one deadline holds, whatever the client sends.
+        // The server does not ping before login: a fixed deadline applies, whatever the client sends.
         features::limits(self.parser.next_bytes_max(), self.idle_seconds.filter(|_| self.is_authenticated()))
     }
 
     fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
         if self.is_inline() && element.namespace() != ns::SASL2 {
-            // XEP-0388 §2.4.
+            // XEP-0388 §2.4 forbids other traffic during authentication.
             return Err(error(StreamCondition::PolicyViolation, "no other element is allowed during authentication"));
         }
         if element.is("starttls", ns::TLS) {
@@ -351,7 +350,7 @@ impl Stream {
         }
     }
 
-    /// RFC 6120 §5.4.2.
+    /// Handles `<starttls/>` (RFC 6120 §5.4.2).
     fn start_tls(&mut self, out: &mut Vec<Action>) -> Result<(), StreamError> {
         let offered = self.settings.tls != TlsPolicy::Unavailable
             && self.negotiation.as_ref().is_some_and(|n| n.tls.is_none() && n.exchange.is_none() && n.account.is_none());
@@ -374,7 +373,7 @@ impl Stream {
         self.header_sent = false;
     }
 
-    /// Our header, if it is still to be sent.
+    /// The server's stream header; empty if it was already sent.
     fn header(&mut self, to: Option<&BareJid>) -> String {
         let framing = self.framing();
         match &mut self.negotiation {
@@ -386,7 +385,7 @@ impl Stream {
         }
     }
 
-    /// Over WebSocket, each part is a message of its own.
+    /// Sends the parts. Over WebSocket, each part is a separate message.
     fn say(&self, parts: &[&str], out: &mut Vec<Action>) {
         match self.framing() {
             Framing::Stream => out.push(Action::Send(parts.concat().into_bytes())),
@@ -397,7 +396,7 @@ impl Stream {
     }
 
     fn end_with(&mut self, last: &str, out: &mut Vec<Action>) {
-        // Between <proceed/> and the end of the handshake the connection belongs to TLS: no word may be said.
+        // Between `<proceed/>` and the end of the TLS handshake, the server must not send XML.
         if !matches!(self.stage, Stage::Closed | Stage::Waiting(Question::Tls)) {
             let first = self.header(None);
             self.say(&[&first, last, header::closing(self.framing())], out);

@@ -12,7 +12,7 @@ use crate::arena::Arena;
 use crate::arena::awaiting::within;
 use crate::arena::flow::lock;
 use crate::dice::Dice;
-use crate::judge::history::{Event, FaultLine, Stage};
+use crate::judge::history::{Event, FaultLine, FaultStage};
 use crate::traffic::recorder::Recorder;
 
 /// The name of the injector's session in the history.
@@ -88,15 +88,15 @@ impl Injector<'_> {
     fn suffer(&self, planned: &Planned, fault: &mut dyn Fault, claims: &Claims) -> Result<(), String> {
         let scene = Scene { arena: self.arena, rooms: self.rooms, spared: self.spared, claims };
         let chosen = within(CHOSEN_MAX, "a node that the fault can hit", || choose(planned, fault, scene));
-        self.record(planned, fault, Stage::Begun, chosen.as_ref().unwrap_or_else(|error| error));
+        self.record(planned, fault, FaultStage::Begun, chosen.as_ref().unwrap_or_else(|error| error));
         chosen?;
         let lasted = fault.begin(scene).and_then(|()| self.last(planned, fault, scene));
         let ended = fault.end(scene);
         if let Some(proof) = if matches!(lasted, Ok(false)) { fault.felt_in_the_end(scene) } else { None } {
-            self.record(planned, fault, Stage::Felt, &proof);
+            self.record(planned, fault, FaultStage::Felt, &proof);
         }
         // Record this at once: from now on the judge may expect the victims to be well.
-        self.record(planned, fault, Stage::Ended, ended.as_ref().unwrap_or_else(|error| error));
+        self.record(planned, fault, FaultStage::Ended, ended.as_ref().unwrap_or_else(|error| error));
         if takes_nodes(planned) {
             claims.release(&held(fault));
         }
@@ -108,7 +108,7 @@ impl Injector<'_> {
         let (start, mut felt) = (Instant::now(), false);
         loop {
             if let Some(proof) = if felt { None } else { fault.felt(scene) } {
-                self.record(planned, fault, Stage::Felt, &proof);
+                self.record(planned, fault, FaultStage::Felt, &proof);
                 felt = true;
             }
             let elapsed = start.elapsed();
@@ -120,7 +120,7 @@ impl Injector<'_> {
         }
     }
 
-    fn record(&self, planned: &Planned, fault: &dyn Fault, stage: Stage, detail: &str) {
+    fn record(&self, planned: &Planned, fault: &dyn Fault, stage: FaultStage, detail: &str) {
         let (number, class) = (planned.number, planned.class.name().to_owned());
         let line = FaultLine { fault: number, class, stage, detail: detail.to_owned() };
         self.recorder.record(SESSION, fault.node(), "", Event::Fault(line));

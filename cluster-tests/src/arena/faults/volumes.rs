@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_node::alarms::Alarm;
-use conclave_node::probes::REPORT_AGE_MAX;
-use conclave_node::space::bytes_below;
-use conclave_preload::Volume;
+use conclave_node::shards::probes::REPORT_AGE_MAX;
+use conclave_node::storage::space::bytes_below;
+use conclave_node::telemetry::alarms::Alarm;
+use conclave_preload::LimitedVolume;
 
 use super::choosing::other_victims;
 use super::fault::{BACK_MAX, Fault, Scene};
@@ -41,7 +41,7 @@ impl Fills {
         (self.free, self.halved) = (self.left.max(self.free / 2), Instant::now());
         self.victims.iter().try_for_each(|node| {
             let taken = SIZE.saturating_sub(self.free + bytes_below(&scene.arena.node_dir(*node)));
-            scene.arena.set_volume(*node, Some(Volume { size: SIZE, taken }))
+            scene.arena.set_volume(*node, Some(LimitedVolume { size: SIZE, taken }))
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Records how many occupants each room has, as the administrator of each node is told. Nobody does anything meanwhile.
 
 use crate::arena::Arena;
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::Event;
 use crate::traffic::recorder::Recorder;
 
@@ -22,7 +22,7 @@ pub(super) fn count(arena: &Arena, recorder: &Recorder, rooms: &[String]) -> Res
             }
             let (occupants, detached) = shown.exists.map_or((0, 0), |line| (line.occupants, line.detached));
             let [occupants, detached] = [occupants, detached].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
-            recorder.record(&session, node, room, Event::Ok { send, answer: Answer::Count { occupants, detached } });
+            recorder.record(&session, node, room, Event::Ok { send, answer: ActResult::Count { occupants, detached } });
         }
     }
     Ok(())

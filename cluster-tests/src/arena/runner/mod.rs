@@ -281,7 +281,7 @@ fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<Plan, 
     })
 }
 
-fn running(arena: &Arena) -> Vec<samples::Running> {
+fn running(arena: &Arena) -> Vec<samples::SampledNode> {
     let up = arena.up().into_iter();
     up.filter_map(|node| Some((node, arena.pid(node)?.as_raw_nonzero().get(), arena.node_dir(node)))).collect()
 }

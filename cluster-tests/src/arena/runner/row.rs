@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Order;
 use crate::judge::run_dir::Plan;
-use crate::judge::verdict::Verdict;
-use crate::judge::{Judgement, Outcome, PROMISES};
+use crate::judge::verdict::InvariantVerdict;
+use crate::judge::{Judgement, PROMISES, RunJudgement};
 
-/// This many runs together put every promise to the test. The rarest promise is tested in one run of ten or fifteen.
+/// This many runs together put every invariant to the test. The rarest invariant is tested in one run of ten or fifteen.
 const ALL_TESTED_IN: usize = 100;
 
 /// The result of one run.
@@ -44,7 +44,7 @@ pub struct Row {
     /// How often a session went on after a break, how often it did so at another node, and how often it could not.
     #[serde(default)]
     pub resumptions: [usize; 3],
-    /// The numbers of the promises that were put to the test.
+    /// The numbers of the invariants that were put to the test.
     #[serde(default)]
     pub tested: Vec<String>,
 }
@@ -54,14 +54,14 @@ impl Row {
     pub fn of(plan: &Plan, judgement: &Judgement) -> Row {
         let broken = |numbers: &[&str]| {
             let of = judgement.verdicts.iter().filter(|(number, _, _)| numbers.contains(number));
-            of.map(|(_, _, verdict)| if let Verdict::Fail(breaches) = verdict { breaches.len() } else { 0 }).sum()
+            of.map(|(_, _, verdict)| if let InvariantVerdict::Fail(breaches) = verdict { breaches.len() } else { 0 }).sum()
         };
         let red = judgement.verdicts.iter().filter_map(|(number, _, verdict)| match verdict {
-            Verdict::Fail(breaches) => Some(format!("{number}: {}", breaches.first().map_or("", |breach| &breach.what))),
-            Verdict::Inconclusive(why) => Some(format!("{number} inconclusive: {why}")),
+            InvariantVerdict::Fail(breaches) => Some(format!("{number}: {}", breaches.first().map_or("", |breach| &breach.what))),
+            InvariantVerdict::Inconclusive(why) => Some(format!("{number} inconclusive: {why}")),
             _ => None,
         });
-        let is_tested = |verdict: &Verdict| matches!(verdict, Verdict::Pass { .. } | Verdict::Fail(_));
+        let is_tested = |verdict: &InvariantVerdict| matches!(verdict, InvariantVerdict::Pass { .. } | InvariantVerdict::Fail(_));
         let tested = judgement.verdicts.iter().filter(|(_, _, verdict)| is_tested(verdict));
         let totals = &judgement.totals;
         Row {
@@ -84,7 +84,7 @@ impl Row {
 
     /// Whether nothing about the run is red.
     pub fn passed(&self) -> bool {
-        self.outcome == Outcome::Pass.word()
+        self.outcome == RunJudgement::Pass.word()
     }
 
     /// The row of an order that led to no run.
@@ -93,7 +93,7 @@ impl Row {
             seed: order.seed,
             traffic: order.traffic.name().to_owned(),
             faults: order.faults.iter().map(|class| class.name().to_owned()).collect(),
-            outcome: Outcome::Inconclusive.word().to_owned(),
+            outcome: RunJudgement::Inconclusive.word().to_owned(),
             red: vec![why],
             operations: 0,
             sent: 0,
@@ -114,10 +114,11 @@ pub fn table(rows: &[Row]) -> String {
     for row in rows {
         row.faults.iter().for_each(|class| classes.entry(class).or_default().push(row));
     }
-    let count = |rows: &[&Row], outcome: Outcome| rows.iter().filter(|row| row.outcome == outcome.word()).count();
+    let count = |rows: &[&Row], outcome: RunJudgement| rows.iter().filter(|row| row.outcome == outcome.word()).count();
     let line = |name: &str, rows: &[&Row]| {
         let operations: usize = rows.iter().map(|row| row.operations).sum();
-        let [pass, fail, open] = [Outcome::Pass, Outcome::Fail, Outcome::Inconclusive].map(|outcome| count(rows, outcome));
+        let [pass, fail, open] =
+            [RunJudgement::Pass, RunJudgement::Fail, RunJudgement::Inconclusive].map(|outcome| count(rows, outcome));
         format!("{name:<18} {:>5} {operations:>11} {pass:>6} {fail:>5} {open:>13}", rows.len())
     };
     let mut text =
@@ -144,14 +145,14 @@ pub fn table(rows: &[Row]) -> String {
     text
 }
 
-/// Each promise with the number of runs that put it to the test.
+/// Each invariant with the number of runs that put it to the test.
 fn tested(rows: &[Row]) -> String {
     let count = |number: &str| rows.iter().filter(|row| row.tested.iter().any(|tested| tested == number)).count();
     let each: Vec<String> = PROMISES.iter().map(|promise| format!("{} {}", promise.number, count(promise.number))).collect();
     each.join(", ")
 }
 
-/// The promises that none of these runs has put to the test. With few runs there are none, because chance need not have tested
+/// The invariants that none of these runs has put to the test. With few runs there are none, because chance need not have tested
 /// all.
 pub fn never_tested(rows: &[Row]) -> Vec<&'static str> {
     let is_tested = |number: &str| rows.iter().any(|row| row.tested.iter().any(|tested| tested == number));
@@ -167,7 +168,7 @@ mod tests {
 
     #[test]
     fn a_run_counts_for_each_of_its_classes() {
-        let row = |seed, faults: &[&str], outcome: Outcome| Row {
+        let row = |seed, faults: &[&str], outcome: RunJudgement| Row {
             faults: faults.iter().map(|class| (*class).to_owned()).collect(),
             outcome: outcome.word().to_owned(),
             operations: 10,
@@ -177,7 +178,7 @@ mod tests {
             tested: vec!["I1".to_owned(), format!("I{}", 2 * seed)],
             ..Row::without_a_run(&Order::of(seed), String::new())
         };
-        let rows = [row(1, &["drain", "kill_home"], Outcome::Pass), row(2, &["drain"], Outcome::Inconclusive)];
+        let rows = [row(1, &["drain", "kill_home"], RunJudgement::Pass), row(2, &["drain"], RunJudgement::Inconclusive)];
         expect![[r#"
             FAULT               RUNS  OPERATIONS   PASS  FAIL  INCONCLUSIVE
             drain                  2          20      1     0             1

@@ -12,7 +12,7 @@ use crate::judge::run_dir::Sample;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// A node that runs: its number, its process id, and its directory.
-pub type Running = (u32, i32, PathBuf);
+pub type SampledNode = (u32, i32, PathBuf);
 
 /// Takes samples every second, on a thread of its own, until it is told to stop.
 pub struct Sampling {
@@ -22,7 +22,7 @@ pub struct Sampling {
 
 impl Sampling {
     /// Begins to take samples. `running` returns the nodes that run at that moment.
-    pub fn begin(start: Instant, running: impl Fn() -> Vec<Running> + Send + 'static) -> Sampling {
+    pub fn begin(start: Instant, running: impl Fn() -> Vec<SampledNode> + Send + 'static) -> Sampling {
         let (stop, stopped) = channel();
         let thread = std::thread::spawn(move || {
             let mut samples = Vec::new();

@@ -4,18 +4,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Evidence, Gone, Ranks, Room, Seat, Session, Sight, bare, full};
 use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, Entry, Standing};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// §7.2.5 to §7.2.7: how a room refuses an account that is banned, an account that is no member, and a request without the
 /// password.
 const BARS: [&str; 3] = ["forbidden", "registration-required", "not-authorized"];
 
 /// Checks every entry that may take the right to be in a room from somebody, and everybody who enters.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let of_room =
         |room| [rules(room), kept_out(evidence, room), deaf(room), kept(evidence, room)].into_iter().collect::<Findings>();
     evidence.rooms.values().map(of_room).collect::<Findings>().verdict("nobody was banned, kicked or kept out")
@@ -29,7 +29,7 @@ fn rules(room: &Room<'_>) -> Findings {
             findings.checked += usize::from(ranks.members_only || ranks.password().is_some());
             findings.breaches.extend(admission(room, &ranks, entry, jid));
         }
-        ranks.fold(entry);
+        ranks.apply(entry);
         if is_strict(entry) {
             findings.checked += put_out(room, entry);
             findings.breaches.extend(remaining(room, &ranks, entry));
@@ -39,7 +39,7 @@ fn rules(room: &Room<'_>) -> Findings {
 }
 
 /// How many seats this entry takes away.
-fn put_out(room: &Room<'_>, entry: &Entry) -> usize {
+fn put_out(room: &Room<'_>, entry: &LoggedEntry) -> usize {
     let by_it = |seat: &&Seat<'_>| {
         seat.until.is_some_and(|(end, how)| {
             end.index == entry.index && matches!(how, Gone::Kicked | Gone::Disaffiliated | Gone::Closed)
@@ -59,11 +59,11 @@ fn kept_out(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
 }
 
 /// Whether the entry may take a seat or a voice from somebody, or may make it harder to enter.
-fn is_strict(entry: &Entry) -> bool {
+fn is_strict(entry: &LoggedEntry) -> bool {
     match &entry.deed {
         Deed::Moderate { items } => items.iter().any(|item| match item {
-            Standing::Role { role, .. } => role == "none" || role == "visitor",
-            Standing::Affiliation { affiliation, .. } => affiliation == "outcast" || affiliation == "none",
+            NewRank::Role { role, .. } => role == "none" || role == "visitor",
+            NewRank::Affiliation { affiliation, .. } => affiliation == "outcast" || affiliation == "none",
         }),
         Deed::Configure { fields, .. } => {
             fields.get("membersonly").is_some_and(|value| value == "1")
@@ -73,7 +73,7 @@ fn is_strict(entry: &Entry) -> bool {
     }
 }
 
-fn admission(room: &Room<'_>, ranks: &Ranks<'_>, entry: &Entry, jid: &str) -> Option<Breach> {
+fn admission(room: &Room<'_>, ranks: &Ranks<'_>, entry: &LoggedEntry, jid: &str) -> Option<Breach> {
     if let Some(why) = ranks.bars(bare(jid)) {
         return Some(Breach::new(format!("{jid} is let into {}, and is {why}", room.jid), &[]).with(&[entry]));
     }
@@ -99,12 +99,12 @@ fn admission(room: &Room<'_>, ranks: &Ranks<'_>, entry: &Entry, jid: &str) -> Op
     (!is_in && !knew).then(|| Breach::new(what(), &[line]).with(&[entry]))
 }
 
-fn same_session(one: &Entry, other: &Entry) -> bool {
+fn same_session(one: &LoggedEntry, other: &LoggedEntry) -> bool {
     one.origin.map(|origin| origin.0) == other.origin.map(|origin| origin.0)
 }
 
 /// The sessions that still have a seat after this entry, and should not.
-fn remaining(room: &Room<'_>, ranks: &Ranks<'_>, entry: &Entry) -> Vec<Breach> {
+fn remaining(room: &Room<'_>, ranks: &Ranks<'_>, entry: &LoggedEntry) -> Vec<Breach> {
     let seats = room.seating.seats.iter().filter(|seat| seat.covers(entry.index));
     let barred = seats.filter_map(|seat| Some((seat, ranks.bars(bare(seat.jid))?)));
     barred
@@ -162,7 +162,7 @@ fn is_of_inside(line: &Line, sight: Option<&Sight>) -> bool {
 fn kept(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     let mut done: BTreeMap<Deal<'_>, Vec<&Line>> = BTreeMap::new();
     for asked in evidence.asked.values().filter(|asked| asked.line.room == room.jid) {
-        let (Some(Answer::Done), Some(deal)) = (asked.answer(), Deal::asked(full(&asked.line.session), asked.act)) else {
+        let (Some(ActResult::Done), Some(deal)) = (asked.answer(), Deal::asked(full(&asked.line.session), asked.act)) else {
             continue;
         };
         done.entry(deal).or_default().push(asked.line);
@@ -205,10 +205,10 @@ impl<'a> Deal<'a> {
         }
     }
 
-    fn logged(by: &'a str, item: &'a Standing) -> Deal<'a> {
+    fn logged(by: &'a str, item: &'a NewRank) -> Deal<'a> {
         match item {
-            Standing::Role { nick, role } => Deal { by, whom: nick, what: role },
-            Standing::Affiliation { jid, affiliation, .. } => Deal { by, whom: jid, what: affiliation },
+            NewRank::Role { nick, role } => Deal { by, whom: nick, what: role },
+            NewRank::Affiliation { jid, affiliation, .. } => Deal { by, whom: jid, what: affiliation },
         }
     }
 }
@@ -216,16 +216,8 @@ impl<'a> Deal<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const BOTH: &str = "= create a@s/1 ada\na@s/1 joined\n= join b@s/1 bob\nb@s/1 joined\n";
 
@@ -235,7 +227,7 @@ mod tests {
             "{BOTH}a@s/1 affiliation k1 b@s outcast\n= by=a@s/1 affiliation b@s outcast bob\na@s/1 done k1\nb@s/1 left removed\n\
              = by=a@s/1 affiliation b@s none\n= join b@s/1 bob\nb@s/1 joined"
         );
-        assert_eq!(judged(&text), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&text), InvariantVerdict::Pass { checked: 1 });
     }
 
     #[test]
@@ -250,9 +242,9 @@ mod tests {
     #[test]
     fn members_only_and_passwords_keep_others_out() {
         let closed = format!("{BOTH}= affiliation b@s member\n= configure membersonly:1\n");
-        assert!(matches!(judged(&closed), Verdict::Untested(_)), "nobody has to go, and nobody comes");
+        assert!(matches!(judged(&closed), InvariantVerdict::Untested(_)), "nobody has to go, and nobody comes");
         let knocks = format!("{closed}c@s/1 enter e1 cid\nc@s/1 refused e1 auth registration-required\n");
-        assert_eq!(judged(&knocks), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&knocks), InvariantVerdict::Pass { checked: 1 });
         assert!(breach(&format!("{closed}= join c@s/1 cid")).starts_with("c@s/1 is let into r@s, and is no member"));
         let secret = format!(
             "{BOTH}= configure roomsecret:sesame\nc@s/1 enter e1 cid PASSWORD\n= join c@s/1 cid\nc@s/1 sees cid - 110\nc@s/1 joined"
@@ -302,6 +294,6 @@ mod tests {
 
     #[test]
     fn an_open_room_tests_nothing() {
-        assert!(matches!(judged(BOTH), Verdict::Untested(_)));
+        assert!(matches!(judged(BOTH), InvariantVerdict::Untested(_)));
     }
 }

@@ -4,19 +4,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::Line;
-use crate::judge::journal::{Deed, Entry, Standing};
-use crate::judge::linearizability::calls::{Call, Outcome, bare_jid, calls, rooms};
-use crate::judge::linearizability::clock::Clock;
-use crate::judge::linearizability::folded::{Kept, tells_of};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
+use crate::judge::linearizability::applied::{LastingState, tells_of};
+use crate::judge::linearizability::calls::{CallOutcome, RoomCall, bare_jid, calls, rooms};
+use crate::judge::linearizability::clock::EntryBounds;
 use crate::judge::linearizability::keys::{Key, explain};
-use crate::judge::linearizability::seats::{Seats, entries_of_shard};
+use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
 use crate::judge::run_dir::Run;
-use crate::judge::verdict::{Breach, Verdict};
+use crate::judge::verdict::{Breach, InvariantVerdict};
 
 /// Checks every room. If the journal does not tell of a room, only registrations can be judged.
-pub fn check(run: &Run) -> Verdict {
+pub fn check(run: &Run) -> InvariantVerdict {
     let (mut breaches, mut checked) = (Vec::new(), 0);
     let mut gave_up = None;
     for room in rooms(&run.history) {
@@ -31,43 +31,44 @@ pub fn check(run: &Run) -> Verdict {
             continue;
         }
         let entries = entries_of_shard(&run.journal, room);
-        let judged = Judged { room, clock: Clock::of(&run.history, &entries, room), claims: claims(&entries, room), entries };
-        breaches.extend(judged.folded(&calls));
+        let judged =
+            Judged { room, clock: EntryBounds::of(&run.history, &entries, room), claims: claims(&entries, room), entries };
+        breaches.extend(judged.applied(&calls));
         breaches.extend(judged.unlogged(&calls));
         breaches.extend(calls.iter().filter_map(|call| judged.groundless(call)));
         checked += contended(&calls);
     }
     match gave_up {
-        Some(why) if breaches.is_empty() => Verdict::Inconclusive(why),
-        _ => Verdict::of(breaches, checked, "nobody wanted a nick that somebody else wanted"),
+        Some(why) if breaches.is_empty() => InvariantVerdict::Inconclusive(why),
+        _ => InvariantVerdict::of(breaches, checked, "nobody wanted a nick that somebody else wanted"),
     }
 }
 
 /// How many calls wanted a nick that another session wanted as well.
-fn contended(calls: &[Call<'_>]) -> usize {
+fn contended(calls: &[RoomCall<'_>]) -> usize {
     let mut wish: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for call in calls {
         if let Some(nick) = wanted(call) {
             wish.entry(nick).or_default().insert(call.by());
         }
     }
-    let is_wanted = |call: &&Call<'_>| wanted(call).is_some_and(|nick| wish[nick].len() > 1);
-    calls.iter().filter(|call| call.outcome != Outcome::Unknown).filter(is_wanted).count()
+    let is_wanted = |call: &&RoomCall<'_>| wanted(call).is_some_and(|nick| wish[nick].len() > 1);
+    calls.iter().filter(|call| call.outcome != CallOutcome::Unknown).filter(is_wanted).count()
 }
 
 struct Judged<'a> {
     room: &'a str,
-    clock: Clock,
+    clock: EntryBounds,
     claims: Claims,
     /// The entries of the whole shard, by index.
-    entries: Vec<&'a Entry>,
+    entries: Vec<&'a LoggedEntry>,
 }
 
 /// For each nick the bare JIDs that bear it or have it registered. Each set holds from its index on.
 type Claims = BTreeMap<String, Vec<(u64, BTreeSet<String>)>>;
 
-fn claims(entries: &[&Entry], room: &str) -> Claims {
-    let (mut seats, mut kept, mut claims) = (Seats::default(), Kept::default(), Claims::new());
+fn claims(entries: &[&LoggedEntry], room: &str) -> Claims {
+    let (mut seats, mut kept, mut claims) = (SeatNicks::default(), LastingState::default(), Claims::new());
     let mut before: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for entry in entries.iter().filter(|entry| entry.room.as_deref() == Some(room) || entry.left.iter().any(|(of, _)| of == room))
     {
@@ -92,21 +93,21 @@ fn claims(entries: &[&Entry], room: &str) -> Claims {
 }
 
 /// The nick that a call asks for.
-fn wanted<'a>(call: &Call<'a>) -> Option<&'a str> {
+fn wanted<'a>(call: &RoomCall<'a>) -> Option<&'a str> {
     match call.act {
         Act::Enter { nick, .. } | Act::Rename { nick } | Act::Register { nick } => Some(nick),
         _ => None,
     }
 }
 
-fn registered<'a>(call: &Call<'a>) -> Option<&'a str> {
+fn registered<'a>(call: &RoomCall<'a>) -> Option<&'a str> {
     wanted(call).filter(|_| matches!(call.act, Act::Register { .. }))
 }
 
 impl<'a> Judged<'a> {
     /// Finds entries that give an account a nick which belongs to another one.
-    fn folded(&self, calls: &[Call<'_>]) -> Vec<Breach> {
-        let (mut seats, mut kept, mut breaches) = (Seats::default(), Kept::default(), Vec::new());
+    fn applied(&self, calls: &[RoomCall<'_>]) -> Vec<Breach> {
+        let (mut seats, mut kept, mut breaches) = (SeatNicks::default(), LastingState::default(), Vec::new());
         for entry in &self.entries {
             let creates = matches!(entry.deed, Deed::Join { creates: true, .. });
             let here = entry.room.as_deref() == Some(self.room);
@@ -136,7 +137,7 @@ impl<'a> Judged<'a> {
     }
 
     /// Finds sessions that are told that they have a nick, although the log does not say so.
-    fn unlogged(&self, calls: &[Call<'_>]) -> Vec<Breach> {
+    fn unlogged(&self, calls: &[RoomCall<'_>]) -> Vec<Breach> {
         let mut logged: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for entry in self.entries.iter().filter(|entry| entry.room.as_deref() == Some(self.room)) {
             if let Deed::Join { jid, nick, .. } = &entry.deed {
@@ -145,7 +146,7 @@ impl<'a> Judged<'a> {
         }
         let mut breaches: Vec<Breach> = calls.iter().filter_map(|call| self.never_called(call)).collect();
         for call in calls.iter().filter(|call| !call.inside) {
-            let Some(Answer::Inside { nick, .. }) = call.answer() else { continue };
+            let Some(ActResult::Inside { nick, .. }) = call.answer() else { continue };
             match logged.get_mut(&(call.by(), nick.as_str())).filter(|left| **left > 0) {
                 Some(left) => *left -= 1,
                 None => {
@@ -159,9 +160,9 @@ impl<'a> Judged<'a> {
     }
 
     /// Finds a session that is told that it has another nick, although it never had that nick in the log.
-    fn never_called(&self, call: &Call<'_>) -> Option<Breach> {
+    fn never_called(&self, call: &RoomCall<'_>) -> Option<Breach> {
         let (Act::Rename { nick }, Some(_)) = (call.act, call.answer()) else { return None };
-        let has = |entry: &&Entry| match &entry.deed {
+        let has = |entry: &&LoggedEntry| match &entry.deed {
             Deed::Join { jid, nick: taken, .. } | Deed::Rename { jid, to: taken, .. } => jid == call.by() && taken == nick,
             _ => false,
         };
@@ -171,9 +172,9 @@ impl<'a> Judged<'a> {
     }
 
     /// Finds a session that is told `conflict`, although nobody else had the nick while it asked.
-    fn groundless(&self, call: &Call<'_>) -> Option<Breach> {
+    fn groundless(&self, call: &RoomCall<'_>) -> Option<Breach> {
         let nick = wanted(call)?;
-        let Outcome::Refused(error) = call.outcome else { return None };
+        let CallOutcome::Refused(error) = call.outcome else { return None };
         let (ended, _) = call.ended.filter(|_| error.contains("conflict"))?;
         let from = self.clock.certainly_by(call.invoked);
         let to = self.clock.possibly_by(ended);
@@ -191,7 +192,7 @@ impl<'a> Judged<'a> {
 }
 
 /// The accounts that get a nick by an entry, each with the nick.
-fn gets(entry: &Entry) -> Vec<(&str, &str)> {
+fn gets(entry: &LoggedEntry) -> Vec<(&str, &str)> {
     match &entry.deed {
         Deed::Join { jid, nick, .. } | Deed::Rename { jid, to: nick, .. } => vec![(bare_jid(jid), nick)],
         Deed::Register { jid, nick } => vec![(jid, nick)],
@@ -200,36 +201,27 @@ fn gets(entry: &Entry) -> Vec<(&str, &str)> {
     }
 }
 
-fn reserved(item: &Standing) -> Option<(&str, &str)> {
+fn reserved(item: &NewRank) -> Option<(&str, &str)> {
     match item {
-        Standing::Affiliation { jid, nick: Some(nick), .. } => Some((jid, nick)),
+        NewRank::Affiliation { jid, nick: Some(nick), .. } => Some((jid, nick)),
         _ => None,
     }
 }
 
 /// The lines of the calls for this nick: the call that made the entry, and all calls that succeeded.
-fn lines_of<'a>(calls: &[Call<'a>], entry: &Entry, nick: &str) -> Vec<&'a Line> {
-    let by = |call: &Call<'_>| {
+fn lines_of<'a>(calls: &[RoomCall<'a>], entry: &LoggedEntry, nick: &str) -> Vec<&'a Line> {
+    let by = |call: &RoomCall<'_>| {
         entry.by.as_deref() == Some(call.by()) || matches!(&entry.deed, Deed::Join { jid, .. } if jid == call.by())
     };
-    let about = |call: &&Call<'a>| wanted(call) == Some(nick) && (by(call) || call.answer().is_some());
+    let about = |call: &&RoomCall<'a>| wanted(call) == Some(nick) && (by(call) || call.answer().is_some());
     calls.iter().filter(about).flat_map(|call| call.lines()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::linearizability::sketch::run;
 
-    #[track_caller]
-    fn breaches(history: &str, journal: &str) -> Vec<String> {
-        check(&run(history, journal)).breaches()
-    }
-
-    #[track_caller]
-    fn passes(history: &str, journal: &str, checked: usize) {
-        assert_eq!(check(&run(history, journal)), Verdict::Pass { checked });
-    }
+    crate::judge::checkers::preamble::search_helpers!();
 
     const RACE: &str = "a/x asks e1 enter n\nb/y asks e2 enter n\na/x told e1 inside n none\nb/y refused e2 cancel/conflict";
 
@@ -239,7 +231,7 @@ mod tests {
         let both = RACE.replace("refused e2 cancel/conflict", "told e2 inside n none");
         let found = breaches(&both, "1 c/z creates c\n2 a/x join n\n3 b/y join n");
         assert_eq!(found, ["r@s: b gets the nick n by entry 3, which is borne by a"]);
-        let Verdict::Fail(proved) = check(&run(&both, "1 c/z creates c\n2 a/x join n\n3 b/y join n")) else {
+        let InvariantVerdict::Fail(proved) = check(&run(&both, "1 c/z creates c\n2 a/x join n\n3 b/y join n")) else {
             panic!("it passes")
         };
         assert_eq!(proved[0].proof.len(), 4, "both calls with their answers");
@@ -310,6 +302,9 @@ mod tests {
 
     #[test]
     fn a_run_in_which_nobody_wants_a_nick_tests_nothing() {
-        assert!(matches!(check(&run("a/x asks s1 say\na/x told s1 reflected 1", "1 a/x message 1")), Verdict::Untested(_)));
+        assert!(matches!(
+            check(&run("a/x asks s1 say\na/x told s1 reflected 1", "1 a/x message 1")),
+            InvariantVerdict::Untested(_)
+        ));
     }
 }

@@ -4,18 +4,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, Entry, Standing};
-use crate::judge::linearizability::calls::{Call, Outcome, bare_jid, calls, rooms};
-use crate::judge::linearizability::folded::tells_of;
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
+use crate::judge::linearizability::applied::tells_of;
+use crate::judge::linearizability::calls::{CallOutcome, RoomCall, bare_jid, calls, rooms};
 use crate::judge::linearizability::keys::{Key, explain};
-use crate::judge::linearizability::seats::{Seats, entries_of_shard};
+use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
 use crate::judge::run_dir::Run;
-use crate::judge::verdict::{Breach, Verdict};
+use crate::judge::verdict::{Breach, InvariantVerdict};
 
 /// Checks every room. If the journal does not tell of a room, only what its makers were told can be judged.
-pub fn check(run: &Run) -> Verdict {
+pub fn check(run: &Run) -> InvariantVerdict {
     let (mut breaches, mut checked) = (Vec::new(), 0);
     let mut gave_up = None;
     for room in rooms(&run.history) {
@@ -36,8 +36,8 @@ pub fn check(run: &Run) -> Verdict {
         checked += lives.contested(&calls);
     }
     match gave_up {
-        Some(why) if breaches.is_empty() => Verdict::Inconclusive(why),
-        _ => Verdict::of(breaches, checked, "nobody raced to make a room, and none was made again"),
+        Some(why) if breaches.is_empty() => InvariantVerdict::Inconclusive(why),
+        _ => InvariantVerdict::of(breaches, checked, "nobody raced to make a room, and none was made again"),
     }
 }
 
@@ -45,7 +45,7 @@ pub fn check(run: &Run) -> Verdict {
 struct Lives<'a> {
     room: &'a str,
     /// The entries of the whole shard, by index.
-    entries: Vec<&'a Entry>,
+    entries: Vec<&'a LoggedEntry>,
     /// In the order of the log.
     lives: Vec<Life<'a>>,
     /// The number of the incarnation that each message belongs to, from 1, by stanza id.
@@ -56,7 +56,7 @@ struct Life<'a> {
     /// The full JID of the session that made it.
     maker: &'a str,
     /// The entry that destroys it. A temporary room may end without one.
-    destroyed: Option<&'a Entry>,
+    destroyed: Option<&'a LoggedEntry>,
     /// Every affiliation that anybody has ever had in it, with the bare JID.
     granted: BTreeSet<(&'a str, &'a str)>,
 }
@@ -85,9 +85,9 @@ impl<'a> Lives<'a> {
         Lives { entries, ..lives }
     }
 
-    /// How many incarnations test the promise: those that end or follow another one, or a single one that several sessions wanted
-    /// to make.
-    fn contested(&self, calls: &[Call<'_>]) -> usize {
+    /// How many incarnations test the invariant: those that end or follow another one, or a single one that several sessions
+    /// wanted to make.
+    fn contested(&self, calls: &[RoomCall<'_>]) -> usize {
         let enters = || calls.iter().filter(|call| matches!(call.act, Act::Enter { .. }));
         let known = enters().filter(|call| is_made(call)).filter_map(|call| call.ended).map(|(number, _)| number).min();
         let wanted: BTreeSet<&str> =
@@ -100,7 +100,7 @@ impl<'a> Lives<'a> {
 
     /// Finds entries that make the room while it exists, and entries that change it while it does not exist.
     fn overlapping(&self) -> Vec<Breach> {
-        let (mut seats, mut breaches, mut made, mut persistent) = (Seats::default(), Vec::new(), false, false);
+        let (mut seats, mut breaches, mut made, mut persistent) = (SeatNicks::default(), Vec::new(), false, false);
         for entry in &self.entries {
             if entry.room.as_deref() == Some(self.room) {
                 let creates = matches!(entry.deed, Deed::Join { creates: true, .. });
@@ -125,14 +125,14 @@ impl<'a> Lives<'a> {
     }
 
     /// Finds sessions that are told 201 more often or less often than they made the room.
-    fn makers(&self, calls: &[Call<'_>]) -> Vec<Breach> {
-        let enters: Vec<&Call<'_>> = calls.iter().filter(|call| matches!(call.act, Act::Enter { .. })).collect();
+    fn makers(&self, calls: &[RoomCall<'_>]) -> Vec<Breach> {
+        let enters: Vec<&RoomCall<'_>> = calls.iter().filter(|call| matches!(call.act, Act::Enter { .. })).collect();
         let all: BTreeSet<&str> = enters.iter().map(|call| call.by()).collect();
         let judge = |by: &str| {
             let made = self.lives.iter().filter(|life| life.maker == by).count();
-            let own: Vec<&&Call<'_>> = enters.iter().filter(|call| call.by() == by).collect();
-            let told: Vec<&&Call<'_>> = own.iter().copied().filter(|call| is_made(call)).collect();
-            let open = own.iter().filter(|call| call.outcome == Outcome::Unknown).count();
+            let own: Vec<&&RoomCall<'_>> = enters.iter().filter(|call| call.by() == by).collect();
+            let told: Vec<&&RoomCall<'_>> = own.iter().copied().filter(|call| is_made(call)).collect();
+            let open = own.iter().filter(|call| call.outcome == CallOutcome::Unknown).count();
             let (calls, what) = match () {
                 () if told.len() > made => {
                     (&told, format!("is told {} times that it made the room, and made it {made} times", told.len()))
@@ -150,7 +150,7 @@ impl<'a> Lives<'a> {
 
     /// Finds out when the destruction of each incarnation was acknowledged. If a session has destroyed the room several times,
     /// its n-th acknowledgement is for its n-th destruction in the log, or for a later one.
-    fn dead(&self, calls: &[Call<'_>]) -> Dead {
+    fn dead(&self, calls: &[RoomCall<'_>]) -> Dead {
         let mut count: BTreeMap<&str, usize> = BTreeMap::new();
         let mut dead = Dead::new();
         for call in calls.iter().filter(|call| matches!((call.act, call.answer()), (Act::Destroy, Some(_)))) {
@@ -170,7 +170,7 @@ impl<'a> Lives<'a> {
 
     /// Finds messages of an old incarnation: the session has been shown a later one, or the incarnation had ended before the
     /// session came.
-    fn late(&self, run: &Run, calls: &[Call<'_>]) -> Vec<Breach> {
+    fn late(&self, run: &Run, calls: &[RoomCall<'_>]) -> Vec<Breach> {
         let dead = self.dead(calls);
         let came: BTreeMap<usize, usize> = calls
             .iter()
@@ -206,9 +206,9 @@ impl<'a> Lives<'a> {
     }
 
     /// Finds affiliations that were granted in an incarnation that is over, and not again since.
-    fn inherited(&self, calls: &[Call<'_>]) -> Vec<Breach> {
+    fn inherited(&self, calls: &[RoomCall<'_>]) -> Vec<Breach> {
         let dead = self.dead(calls);
-        let judge = |call: &Call<'_>| {
+        let judge = |call: &RoomCall<'_>| {
             let over = dead.range(..call.invoked).next_back().map(|(_, number)| *number)?;
             let (old, new) = self.lives.split_at(over.min(self.lives.len()));
             let granted = |lives: &[Life<'_>], held: &(&str, &str)| lives.iter().any(|life| life.granted.contains(held));
@@ -223,10 +223,10 @@ impl<'a> Lives<'a> {
 
 /// Finds sessions that make the room while another session is in it. The other one came before, has not left, and speaks there
 /// afterwards.
-fn made_over(run: &Run, room: &str, calls: &[Call<'_>]) -> Vec<Breach> {
-    let made: Vec<&Call<'_>> = calls.iter().filter(|call| is_made(call)).collect();
-    let said = calls.iter().filter(|call| matches!(call.answer(), Some(Answer::Reflected { .. })));
-    let mut said: BTreeMap<usize, &Call<'_>> = said.map(|call| (call.invoked, call)).collect();
+fn made_over(run: &Run, room: &str, calls: &[RoomCall<'_>]) -> Vec<Breach> {
+    let made: Vec<&RoomCall<'_>> = calls.iter().filter(|call| is_made(call)).collect();
+    let said = calls.iter().filter(|call| matches!(call.answer(), Some(ActResult::Reflected { .. })));
+    let mut said: BTreeMap<usize, &RoomCall<'_>> = said.map(|call| (call.invoked, call)).collect();
     let mut stays: BTreeMap<&str, (usize, &Line)> = BTreeMap::new();
     let mut breaches = Vec::new();
     for (number, line) in run.history.lines.iter().enumerate().filter(|(_, line)| line.room == room) {
@@ -237,7 +237,7 @@ fn made_over(run: &Run, room: &str, calls: &[Call<'_>]) -> Vec<Breach> {
         }
         let Some(said) = said.remove(&number) else { continue };
         let Some((joined, came)) = stays.get(line.session.as_str()) else { continue };
-        let within = |made: &&&Call<'_>| made.invoked > *joined && made.returned().is_some_and(|end| end < number);
+        let within = |made: &&&RoomCall<'_>| made.invoked > *joined && made.returned().is_some_and(|end| end < number);
         if let Some(made) = made.iter().find(|made| within(made)) {
             let what = format!("{room}: {} makes the room while {} is in it", made.asked.session, line.session);
             let proof: Vec<&Line> = [*came].into_iter().chain(made.lines()).chain(said.lines()).collect();
@@ -248,8 +248,8 @@ fn made_over(run: &Run, room: &str, calls: &[Call<'_>]) -> Vec<Breach> {
     breaches
 }
 
-fn is_made(call: &Call<'_>) -> bool {
-    matches!(call.answer(), Some(Answer::Inside { created: true, .. }))
+fn is_made(call: &RoomCall<'_>) -> bool {
+    matches!(call.answer(), Some(ActResult::Inside { created: true, .. }))
 }
 
 fn needs_a_room(deed: &Deed) -> bool {
@@ -267,20 +267,20 @@ fn needs_a_room(deed: &Deed) -> bool {
     )
 }
 
-fn granted(item: &Standing) -> Option<(&str, &str)> {
+fn granted(item: &NewRank) -> Option<(&str, &str)> {
     match item {
-        Standing::Affiliation { jid, affiliation, .. } => Some((jid, affiliation)),
-        Standing::Role { .. } => None,
+        NewRank::Affiliation { jid, affiliation, .. } => Some((jid, affiliation)),
+        NewRank::Role { .. } => None,
     }
 }
 
 /// The affiliations that an answer tells of, with the bare JIDs that have them.
-fn held<'a>(call: &Call<'a>) -> Vec<(&'a str, &'a str)> {
+fn held<'a>(call: &RoomCall<'a>) -> Vec<(&'a str, &'a str)> {
     match (call.act, call.answer()) {
-        (Act::Affiliations { affiliation }, Some(Answer::Jids { jids })) => {
+        (Act::Affiliations { affiliation }, Some(ActResult::Jids { jids })) => {
             jids.iter().map(|jid| (jid.as_str(), affiliation.as_str())).collect()
         }
-        (_, Some(Answer::Inside { affiliation, .. })) if !call.inside => vec![(call.bare(), affiliation)],
+        (_, Some(ActResult::Inside { affiliation, .. })) if !call.inside => vec![(call.bare(), affiliation)],
         _ => Vec::new(),
     }
 }
@@ -288,17 +288,8 @@ fn held<'a>(call: &Call<'a>) -> Vec<(&'a str, &'a str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::linearizability::sketch::run;
 
-    #[track_caller]
-    fn breaches(history: &str, journal: &str) -> Vec<String> {
-        check(&run(history, journal)).breaches()
-    }
-
-    #[track_caller]
-    fn passes(history: &str, journal: &str, checked: usize) {
-        assert_eq!(check(&run(history, journal)), Verdict::Pass { checked });
-    }
+    crate::judge::checkers::preamble::search_helpers!();
 
     const RACE: &str = "a/x asks e1 enter a\nb/y asks e2 enter b\na/x told e1 created a\nb/y told e2 inside b none";
 
@@ -382,6 +373,6 @@ mod tests {
 
     #[test]
     fn a_run_in_which_no_room_is_made_tests_nothing() {
-        assert!(matches!(check(&run("a/x asks s1 say\na/x told s1 reflected 1", "1 - leave")), Verdict::Untested(_)));
+        assert!(matches!(check(&run("a/x asks s1 say\na/x told s1 reflected 1", "1 - leave")), InvariantVerdict::Untested(_)));
     }
 }

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Room, Session, Stay, goodbyes};
 use crate::judge::history::{Line, Phase};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// How old the list of a client may be, in microseconds.
 const CONVERGES_WITHIN: u64 = 5_000_000;
 
 /// Checks every session that is inside when the phase `Looking` begins, and every answer about who is in a room.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let rooms = evidence.rooms.values().filter(|room| !room.seating.vague);
     let of_room =
         |room| [admitted(room), comings(room), views(evidence, room), answers(evidence, room)].into_iter().collect::<Findings>();
@@ -127,11 +127,11 @@ fn answers(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
         let (Some(end), Some(answer)) = (asked.end, asked.answer()) else { continue };
         let (from, to) = (order.surely_at(asked.line.at), order.possibly_at(end.at));
         let is_true = match answer {
-            Answer::Nicks { nicks } => {
+            ActResult::Nicks { nicks } => {
                 let told: BTreeSet<&str> = nicks.iter().map(String::as_str).collect();
                 room.seating.any_crowd(from, to, |nicks| *nicks == told)
             }
-            Answer::Count { occupants, detached } => {
+            ActResult::Count { occupants, detached } => {
                 room.seating.counts(from, to).any(|counted| counted == (*occupants, *detached))
             }
             _ => continue,
@@ -158,16 +158,8 @@ fn untrue(room: &Room<'_>, asked: &Asked<'_>, span: (u64, u64)) -> Breach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const BOTH: &str =
         "= create A ada\nA sees ada moderator 110\nA joined\n= join B bob\nB sees ada moderator\nB sees bob - 110\nB joined\n";
@@ -175,9 +167,9 @@ mod tests {
 
     #[test]
     fn everybody_sees_who_is_there() {
-        assert_eq!(judged(&format!("{BOTH}A sees bob\n{LOOK}")), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(&format!("{BOTH}A sees bob\n{LOOK}")), InvariantVerdict::Pass { checked: 2 });
         let text = format!("{BOTH}A sees bob\n{LOOK}L occupants q1\nL nicks q1 ada bob\nL occupants q2\nL count q2 2 0");
-        assert_eq!(judged(&text), Verdict::Pass { checked: 4 });
+        assert_eq!(judged(&text), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
@@ -194,7 +186,7 @@ mod tests {
         let whole = "@ 7\nA invoke s1\n= say 1 s1 ada A\nA received 1 s1\nB received 1 s1\n@ 8\n- phase liveness";
         let late = |knows| format!("{BOTH}A sees bob\nA misses bob\n{whole}\n@ {knows}\nA sees bob\n@ 20\n- phase looking");
         assert_eq!(breach(&late(14)), r#"A sees {"ada"} in r@s, where {"ada", "bob"} are"#);
-        assert_eq!(judged(&late(12)), Verdict::Pass { checked: 4 });
+        assert_eq!(judged(&late(12)), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
@@ -206,7 +198,7 @@ mod tests {
                 "{BOTH}A sees bob\n@ {at}\n= rename B bob rob\n{own}\n{said}\nA misses bob - 303\n@ 20\n- phase looking\nA sees rob"
             )
         };
-        assert_eq!(judged(&half(19)), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(&half(19)), InvariantVerdict::Pass { checked: 2 });
         assert_eq!(breach(&half(9)), r#"A sees {"ada", "bob"} in r@s, where {"ada", "rob"} are"#);
     }
 
@@ -217,8 +209,8 @@ mod tests {
         let broken = |ended| {
             format!("{forgotten}@ 3\n- fault 1 freeze begun 1\n@ {ended}\n- fault 1 freeze ended 1\n@ 20\n- phase looking")
         };
-        assert!(matches!(judged(&broken(14)), Verdict::Fail(_)));
-        assert_eq!(judged(&broken(16)), Verdict::Pass { checked: 1 }, "B sees both");
+        assert!(matches!(judged(&broken(14)), InvariantVerdict::Fail(_)));
+        assert_eq!(judged(&broken(16)), InvariantVerdict::Pass { checked: 1 }, "B sees both");
     }
 
     #[test]
@@ -232,7 +224,7 @@ mod tests {
     #[test]
     fn what_is_fresh_may_still_come() {
         let fresh = format!("{BOTH}A sees bob\n@ 17\n= leave B\nB left itself\n@ 20\n- phase looking");
-        assert_eq!(judged(&fresh), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&fresh), InvariantVerdict::Pass { checked: 1 });
     }
 
     #[test]
@@ -253,6 +245,6 @@ mod tests {
 
     #[test]
     fn nobody_looks_nothing_is_tested() {
-        assert!(matches!(judged(BOTH), Verdict::Untested(_)));
+        assert!(matches!(judged(BOTH), InvariantVerdict::Untested(_)));
     }
 }

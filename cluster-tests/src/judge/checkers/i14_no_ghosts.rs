@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Room, Seat, goodbyes};
-use crate::judge::history::{Line, Phase, Stage};
+use crate::judge::history::{FaultStage, Line, Phase};
 use crate::judge::journal::Deed;
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// Everybody is shown the end of a grace within this time, in microseconds.
 const SHOWN_WITHIN: u64 = 5_000_000;
 
 /// Checks that every departure was shown to those who stayed, and that every session that was cut off went in time.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let rooms = evidence.rooms.values().filter(|room| room.shows_all());
     rooms.map(|room| of_room(evidence, room)).collect::<Findings>().verdict("nobody went while somebody stayed")
 }
@@ -106,30 +106,22 @@ fn activated(evidence: &Evidence<'_>, shard: u16, index: u64) -> u64 {
 
 /// The time from which on there were no faults.
 fn quiet_since(evidence: &Evidence<'_>) -> u64 {
-    let ends = evidence.faults.iter().filter(|(_, fault)| fault.stage == Stage::Ended).map(|(line, _)| line.at);
+    let ends = evidence.faults.iter().filter(|(_, fault)| fault.stage == FaultStage::Ended).map(|(line, _)| line.at);
     ends.chain(evidence.began(Phase::Liveness)).max().unwrap_or(0)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const BOTH: &str = "= create A ada\nA joined\n= join B bob\nB joined\nA sees bob\n";
 
     #[test]
     fn who_goes_is_shown_to_go_once() {
         let text = format!("{BOTH}= leave B\nB left itself\nA misses bob\nA invoke s1\n= say 1 s1 ada A\nA received 1 s1");
-        assert_eq!(judged(&text), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&text), InvariantVerdict::Pass { checked: 1 });
     }
 
     #[test]
@@ -154,7 +146,7 @@ mod tests {
                 "{cut}{said}{broken}@ {at}\n= expire B\nA misses bob\nA invoke s2\n= say 2 s2 ada A\nA received 2 s2"
             ))
         };
-        assert_eq!(gone("", 36), Verdict::Pass { checked: 2 });
+        assert_eq!(gone("", 36), InvariantVerdict::Pass { checked: 2 });
         assert_eq!(gone("", 39).breaches(), ["B has its grace for 36 s as bob"]);
         assert!(gone("@ 5\n- fault 1 freeze begun 1\n- fault 1 freeze ended 1\n", 39).passed());
     }
@@ -162,11 +154,11 @@ mod tests {
     #[test]
     fn who_does_not_come_back_goes_when_the_grace_is_over() {
         let cut = format!("{BOTH}@ 1\nB left cut\n= detach 1\n- phase liveness\n");
-        assert!(matches!(judged(&format!("{cut}@ 35\n- phase looking")), Verdict::Untested(_)));
+        assert!(matches!(judged(&format!("{cut}@ 35\n- phase looking")), InvariantVerdict::Untested(_)));
         assert_eq!(breach(&format!("{cut}@ 38\n- phase looking")), "B is still there as bob, 36 s after its last session ended");
         assert!(matches!(
             judged(&format!("{cut}@ 32\n= expire B\n@ 33\nA misses bob\n@ 45\n- phase looking")),
-            Verdict::Pass { .. }
+            InvariantVerdict::Pass { .. }
         ));
     }
 
@@ -180,6 +172,6 @@ mod tests {
 
     #[test]
     fn nobody_goes_nothing_is_tested() {
-        assert!(matches!(judged(BOTH), Verdict::Untested(_)));
+        assert!(matches!(judged(BOTH), InvariantVerdict::Untested(_)));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Order, Room, Seat, Session, Stay, goodbyes};
 use crate::judge::history::{Line, Phase};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// By the times of its entries, a grace may be short by this much, in milliseconds: a node does not read the clock for an entry
 /// at the moment from which its timer runs.
@@ -15,7 +15,7 @@ const GRACE_TOLERANCE: u64 = 500;
 const TOLD_WITHIN: u64 = 30_000_000;
 
 /// Checks every farewell that a session was shown, and every session that was removed.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let rooms = evidence.rooms.values().filter(|room| !room.seating.vague);
     rooms
         .map(|room| of_room(evidence, room))
@@ -28,7 +28,7 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     if room.shows_all() {
         for (session, stay) in room.stays() {
             let found = goodbyes(room, session, stay);
-            // A session that is in a room during a fault tests the promise as well: it could be shown to leave, and is not.
+            // A session that is in a room during a fault tests the invariant as well: it could be shown to leave, and is not.
             findings.checked += found.matched.len() + usize::from(stay.entry.is_some() && is_troubled(evidence, stay));
             for unfounded in found.unfounded.iter().filter(|unfounded| unfounded.repeats.is_none()) {
                 let what = format!("{} is shown that {} goes, who does not", session.name, unfounded.nick);
@@ -174,14 +174,7 @@ mod tests {
     use super::*;
     use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const BOTH: &str = "= create A ada\nA joined\n= join B bob\nB joined\nA sees bob\n";
     const BROKEN: &str = "- fault 1 freeze begun 1\n";
@@ -189,18 +182,21 @@ mod tests {
 
     #[test]
     fn who_goes_may_be_shown_to_go() {
-        assert_eq!(judged(&format!("{BOTH}= leave B\nB left itself\nA misses bob\n{SAID}")), Verdict::Pass { checked: 1 });
+        assert_eq!(
+            judged(&format!("{BOTH}= leave B\nB left itself\nA misses bob\n{SAID}")),
+            InvariantVerdict::Pass { checked: 1 }
+        );
         let kick = format!("{BOTH}= role bob none\nB misses bob none 307,110\nB left removed\nA misses bob none 307\n{SAID}");
-        assert_eq!(judged(&kick), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(&kick), InvariantVerdict::Pass { checked: 2 });
         let rename = format!("{BOTH}= rename B bob rob\nA misses bob participant 303\nA sees rob\n{SAID}");
-        assert_eq!(judged(&rename), Verdict::Pass { checked: 1 });
-        assert!(matches!(judged(&format!("{BOTH}{SAID}")), Verdict::Untested(_)), "nothing is broken, and nobody goes");
+        assert_eq!(judged(&rename), InvariantVerdict::Pass { checked: 1 });
+        assert!(matches!(judged(&format!("{BOTH}{SAID}")), InvariantVerdict::Untested(_)), "nothing is broken, and nobody goes");
     }
 
     #[test]
     fn who_comes_back_within_the_grace_was_never_away() {
         let back = format!("{BOTH}{BROKEN}B left cut\n= detach 1\n= return B bob\nB#2 joined\n");
-        assert_eq!(judged(&format!("{back}{SAID}")), Verdict::Pass { checked: 3 });
+        assert_eq!(judged(&format!("{back}{SAID}")), InvariantVerdict::Pass { checked: 3 });
         assert_eq!(breach(&format!("{back}A misses bob\n{SAID}")), "A is shown that bob goes, who does not");
     }
 
@@ -240,7 +236,7 @@ mod tests {
     fn a_node_that_has_missed_the_end_of_a_seat_cannot_say_how_it_was() {
         let elsewhere = "= create A ada\nA joined\n= via=2 join B bob\nB joined\nA sees bob\n";
         let told = format!("A misses bob none 307\nB misses bob none 333,110\nB left removed\n{SAID}");
-        assert_eq!(judged(&format!("{elsewhere}= role bob none\n= lost 2\n{told}")), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(&format!("{elsewhere}= role bob none\n= lost 2\n{told}")), InvariantVerdict::Pass { checked: 2 });
         for knows in ["= lost 2\n= via=2 join B bob\n= role bob none", "= role bob none\n= lost 3"] {
             let wrong = format!("{elsewhere}{knows}\n{told}");
             assert_eq!(breach(&wrong), "B is removed, which has the code [307], and is told [333, 110]", "{knows}");
@@ -258,7 +254,7 @@ mod tests {
         );
         assert!(judged(&format!("{cut}@ 31\n= expire B\nA misses bob\n{SAID}")).passed());
         let void = format!("{BROKEN}{cut}= return B bob\nB#2 joined\n@ 20\n= expire B\n{SAID}");
-        assert_eq!(judged(&void), Verdict::Pass { checked: 3 });
+        assert_eq!(judged(&void), InvariantVerdict::Pass { checked: 3 });
     }
 
     #[test]
@@ -278,6 +274,6 @@ mod tests {
 
     #[test]
     fn nobody_inside_tests_nothing() {
-        assert!(matches!(judged("= create A ada"), Verdict::Untested(_)));
+        assert!(matches!(judged("= create A ada"), InvariantVerdict::Untested(_)));
     }
 }

@@ -1,17 +1,17 @@
 //! I16, the self-ping is honest (XEP-0410): a session that is told to be in the room sat there at some moment while it asked. A
 //! session that is told not to be in the room was without a seat at some moment while it asked.
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Room, full};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let pings = evidence.asked.values().filter(|asked| matches!(asked.act, Act::Ping));
     pings.map(|asked| of_ping(evidence, asked)).collect::<Findings>().verdict("nobody who asked whether it is there was answered")
 }
 
 fn of_ping(evidence: &Evidence<'_>, asked: &Asked<'_>) -> Findings {
-    let (Some(Answer::Joined { joined }), Some(end)) = (asked.answer(), asked.end) else { return Findings::default() };
+    let (Some(ActResult::Joined { joined }), Some(end)) = (asked.answer(), asked.end) else { return Findings::default() };
     let Some(room) = evidence.rooms.get(asked.line.room.as_str()).filter(|room| !room.seating.vague) else {
         return Findings::default();
     };
@@ -63,16 +63,8 @@ fn could_be(room: &Room<'_>, jid: &str, sits: bool, (from, to): (u64, u64)) -> b
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const SAID: &str = "A invoke s1\n= say 1 s1 ada A\nA received 1 s1\n";
 
@@ -80,11 +72,11 @@ mod tests {
     fn who_is_in_is_told_so_and_who_is_not_is_told_not() {
         let text =
             format!("= create A ada\nA joined\n= join B bob\n{SAID}@ 1\nB ping p1\nB pong p1 true\nC ping p2\nC pong p2 false");
-        assert_eq!(judged(&text), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(&text), InvariantVerdict::Pass { checked: 2 });
         let meanwhile = format!(
             "= create A ada\nA joined\n{SAID}@ 1\nB ping p1\n= join B bob\nB pong p1 true\nB ping p2\n@ 2\n= leave B\nB pong p2 false"
         );
-        assert_eq!(judged(&meanwhile), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(&meanwhile), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]
@@ -97,6 +89,6 @@ mod tests {
 
     #[test]
     fn nobody_asks_nothing_is_tested() {
-        assert!(matches!(judged("= create A ada\nA ping p1\nA unknown p1"), Verdict::Untested(_)));
+        assert!(matches!(judged("= create A ada\nA ping p1\nA unknown p1"), InvariantVerdict::Untested(_)));
     }
 }

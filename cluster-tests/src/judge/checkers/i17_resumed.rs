@@ -1,5 +1,5 @@
 //! I17, a resumed stream equals an unbroken one. A session keeps its name in the history when it is resumed, so all other checkers
-//! hold it to that: a hole, a repeat or a departure after a break is a breach of their promises. This one adds:
+//! hold it to that: a hole, a repeat or a departure after a break is a breach of their invariants. This one adds:
 //!
 //! * No count of the server goes back, or is above what the client has sent.
 //! * A request that is under way at a break gets its answer, although the client only repeats what is not acknowledged.
@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use crate::judge::evidence::{Evidence, Trouble};
-use crate::judge::history::{Event, Line, Resumption};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::history::{Event, Line, ResumeOutcome};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// For how long people ask to be waited for. It is the grace of a run, so seats end as they do after the death of a node (I14).
 pub(crate) const RESUMABLE_FOR: Duration = Duration::from_secs(4);
@@ -21,14 +21,14 @@ const IN_TIME: u64 = 3_000_000;
 /// A request without an answer for this many microseconds is lost. A node answers after 4.5 s if no home does.
 const ANSWERED_WITHIN: u64 = 20_000_000;
 
-/// A fault counts for so many microseconds after its end: the nodes find each other, and a new keeper is told.
+/// A fault counts for this many microseconds after its end: the nodes reconnect, and a new standby gets the journal.
 const AFTERMATH: u64 = 3_000_000;
 
 /// These take one node, or hinder only clients. Every session survives one of them at a time.
 const SURVIVED: [&str; 7] =
     ["kill_home", "kill_follower", "drain", "sigterm", "client_resets", "client_half_open", "client_slow"];
 
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let mut findings = Findings::default();
     for line in &evidence.run.history.lines {
         let Event::Resumed { since, outcome, .. } = line.event else { continue };
@@ -38,18 +38,18 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
         let is_calm = evidence.stalls.within(since.saturating_sub(AFTERMATH), line.at) == 0;
         let is_survived = troubles.len() <= 1 && troubles.iter().all(|trouble| SURVIVED.contains(&trouble.class));
         let what = match outcome {
-            Resumption::Done => {
+            ResumeOutcome::Done => {
                 findings.checked += 1;
                 findings.breaches.extend(unanswered(evidence, line));
                 continue;
             }
-            Resumption::Miscounted => format!("{session} is told a count that goes back, or is too high"),
-            Resumption::Refused if is_calm && is_survived && line.at - since < IN_TIME => {
+            ResumeOutcome::Miscounted => format!("{session} is told a count that goes back, or is too high"),
+            ResumeOutcome::Refused if is_calm && is_survived && line.at - since < IN_TIME => {
                 format!("{session} comes in time, and is refused")
             }
-            Resumption::Unanswered if is_calm && troubles.is_empty() => format!("{session} is not answered"),
-            Resumption::Overdue if is_calm && troubles.is_empty() => format!("{session} comes too late, and is resumed"),
-            Resumption::Refused | Resumption::Unanswered | Resumption::Overdue | Resumption::TooLate => continue,
+            ResumeOutcome::Unanswered if is_calm && troubles.is_empty() => format!("{session} is not answered"),
+            ResumeOutcome::Overdue if is_calm && troubles.is_empty() => format!("{session} comes too late, and is resumed"),
+            ResumeOutcome::Refused | ResumeOutcome::Unanswered | ResumeOutcome::Overdue | ResumeOutcome::TooLate => continue,
         };
         findings.breaches.push(Breach::new(what, &[line]));
     }
@@ -71,21 +71,21 @@ mod tests {
     use super::*;
     use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
+    fn judged(text: &str) -> InvariantVerdict {
         check(&Evidence::of(&run(&format!("= create A ada\nA joined\n{text}"))))
     }
 
     #[test]
     fn a_request_gets_its_answer_after_a_break() {
         let broken = "A invoke s1\n@ 2\nA resumed 1 done\n";
-        assert_eq!(judged(&format!("{broken}A ok s1 1")), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&format!("{broken}A ok s1 1")), InvariantVerdict::Pass { checked: 1 });
         assert_eq!(judged(&format!("{broken}@ 30\nA unknown s1")).breaches(), ["A gets no answer to s1 after its break"]);
     }
 
     #[test]
     fn a_refusal_needs_a_reason_and_a_wrong_count_has_none() {
         assert_eq!(judged("@ 2\nA resumed 1 refused").breaches(), ["A comes in time, and is refused"]);
-        assert!(matches!(judged("@ 9\nA resumed 1 refused"), Verdict::Untested(_)));
+        assert!(matches!(judged("@ 9\nA resumed 1 refused"), InvariantVerdict::Untested(_)));
         assert_eq!(judged("@ 9\nA resumed 1 overdue").breaches(), ["A comes too late, and is resumed"]);
         assert_eq!(judged("@ 9\nA resumed 1 miscounted").breaches(), ["A is told a count that goes back, or is too high"]);
     }

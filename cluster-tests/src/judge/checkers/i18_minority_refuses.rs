@@ -6,20 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::arena::faults::Class;
 use crate::judge::evidence::{Asked, Evidence, Trouble};
 use crate::judge::history::{Event, Line};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
-/// A client must have an answer within this time, in microseconds. The promise is five seconds. The client gets two more, because
-/// it runs on the same machine as all nodes.
+/// A client must have an answer within this time, in microseconds. The guarantee is five seconds. The client gets two more,
+/// because it runs on the same machine as all nodes.
 const ANSWERS_WITHIN: u64 = 7_000_000;
 
 /// A cut may have been taken back this long before the line that says so, in microseconds.
 const TAKEN_BACK: u64 = 200_000;
 
 /// Checks all requests that went through a node while it was cut off with a minority.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     // A run only tells where the replicas are at its end, and not where they were before they moved.
     if evidence.run.plan.faults.iter().filter_map(|name| Class::named(name)).any(Class::moves_replicas) {
-        return Verdict::Untested("replicas moved, and nobody knows which there were".to_owned());
+        return InvariantVerdict::Untested("replicas moved, and nobody knows which there were".to_owned());
     }
     let replicas = replicas(evidence);
     let cuts = evidence.troubles.iter().filter_map(Cut::of).collect::<Vec<_>>();
@@ -126,12 +126,12 @@ mod tests {
     use crate::judge::sketch::run;
 
     /// The sessions of a sketch are on node 1, which is alone from 1 s to 20 s.
-    fn judged(text: &str) -> Verdict {
+    fn judged(text: &str) -> InvariantVerdict {
         judged_with_resumption_at(1, text)
     }
 
     /// As `judged`, but the session is on `node` from the line `resumed` on.
-    fn judged_with_resumption_at(node: u32, text: &str) -> Verdict {
+    fn judged_with_resumption_at(node: u32, text: &str) -> InvariantVerdict {
         let cut = "@ 1\n- fault 1 partition begun 2\n- fault 1 partition felt 2\n@ 2\n";
         let mut run = run(&format!("= create A ada\nA joined\n{cut}{text}\n@ 20\n- fault 1 partition ended 2\n"));
         for line in &mut run.history.lines {
@@ -153,7 +153,7 @@ mod tests {
     fn who_is_told_to_wait_is_told_the_truth() {
         let text =
             "A invoke s1\nA invoke s2\n@ 6\nA refused s1 wait resource-constraint\nA unknown s2\nA left cut\n@ 19\nA invoke s3";
-        assert_eq!(judged(text), Verdict::Pass { checked: 3 });
+        assert_eq!(judged(text), InvariantVerdict::Pass { checked: 3 });
     }
 
     #[test]
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn only_an_answer_at_another_node_exempts_a_request() {
         let answered = "A invoke s1\n@ 3\nA resumed 2 done\nA ok s1 1";
-        assert!(matches!(judged_with_resumption_at(2, answered), Verdict::Untested(_)));
+        assert!(matches!(judged_with_resumption_at(2, answered), InvariantVerdict::Untested(_)));
         let done = ["say is done through node 1, which reaches no majority"];
         assert_eq!(judged_with_resumption_at(1, answered).breaches(), done);
         assert_eq!(judged_with_resumption_at(2, "A invoke s1\nA ok s1 1\n@ 3\nA resumed 2 done").breaches(), done);
@@ -187,12 +187,12 @@ mod tests {
     fn where_replicas_move_nobody_knows_who_is_a_minority() {
         let mut run = run("= create A ada\nA joined\n");
         run.plan.faults = ["partition", "shrink"].map(str::to_owned).into();
-        assert!(matches!(check(&Evidence::of(&run)), Verdict::Untested(why) if why.contains("moved")));
+        assert!(matches!(check(&Evidence::of(&run)), InvariantVerdict::Untested(why) if why.contains("moved")));
     }
 
     #[test]
     fn a_cut_in_which_nobody_asks_tests_nothing() {
-        assert!(matches!(judged(""), Verdict::Untested(_)));
+        assert!(matches!(judged(""), InvariantVerdict::Untested(_)));
         assert_eq!(sides("[1, 2] | [3]; x"), Some(vec![[1, 2].into(), [3].into()]));
         assert_eq!(sides("node 1 is alone"), None);
     }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room, Session, Sight, Stay, Whois, bare};
 use crate::judge::history::Line;
-use crate::judge::journal::{Deed, Entry};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// Checks every private message and every JID that a session was shown.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let of_room = |room| [whispers(room), jids(room)].into_iter().collect::<Findings>();
     evidence
         .rooms
@@ -20,7 +20,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
 }
 
 fn whispers(room: &Room<'_>) -> Findings {
-    let sent: BTreeMap<&str, &Entry> = room
+    let sent: BTreeMap<&str, &LoggedEntry> = room
         .entries
         .iter()
         .filter_map(|entry| match &entry.deed {
@@ -39,14 +39,14 @@ fn whispers(room: &Room<'_>) -> Findings {
             let what =
                 strayed(room, session, (from, send), entry).or(twice.map(|_| format!("{} is told {send} twice", session.name)));
             let proof: Vec<&Line> = twice.into_iter().chain([*line]).collect();
-            let entries: Vec<&Entry> = entry.into_iter().collect();
+            let entries: Vec<&LoggedEntry> = entry.into_iter().collect();
             findings.breaches.extend(what.map(|what| Breach::new(what, &proof).with(&entries)));
         }
     }
     findings
 }
 
-fn strayed(room: &Room<'_>, session: &Session<'_>, (from, send): (&str, &str), entry: Option<&Entry>) -> Option<String> {
+fn strayed(room: &Room<'_>, session: &Session<'_>, (from, send): (&str, &str), entry: Option<&LoggedEntry>) -> Option<String> {
     let Some(entry) = entry else { return Some(format!("{} is told {send} in private, which is not in the log", session.name)) };
     let Deed::Whisper { from: sender, to, .. } = &entry.deed else { return None };
     if sender != from {
@@ -156,23 +156,15 @@ fn told(session: &Session<'_>, line: &Line) -> Breach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const THREE: &str =
         "= create a@s/1 ada\n= join b@s/1 bob\n= join c@s/1 cid\na@s/1 whisper w1 bob x\n= whisper w1 ada bob a@s/1 x\n";
 
     #[test]
     fn a_whisper_is_for_one() {
-        assert_eq!(judged(&format!("{THREE}b@s/1 whispered ada w1")), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&format!("{THREE}b@s/1 whispered ada w1")), InvariantVerdict::Pass { checked: 1 });
         assert_eq!(breach(&format!("{THREE}c@s/1 whispered ada w1")), "c@s/1 is told w1 in private, which is for bob");
         assert_eq!(breach(&format!("{THREE}b@s/1 whispered cid w1")), "b@s/1 is told w1 by cid, and it is by ada");
         assert_eq!(breach(&format!("{THREE}b@s/1 whispered ada w2")), "b@s/1 is told w2 in private, which is not in the log");
@@ -194,9 +186,9 @@ mod tests {
         let lie = at_the_door("", "ada moderator - a@s/1", "bob moderator 100,110 b@s/1");
         assert_eq!(breach(&lie), SHOWN);
         let hidden = at_the_door("", "ada moderator", "bob participant 110 b@s/1");
-        assert_eq!(judged(&hidden), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&hidden), InvariantVerdict::Pass { checked: 1 });
         let anyone = at_the_door("= configure whois:anyone\n", "ada moderator - a@s/1", "bob participant 110 b@s/1");
-        assert!(matches!(judged(&anyone), Verdict::Untested(_)), "nothing is hidden there");
+        assert!(matches!(judged(&anyone), InvariantVerdict::Untested(_)), "nothing is hidden there");
         let no_more = at_the_door(
             "= configure whois:anyone\n= configure whois:moderators\n",
             "ada moderator - a@s/1",
@@ -209,9 +201,9 @@ mod tests {
     fn who_becomes_a_moderator_sees_them_until_it_is_none() {
         let inside = at_the_door("", "ada moderator", "bob participant 110 b@s/1");
         let made = format!("{inside}= role bob moderator\nb@s/1 sees cid - - c@s/1\n");
-        assert_eq!(judged(&made), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&made), InvariantVerdict::Pass { checked: 1 });
         let at_once = format!("{made}= role bob participant\nb@s/1 sees cid - - c@s/1\n");
-        assert_eq!(judged(&at_once), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&at_once), InvariantVerdict::Pass { checked: 1 });
         let later =
             format!("{made}= role bob participant\n= say 1 s1 ada a@s/1\nb@s/1 received 1 s1\nb@s/1 sees cid - - c@s/1\n");
         assert_eq!(breach(&later), SHOWN);
@@ -220,19 +212,19 @@ mod tests {
     #[test]
     fn where_the_log_does_not_say_what_one_is_told_counts() {
         let moderator = "a@s/1 sees bob - - b@s/1\na@s/1 sees ada moderator 110 a@s/1\na@s/1 joined\na@s/1 sees cid - - c@s/1";
-        assert!(matches!(judged(moderator), Verdict::Untested(_)));
+        assert!(matches!(judged(moderator), InvariantVerdict::Untested(_)));
         let all = "b@s/1 sees ada moderator - a@s/1\nb@s/1 sees bob participant 100,110 b@s/1\nb@s/1 sees cid - - c@s/1";
-        assert!(matches!(judged(all), Verdict::Untested(_)));
+        assert!(matches!(judged(all), InvariantVerdict::Untested(_)));
         let early = "b@s/1 sees ada moderator - a@s/1\nb@s/1 sees bob participant 110 b@s/1";
         assert_eq!(breach(early), SHOWN);
         let no_more = "b@s/1 sees bob moderator 110 b@s/1\nb@s/1 sees bob participant 110 b@s/1\nb@s/1 sees cid - - c@s/1";
         assert_eq!(breach(no_more), SHOWN);
         let hidden = "b@s/1 sees ada\nb@s/1 sees bob participant 110 b@s/1\nb@s/1 sees cid";
-        assert_eq!(judged(hidden), Verdict::Pass { checked: 2 });
+        assert_eq!(judged(hidden), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]
     fn nobody_is_shown_nothing_is_tested() {
-        assert!(matches!(judged("= create a@s/1 ada"), Verdict::Untested(_)));
+        assert!(matches!(judged("= create a@s/1 ada"), InvariantVerdict::Untested(_)));
     }
 }

@@ -7,12 +7,12 @@ use crate::judge::act::Act;
 use crate::judge::committed::Committed;
 use crate::judge::evidence::{Evidence, Room, Session, Stay};
 use crate::judge::history::{Event, History, Line, by_session};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 const NEVER: &str = "nobody was shown a message while in the room";
 
 /// Checks every stay of the run.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let of_room = |room: &Room<'_>| {
         let of_stay = |(session, stay): (&Session<'_>, &Stay<'_>)| {
             found(session.name, stay.lines.iter().map(|(line, _)| *line), &room.positions)
@@ -25,7 +25,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
 }
 
 /// Checks every session that was ever in one room. The checker of I2 finds repeats.
-pub fn in_room(history: &History, committed: &Committed) -> Verdict {
+pub fn in_room(history: &History, committed: &Committed) -> InvariantVerdict {
     let positions = committed.positions().into_iter().map(|(name, position)| (name.to_owned(), position)).collect();
     let sessions = by_session(&history.of_room(&committed.room));
     let of_session = |(session, lines): (&str, Vec<&Line>)| found(session, lines.into_iter(), &positions);
@@ -115,13 +115,13 @@ mod tests {
     fn subsequences_in_order_pass() {
         let history =
             history("A joined\nA received 1 s1\nB shown 1 s1\nB joined\nB received 3 s3\nA received 2 s2\nA received 3 s3");
-        assert_eq!(in_room(&history, &committed("1:s1 2:s2 3:s3")), Verdict::Pass { checked: 4 });
+        assert_eq!(in_room(&history, &committed("1:s1 2:s2 3:s3")), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
     fn two_who_see_another_order_fail() {
         let history = history("A joined\nB joined\nA received 1 s1\nA received 2 s2\nB received 2 s2\nB received 1 s1");
-        let Verdict::Fail(breaches) = in_room(&history, &committed("1:s1 2:s2")) else { panic!("it passes") };
+        let InvariantVerdict::Fail(breaches) = in_room(&history, &committed("1:s1 2:s2")) else { panic!("it passes") };
         assert_eq!(breaches.len(), 1);
         assert_eq!(breaches[0].what, "B is shown 1, number 0 of the room, behind number 1");
         assert_eq!(breaches[0].proof, history.lines[4..6]);
@@ -130,14 +130,14 @@ mod tests {
     #[test]
     fn a_message_that_is_not_committed_fails() {
         let history = history("A joined\nA received 1 s1\nA received 7 s7");
-        let Verdict::Fail(breaches) = in_room(&history, &committed("1:s1")) else { panic!("it passes") };
+        let InvariantVerdict::Fail(breaches) = in_room(&history, &committed("1:s1")) else { panic!("it passes") };
         assert_eq!(breaches[0].proof, history.lines[2..]);
     }
 
     #[test]
     fn who_enters_again_may_be_shown_the_same_again() {
         let again = "A joined\nA received 1 s1\nA received 2 s2\nA left itself\nA shown 1 s1\nA shown 2 s2\nA joined";
-        assert_eq!(in_room(&history(again), &committed("1:s1 2:s2")), Verdict::Pass { checked: 2 });
+        assert_eq!(in_room(&history(again), &committed("1:s1 2:s2")), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]
@@ -146,8 +146,8 @@ mod tests {
         let twice =
             "A shown 1\nA shown 2\nA topic\nA joined\nA shown 1\nA shown 2\nA topic\nA shown 1\nA shown 2\nA topic\nA received 3";
         let judged = |text: &str| check(&Evidence::of(&crate::judge::sketch::run(&format!("{said}{text}"))));
-        assert_eq!(judged(twice), Verdict::Pass { checked: 1 });
-        assert!(matches!(judged(&format!("{twice}\nA received 2")), Verdict::Fail(_)));
+        assert_eq!(judged(twice), InvariantVerdict::Pass { checked: 1 });
+        assert!(matches!(judged(&format!("{twice}\nA received 2")), InvariantVerdict::Fail(_)));
     }
 
     #[test]
@@ -163,6 +163,6 @@ mod tests {
     #[test]
     fn history_alone_tests_nothing() {
         let history = history("A invoke s1\nW shown 1 s1\nW joined");
-        assert!(matches!(in_room(&history, &committed("1:s1")), Verdict::Untested(_)));
+        assert!(matches!(in_room(&history, &committed("1:s1")), InvariantVerdict::Untested(_)));
     }
 }

@@ -7,7 +7,7 @@
 use crate::judge::act::Act;
 use crate::judge::evidence::{Asked, Evidence, Trouble};
 use crate::judge::history::{Event, Line, Phase};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// The limit after a node has failed, in microseconds.
 const KILL_MAX: u64 = 3_000_000;
@@ -25,7 +25,7 @@ const NOISE_MAX: u64 = 5_000_000;
 const MEETS: u64 = 1_000_000;
 
 /// Checks every fault that takes a node away or makes it hand over, if there is no other fault at that time.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let usual = usual(evidence);
     let noise = |from: u64, to: u64| (usual + evidence.stalls.within(from, to)).min(NOISE_MAX);
     let of_trouble = |trouble: &Trouble<'_>| match trouble.class {
@@ -128,41 +128,37 @@ fn drained(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Findin
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::judge::checkers::preamble::first_breach as breach;
     use crate::judge::sketch::run;
 
     /// The sessions of a sketch are on node 1. Without faults a send takes 1 µs, so the limits grow by 10 µs.
-    fn judged(text: &str) -> Verdict {
+    fn judged(text: &str) -> InvariantVerdict {
         let quiet = "- fault 1 X ended 2\n- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
         check(&Evidence::of(&run(&format!("@ 1\n- fault 1 X begun 2\n- fault 1 X felt 2\n{text}\n@ 30\n{quiet}"))))
     }
 
-    #[track_caller]
-    fn breach(verdict: Verdict) -> String {
-        verdict.breaches().swap_remove(0)
-    }
-
-    fn kill(text: &str) -> Verdict {
+    fn kill(text: &str) -> InvariantVerdict {
         let quiet = "- fault 1 kill_home ended 2\n- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
         check(&Evidence::of(&run(&format!("@ 1\n- fault 1 kill_home begun 2\n{text}\n@ 30\n{quiet}"))))
     }
 
-    fn drain(text: &str) -> Verdict {
+    fn drain(text: &str) -> InvariantVerdict {
         let quiet = "- fault 1 drain ended 2\n- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
         check(&Evidence::of(&run(&format!("@ 1\n- fault 1 drain begun 2\n{text}\n@ 3\n- fault 1 drain felt 2\n@ 30\n{quiet}"))))
     }
 
     #[test]
     fn whoever_sleeps_waits_for_nothing() {
-        assert!(matches!(kill("A invoke s1\n@ 9\nA slept 2\nA ok s1 1"), Verdict::Untested(_)));
-        assert!(matches!(drain("A invoke s1\n@ 2\nA slept 1\nA ok s1 1"), Verdict::Untested(_)));
+        assert!(matches!(kill("A invoke s1\n@ 9\nA slept 2\nA ok s1 1"), InvariantVerdict::Untested(_)));
+        assert!(matches!(drain("A invoke s1\n@ 2\nA slept 1\nA ok s1 1"), InvariantVerdict::Untested(_)));
         assert!(!kill("A invoke s1\n@ 9\nA ok s1 1\n@ 20\nA slept 10").passed(), "it was awake then");
     }
 
     #[test]
     fn who_is_answered_soon_after_a_kill_passes() {
-        assert_eq!(kill("A invoke s1\n@ 3\nA ok s1 1"), Verdict::Pass { checked: 1 });
+        assert_eq!(kill("A invoke s1\n@ 3\nA ok s1 1"), InvariantVerdict::Pass { checked: 1 });
         let many: String = (0..99).map(|at| format!("A invoke s{at}\nA ok s{at} {at}\n")).collect();
-        assert_eq!(kill(&format!("{many}A invoke s99\n@ 9\nA ok s99 99")), Verdict::Pass { checked: 1 });
+        assert_eq!(kill(&format!("{many}A invoke s99\n@ 9\nA ok s99 99")), InvariantVerdict::Pass { checked: 1 });
     }
 
     #[test]
@@ -171,8 +167,8 @@ mod tests {
             breach(kill("A invoke s1\n@ 5\nA ok s1 1")),
             "1 of 1 sends to r@s are not answered within 3000 ms when node 2 fails"
         );
-        assert!(matches!(kill("A invoke s1\nA unknown s1"), Verdict::Untested(_)), "it went by itself");
-        assert!(matches!(kill("- fault 2 freeze begun 3\nA invoke s1\n@ 5\nA ok s1 1"), Verdict::Untested(_)));
+        assert!(matches!(kill("A invoke s1\nA unknown s1"), InvariantVerdict::Untested(_)), "it went by itself");
+        assert!(matches!(kill("- fault 2 freeze begun 3\nA invoke s1\n@ 5\nA ok s1 1"), InvariantVerdict::Untested(_)));
     }
 
     #[test]
@@ -206,17 +202,17 @@ mod tests {
     #[test]
     fn nobody_waits_in_vain_while_a_node_hands_over() {
         assert_eq!(breach(drain("A invoke s1\n@ 20\nA unknown s1")), "a send is not acknowledged while node 2 hands over");
-        assert!(matches!(drain("A invoke s1\n@ 1.3\nA unknown s1"), Verdict::Untested(_)), "it went by itself");
+        assert!(matches!(drain("A invoke s1\n@ 1.3\nA unknown s1"), InvariantVerdict::Untested(_)), "it went by itself");
     }
 
     #[test]
     fn nobody_waits_for_long_while_a_node_hands_over() {
-        assert_eq!(drain("A invoke s1\n@ 1.4\nA ok s1 1"), Verdict::Pass { checked: 1 });
+        assert_eq!(drain("A invoke s1\n@ 1.4\nA ok s1 1"), InvariantVerdict::Pass { checked: 1 });
         assert_eq!(breach(drain("A invoke s1\n@ 1.6\nA ok s1 1")), "a send takes more than 500 ms while node 2 hands over");
     }
 
     #[test]
     fn without_a_node_that_goes_nothing_is_tested() {
-        assert!(matches!(judged("A invoke s1\n@ 3\nA ok s1 1"), Verdict::Untested(_)));
+        assert!(matches!(judged("A invoke s1\n@ 3\nA ok s1 1"), InvariantVerdict::Untested(_)));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::judge::evidence::Evidence;
 use crate::judge::run_dir::Sample;
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// The bound for the memory of a node, in bytes. Runs with a dozen clients and four nodes take up to 93 MiB. The rest is for the
 /// queues of all clients of a node when they are full, which is 4 MiB each, for the history of rooms in longer runs, and for half
@@ -31,7 +31,7 @@ const GROWTH_MAX: u64 = 64 * MIB;
 const MIB: u64 = 1024 * 1024;
 
 /// Checks every sample.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let run = evidence.run;
     let disk = DISK_MAX + DISK_OF_OPERATION * evidence.asked.len() as u64;
     let mut nodes: BTreeMap<u32, Vec<&Sample>> = BTreeMap::new();
@@ -70,9 +70,10 @@ fn growth(node: u32, samples: &[&Sample]) -> Option<Breach> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::judge::checkers::preamble::first_breach as breach;
     use crate::judge::sketch::run;
 
-    fn judged(samples: &[(u64, u64)]) -> Verdict {
+    fn judged(samples: &[(u64, u64)]) -> InvariantVerdict {
         let mut run = run("");
         let sample = |(seconds, mib): &(u64, u64)| Sample {
             at: seconds * 1_000_000,
@@ -85,15 +86,10 @@ mod tests {
         check(&Evidence::of(&run))
     }
 
-    #[track_caller]
-    fn breach(verdict: Verdict) -> String {
-        verdict.breaches().swap_remove(0)
-    }
-
     #[test]
     fn what_stays_below_its_bound_passes() {
-        assert_eq!(judged(&[(1, 90), (2, 120), (3, 100)]), Verdict::Pass { checked: 3 });
-        assert_eq!(judged(&[(0, 90), (300, 100), (900, 130), (1200, 140)]), Verdict::Pass { checked: 4 });
+        assert_eq!(judged(&[(1, 90), (2, 120), (3, 100)]), InvariantVerdict::Pass { checked: 3 });
+        assert_eq!(judged(&[(0, 90), (300, 100), (900, 130), (1200, 140)]), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
@@ -112,6 +108,6 @@ mod tests {
 
     #[test]
     fn without_samples_nothing_is_tested() {
-        assert!(matches!(judged(&[]), Verdict::Untested(_)));
+        assert!(matches!(judged(&[]), InvariantVerdict::Untested(_)));
     }
 }

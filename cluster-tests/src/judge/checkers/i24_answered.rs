@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::stanza_text;
 
-use crate::judge::act::Answer;
+use crate::judge::act::ActResult;
 use crate::judge::evidence::{Asked, Evidence};
 use crate::judge::history::{Event, Line, by_session};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 use crate::traffic::client::{error_of, is_error};
 
 /// An answer is lost if its session is still shown other stanzas this many microseconds after the request, the last fault and the
 /// session's last pause. A node answers after 4.5 s if no home does.
 const ANSWERED_WITHIN: u64 = 10_000_000;
 
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let lines: Vec<&Line> = evidence.run.history.lines.iter().collect();
     by_session(&lines).iter().map(|(_, lines)| of_session(evidence, lines)).collect::<Findings>().verdict("nobody sent an IQ")
 }
@@ -44,7 +44,7 @@ fn of_session(evidence: &Evidence<'_>, lines: &[&Line]) -> Findings {
 
 /// Compares the messages that came for a request with its answer.
 fn torn(end: &Line, shown: &[(&Line, &String)]) -> Option<&'static str> {
-    let Event::Ok { answer: Answer::Page { first, last, .. }, .. } = &end.event else {
+    let Event::Ok { answer: ActResult::Page { first, last, .. }, .. } = &end.event else {
         return (!shown.is_empty()).then_some("is shown messages, and gets no page for");
     };
     let ends = [shown.first(), shown.last()].map(|shown| shown.map(|(_, stanza_id)| *stanza_id));
@@ -88,16 +88,16 @@ mod tests {
 
     const ASKS: &str = "B archive q first 5\n";
 
-    fn judged(text: &str) -> Verdict {
+    fn judged(text: &str) -> InvariantVerdict {
         check(&Evidence::of(&run(&format!("{ASKS}{text}"))))
     }
 
     #[test]
     fn a_whole_page_an_empty_one_and_a_refusal_pass() {
         for text in ["B archived q 1\nB archived q 2\nB page q complete 2 1 2", "B page q complete 0", "B refused q wait"] {
-            assert_eq!(judged(text), Verdict::Pass { checked: 1 }, "{text}");
+            assert_eq!(judged(text), InvariantVerdict::Pass { checked: 1 }, "{text}");
         }
-        assert!(matches!(check(&Evidence::of(&run("A invoke s1\nA ok s1 1"))), Verdict::Untested(_)));
+        assert!(matches!(check(&Evidence::of(&run("A invoke s1\nA ok s1 1"))), InvariantVerdict::Untested(_)));
     }
 
     #[test]

@@ -18,19 +18,19 @@ use crate::judge::act::Act;
 use crate::judge::committed::Committed;
 use crate::judge::evidence::{self, Evidence};
 use crate::judge::history::{Event, History, Line, by_session};
-use crate::judge::journal::Entry;
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::LoggedEntry;
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 const NEVER: &str = "nobody was in the room while somebody spoke";
 
 /// Checks every stay of every session of a run.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let rooms = evidence.rooms.values();
     rooms.flat_map(|room| [of_room(room), subjects_and_whispers::check(room)]).collect::<Findings>().verdict(NEVER)
 }
 
 /// Checks every stay of every session in one room that is never made again.
-pub fn in_room(history: &History, committed: &Committed) -> Verdict {
+pub fn in_room(history: &History, committed: &Committed) -> InvariantVerdict {
     let lines = history.of_room(&committed.room);
     let (positions, sent) = (committed.positions(), sent(&lines, committed));
     let room = Room { committed, positions, sent, lives: &[], logged: &|_| None };
@@ -61,7 +61,7 @@ fn of_room(room: &evidence::Room<'_>) -> Findings {
 }
 
 /// The entry of a message, if there is a journal.
-type Logged<'a> = &'a dyn Fn(&str) -> Option<Entry>;
+type Logged<'a> = &'a dyn Fn(&str) -> Option<LoggedEntry>;
 
 /// The room, arranged for looking things up.
 struct Room<'a> {
@@ -94,7 +94,7 @@ fn sent(lines: &[&Line], committed: &Committed) -> Vec<u64> {
     });
     let invoked: BTreeMap<&str, u64> = sends.collect();
     let mut last = 0;
-    let at = |message: &crate::judge::committed::Message| {
+    let at = |message: &crate::judge::committed::CommittedMessage| {
         last = last.max(message.send.as_deref().and_then(|send| invoked.get(send)).copied().unwrap_or(0));
         last
     };
@@ -186,7 +186,7 @@ impl Room<'_> {
         let before = before.map(|line| line.0).or(stay.joined);
         let proof: Vec<&Line> = before.into_iter().chain(behind.map(|line| line.0).or(stay.left)).collect();
         let ends = if first == last { vec![first] } else { vec![first, last] };
-        let entries: Vec<Entry> = ends.into_iter().filter_map(|position| (self.logged)(name(position))).collect();
+        let entries: Vec<LoggedEntry> = ends.into_iter().filter_map(|position| (self.logged)(name(position))).collect();
         Breach::new(what, &proof).with(&entries.iter().collect::<Vec<_>>())
     }
 }
@@ -205,7 +205,7 @@ mod tests {
     fn every_message_of_a_stay_once_passes() {
         let text = "A joined\nA invoke s1\nA received 1 s1\nB shown 1 s1\nB joined\nA invoke s2\nA received 2 s2\nB received 2 s2\n\
                     B left cut\nA invoke s3\nA received 3 s3";
-        assert_eq!(in_room(&history(text), &committed("1:s1 2:s2 3:s3")), Verdict::Pass { checked: 4 });
+        assert_eq!(in_room(&history(text), &committed("1:s1 2:s2 3:s3")), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
@@ -223,7 +223,7 @@ mod tests {
     #[test]
     fn a_hole_is_proved_by_what_stands_around_it() {
         let history = history("A joined\nA received 1\nB joined\nA received 3");
-        let Verdict::Fail(found) = in_room(&history, &committed("1:s1 2:s2 3:s3")) else { panic!("it passes") };
+        let InvariantVerdict::Fail(found) = in_room(&history, &committed("1:s1 2:s2 3:s3")) else { panic!("it passes") };
         assert_eq!(found[0].proof, [history.lines[1].clone(), history.lines[3].clone()]);
     }
 
@@ -232,7 +232,7 @@ mod tests {
         let run = crate::judge::sketch::run(
             "= create A ada\nA joined\n= say 1 s1 ada A\n= say 2 s2 ada A\n= say 3 s3 ada A\nA received 1\nA received 3",
         );
-        let Verdict::Fail(found) = check(&Evidence::of(&run)) else { panic!("it passes") };
+        let InvariantVerdict::Fail(found) = check(&Evidence::of(&run)) else { panic!("it passes") };
         assert_eq!(found[0].entries, [2, 1, 3].map(|at| run.journal[at].clone()));
     }
 
@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn lives_of_a_room_are_not_mixed_up() {
         let text = "= create A ada\nA joined\n= say 1 s1 ada A\nA received 1\n= destroy\n= create B bob\nB joined\n= say 2 s2 bob B\nB received 2";
-        assert_eq!(check(&Evidence::of(&crate::judge::sketch::run(text))), Verdict::Pass { checked: 2 });
+        assert_eq!(check(&Evidence::of(&crate::judge::sketch::run(text))), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]
@@ -285,11 +285,11 @@ mod tests {
         assert_eq!(breaches("A joined\nA received 1\nA received 1", "1:s1"), ["A is shown 1 again"]);
         assert_eq!(breaches("A shown 1\nA joined\nA received 1", "1:s1"), ["A is shown 1 again"]);
         let two_stays = "A joined\nA received 1\nA left cut\nA shown 1\nA joined\nA received 2";
-        assert_eq!(in_room(&history(two_stays), &committed("1:s1 2:s2")), Verdict::Pass { checked: 2 });
+        assert_eq!(in_room(&history(two_stays), &committed("1:s1 2:s2")), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]
     fn nobody_inside_tests_nothing() {
-        assert!(matches!(in_room(&history("W shown 1\nW joined"), &committed("1:s1")), Verdict::Untested(_)));
+        assert!(matches!(in_room(&history("W shown 1\nW joined"), &committed("1:s1")), InvariantVerdict::Untested(_)));
     }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::committed::Committed;
 use crate::judge::evidence::{Evidence, Room};
 use crate::judge::history::{Event, History, Line};
-use crate::judge::journal::{Deed, Entry};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 const NEVER: &str = "no send was acknowledged";
 
@@ -15,13 +15,13 @@ const NEVER: &str = "no send was acknowledged";
 type Kept<'a> = BTreeMap<&'a str, Option<&'a str>>;
 
 /// Checks every acknowledged send of a run: messages, subjects, private messages and retractions.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let of_room = |room| [Room::cite(room, found(&room.lines, &kept_of(room))), unreflected(evidence, room)];
     evidence.rooms.values().flat_map(of_room).collect::<Findings>().verdict(NEVER)
 }
 
 /// Checks every acknowledged send of one room, and that a stanza id means the same message to everybody.
-pub fn in_room(history: &History, committed: &Committed) -> Verdict {
+pub fn in_room(history: &History, committed: &Committed) -> InvariantVerdict {
     let messages = committed.messages.iter();
     let kept = messages.map(|message| (message.stanza_id.as_str(), message.send.as_deref())).collect();
     found(&history.of_room(&committed.room), &kept).verdict(NEVER)
@@ -38,13 +38,13 @@ fn kept_of<'a>(room: &Room<'a>) -> Kept<'a> {
 /// A room does not reflect a private message. The sender knows that it was passed on when the room answers a later request. The
 /// retraction of somebody else's message has an answer of its own.
 fn unreflected(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
-    let is_unreflected = |entry: &&&Entry| matches!(entry.deed, Deed::Whisper { .. } | Deed::Retract { .. });
+    let is_unreflected = |entry: &&&LoggedEntry| matches!(entry.deed, Deed::Whisper { .. } | Deed::Retract { .. });
     let logged: BTreeSet<&str> = room.entries.iter().filter(is_unreflected).filter_map(|entry| entry.deed.send()).collect();
     let mut findings = Findings::default();
     for (send, asked) in evidence.asked.iter().filter(|(_, asked)| asked.line.room == room.jid) {
         let what = match (asked.act, asked.answer()) {
-            (Act::Whisper { .. }, Some(Answer::Done)) => "the private message",
-            (Act::Moderate { .. }, Some(Answer::Done)) => "the retraction",
+            (Act::Whisper { .. }, Some(ActResult::Done)) => "the private message",
+            (Act::Moderate { .. }, Some(ActResult::Done)) => "the retraction",
             _ => continue,
         };
         findings.checked += 1;
@@ -60,7 +60,7 @@ fn found(lines: &[&Line], kept: &Kept<'_>) -> Findings {
     let mut findings = Findings::default();
     for line in lines {
         match &line.event {
-            Event::Ok { send, answer: Answer::Reflected { stanza_id } } => {
+            Event::Ok { send, answer: ActResult::Reflected { stanza_id } } => {
                 findings.checked += 1;
                 findings.breaches.extend(lost(line, send, stanza_id, kept));
             }
@@ -118,14 +118,14 @@ mod tests {
     #[test]
     fn what_was_acknowledged_and_is_there_passes() {
         let history = history("A invoke s1\nA received 1 s1\nA ok s1 1\nA invoke s2\nA unknown s2\nB received 1 s1");
-        assert_eq!(in_room(&history, &committed("1:s1")), Verdict::Pass { checked: 1 });
-        assert_eq!(in_room(&history, &committed("1:s1 2:s2")), Verdict::Pass { checked: 1 });
+        assert_eq!(in_room(&history, &committed("1:s1")), InvariantVerdict::Pass { checked: 1 });
+        assert_eq!(in_room(&history, &committed("1:s1 2:s2")), InvariantVerdict::Pass { checked: 1 });
     }
 
     #[test]
     fn what_was_acknowledged_and_is_lost_fails() {
         let history = history("A invoke s1\nA ok s1 1\nA invoke s2\nA ok s2 2");
-        let Verdict::Fail(breaches) = in_room(&history, &committed("1:s1")) else { panic!("it passes") };
+        let InvariantVerdict::Fail(breaches) = in_room(&history, &committed("1:s1")) else { panic!("it passes") };
         assert_eq!(breaches[0].what, "s2 was acknowledged as 2, but the room does not have it");
         assert_eq!(breaches[0].proof, history.lines[3..]);
     }
@@ -141,6 +141,6 @@ mod tests {
     #[test]
     fn without_an_acknowledgement_nothing_is_tested() {
         let history = history("A invoke s1\nA unknown s1");
-        assert!(matches!(in_room(&history, &committed("1:s1")), Verdict::Untested(_)));
+        assert!(matches!(in_room(&history, &committed("1:s1")), InvariantVerdict::Untested(_)));
     }
 }

@@ -6,17 +6,17 @@ use crate::judge::committed::Committed;
 use crate::judge::evidence::{Evidence, Room};
 use crate::judge::history::{Event, History, Line};
 use crate::judge::journal::Deed;
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 const NEVER: &str = "no send was ever seen again";
 
 /// Checks every send of a run: messages, subjects, private messages and retractions.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     evidence.rooms.values().map(of_room).collect::<Findings>().verdict(NEVER)
 }
 
 /// Checks every send of the history: how often it is in M(r), and under which stanza ids clients were shown it.
-pub fn in_room(history: &History, committed: &Committed) -> Verdict {
+pub fn in_room(history: &History, committed: &Committed) -> InvariantVerdict {
     let messages = committed.messages.iter();
     let entries = messages.filter_map(|message| Some((message.send.as_deref()?, message.stanza_id.as_str())));
     found(&history.of_room(&committed.room), entries).verdict(NEVER)
@@ -32,7 +32,7 @@ fn of_room(room: &Room<'_>) -> Findings {
     let mut findings = found(&room.lines, entries);
     for breach in &mut findings.breaches {
         let name = breach.what.split(' ').next();
-        let concerned = |entry: &&&crate::judge::journal::Entry| name.is_some() && entry.deed.send() == name;
+        let concerned = |entry: &&&crate::judge::journal::LoggedEntry| name.is_some() && entry.deed.send() == name;
         breach.entries = room.entries.iter().filter(concerned).map(|entry| (*entry).clone()).collect();
     }
     findings
@@ -94,14 +94,14 @@ mod tests {
     #[test]
     fn once_or_never_passes() {
         let history = history("A invoke s1\nA received 1 s1\nB received 1 s1\nA invoke s2\nA unknown s2");
-        assert_eq!(in_room(&history, &committed("1:s1")), Verdict::Pass { checked: 1 });
-        assert_eq!(in_room(&history, &committed("1:s1 2:s2")), Verdict::Pass { checked: 2 });
+        assert_eq!(in_room(&history, &committed("1:s1")), InvariantVerdict::Pass { checked: 1 });
+        assert_eq!(in_room(&history, &committed("1:s1 2:s2")), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]
     fn a_send_that_is_two_entries_fails() {
         let history = history("A invoke s1\nA received 1 s1");
-        let Verdict::Fail(breaches) = in_room(&history, &committed("1:s1 2:s1")) else { panic!("it passes") };
+        let InvariantVerdict::Fail(breaches) = in_room(&history, &committed("1:s1 2:s1")) else { panic!("it passes") };
         assert_eq!(breaches[0].what, "s1 was sent once and is 2 entries, seen as 1, 2");
         assert_eq!(breaches[0].proof, history.lines);
         assert!(!in_room(&history, &committed("1:s1 1:s1")).passed());
@@ -110,13 +110,13 @@ mod tests {
     #[test]
     fn a_send_that_is_shown_under_two_names_fails() {
         let history = history("A invoke s1\nA received 1 s1\nB received 2 s1");
-        let Verdict::Fail(breaches) = in_room(&history, &committed("1:s1")) else { panic!("it passes") };
+        let InvariantVerdict::Fail(breaches) = in_room(&history, &committed("1:s1")) else { panic!("it passes") };
         assert_eq!(breaches[0].proof, history.lines);
     }
 
     #[test]
     fn a_send_that_is_never_seen_tests_nothing() {
         let history = history("A invoke s1\nA unknown s1");
-        assert!(matches!(in_room(&history, &committed("")), Verdict::Untested(_)));
+        assert!(matches!(in_room(&history, &committed("")), InvariantVerdict::Untested(_)));
     }
 }

@@ -4,12 +4,12 @@
 use crate::judge::act::Act;
 use crate::judge::evidence::{Asked, Evidence, Room, full};
 use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, Entry};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 use crate::traffic::payload::{RETRACTION, payload};
 
 /// Checks every message of the journal, and every message that a session was shown.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let found = |room| [entries(evidence, room), shown(room)].into_iter().collect::<Findings>();
     evidence.rooms.values().map(found).collect::<Findings>().verdict("nothing was said")
 }
@@ -39,7 +39,7 @@ fn send(deed: &Deed) -> Option<Option<&str>> {
     }
 }
 
-fn wrong(room: &Room<'_>, entry: &Entry, asked: &Asked<'_>) -> Option<String> {
+fn wrong(room: &Room<'_>, entry: &LoggedEntry, asked: &Asked<'_>) -> Option<String> {
     let name = send(&entry.deed).flatten().unwrap_or_default();
     if asked.line.room != room.jid {
         return Some(format!("{name} was sent to {} and is in {}", asked.line.room, room.jid));
@@ -71,7 +71,7 @@ fn damage(deed: &Deed, act: &Act, name: &str) -> Option<String> {
 }
 
 /// Finds a message whose sender had no seat or no voice (§5.1.1), and a retraction by somebody who was no moderator.
-fn standing(room: &Room<'_>, entry: &Entry, name: &str) -> Option<String> {
+fn standing(room: &Room<'_>, entry: &LoggedEntry, name: &str) -> Option<String> {
     let (Deed::Message { nick, .. } | Deed::Whisper { from: nick, .. } | Deed::Retract { nick, .. }) = &entry.deed else {
         return None;
     };
@@ -124,7 +124,7 @@ mod tests {
     fn what_was_sent_from_a_seat_passes() {
         let text = "= create A ada\nA joined\nA invoke s1\nA say s2 hallo\n= say 1 s1 ada A\n= say 2 s2 ada A hallo\n\
                     A subject s3 news\n= subject 3 s3 ada A news\nA whisper w1 bob psst\n= whisper w1 ada bob A psst";
-        assert_eq!(check(&Evidence::of(&run(text))), Verdict::Pass { checked: 4 });
+        assert_eq!(check(&Evidence::of(&run(text))), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
         let mut run = run("= create A ada\nA say s1 hallo\n= say 1 s1 ada A hallo\nB received 1 s1");
         let Event::Received { body, .. } = &mut run.history.lines[1].event else { panic!("it is shown") };
         *body = Some("hullo".to_owned());
-        let Verdict::Fail(breaches) = check(&Evidence::of(&run)) else { panic!("it passes") };
+        let InvariantVerdict::Fail(breaches) = check(&Evidence::of(&run)) else { panic!("it passes") };
         assert_eq!(breaches[0].what, "B is shown 1 otherwise than it was said");
     }
 
@@ -184,6 +184,6 @@ mod tests {
 
     #[test]
     fn silence_tests_nothing() {
-        assert!(matches!(check(&Evidence::of(&run("= create A ada"))), Verdict::Untested(_)));
+        assert!(matches!(check(&Evidence::of(&run("= create A ada"))), InvariantVerdict::Untested(_)));
     }
 }

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room};
 use crate::judge::history::{Event, Line};
-use crate::judge::journal::Entry;
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::LoggedEntry;
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// Checks every message, private message and retraction that was refused, or whose sender never learned what became of it.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let rooms = evidence.rooms.values();
     rooms.map(|room| of_room(evidence, room)).collect::<Findings>().verdict("every send was acknowledged")
 }
@@ -29,7 +29,7 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
             continue;
         }
         findings.checked += 1;
-        let there: &[&Entry] = entries.get(send.as_str()).map_or(&[], Vec::as_slice);
+        let there: &[&LoggedEntry] = entries.get(send.as_str()).map_or(&[], Vec::as_slice);
         let seen = shown.get(send.as_str()).copied();
         let is_refused = matches!(end, Some(Event::Refused { error, .. }) if !error.starts_with("wait"));
         let what = match (is_refused, there.len(), seen) {
@@ -45,8 +45,8 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     findings
 }
 
-fn entries<'a>(room: &Room<'a>) -> BTreeMap<&'a str, Vec<&'a Entry>> {
-    let mut entries: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
+fn entries<'a>(room: &Room<'a>) -> BTreeMap<&'a str, Vec<&'a LoggedEntry>> {
+    let mut entries: BTreeMap<&str, Vec<&LoggedEntry>> = BTreeMap::new();
     for entry in &room.entries {
         if let Some(send) = entry.deed.send() {
             entries.entry(send).or_default().push(entry);
@@ -66,21 +66,13 @@ fn shown<'a>(room: &Room<'a>) -> BTreeMap<&'a str, &'a Line> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     #[test]
     fn what_was_given_up_may_be_there_or_not() {
         let text = "= create A ada\nA invoke s1\nA unknown s1\n= say 1 s1 ada A\nA invoke s2\nA unknown s2\nA invoke s3\nA refused s3 wait x\n= say 3 s3 ada A";
-        assert_eq!(judged(text), Verdict::Pass { checked: 3 });
+        assert_eq!(judged(text), InvariantVerdict::Pass { checked: 3 });
     }
 
     #[test]
@@ -99,6 +91,6 @@ mod tests {
 
     #[test]
     fn without_doubt_nothing_is_tested() {
-        assert!(matches!(judged("= create A ada\nA invoke s1\n= say 1 s1 ada A\nA ok s1 1"), Verdict::Untested(_)));
+        assert!(matches!(judged("= create A ada\nA invoke s1\n= say 1 s1 ada A\nA ok s1 1"), InvariantVerdict::Untested(_)));
     }
 }

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 
 use crate::judge::evidence::{Evidence, Kept, Room, Session, Sight, Stay};
 use crate::judge::history::{Event, Line};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// Checks every stay.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let of_room = |room: &Room<'_>| {
         let mut findings: Findings = room.stays().map(|(session, stay)| of_stay(room, session, stay)).collect();
         if room.shows_all() && !room.seating.vague {
@@ -155,7 +155,7 @@ fn lengths(room: &Room<'_>) -> Vec<Breach> {
     let (mut kept, mut breaches, mut entries) = (Kept::default(), Vec::new(), room.entries.iter().peekable());
     for (index, session, stay) in placed(room) {
         while let Some(entry) = entries.next_if(|entry| entry.index <= index) {
-            kept.fold(entry, &room.retracted);
+            kept.apply(entry, &room.retracted);
         }
         let Some(joined) = stay.joined else { continue };
         let shown = history(room, stay, joined).len();
@@ -174,16 +174,8 @@ fn lengths(room: &Room<'_>) -> Vec<Breach> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::run;
 
-    fn judged(text: &str) -> Verdict {
-        check(&Evidence::of(&run(text)))
-    }
-
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        judged(text).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     const SAID: &str =
         "= create A ada\nA invoke s1\n= say 1 s1 ada A\n= say 2 s2 ada A\n= say 3 s3 ada A\n= join B bob\n= say 4 s4 ada A\n";
@@ -191,7 +183,7 @@ mod tests {
     #[test]
     fn the_end_of_what_was_said_before_and_then_what_is_said_passes() {
         let text = format!("{SAID}B sees ada\nB sees bob - 110\nB shown 2 s2\nB shown 3 s3\nB topic\nB joined\nB received 4 s4");
-        assert_eq!(judged(&text), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&text), InvariantVerdict::Pass { checked: 1 });
     }
 
     #[test]
@@ -210,12 +202,12 @@ mod tests {
             judged(&format!("{said}B sees ada\nB sees bob - 110\n{shown}B topic\nB joined\nB received 4 s4"))
         };
         let by_moderator = |id: &str| format!("= retract 9 m1 ada A {id}");
-        assert_eq!(judged(&by_moderator("2"), &[1, 3]), Verdict::Pass { checked: 1 });
-        assert_eq!(judged(&by_moderator("3"), &[1, 2]), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&by_moderator("2"), &[1, 3]), InvariantVerdict::Pass { checked: 1 });
+        assert_eq!(judged(&by_moderator("3"), &[1, 2]), InvariantVerdict::Pass { checked: 1 });
         let shown = judged(&by_moderator("2"), &[1, 2, 3]).breaches();
         assert_eq!(shown, ["B is shown 2 in the history, which was retracted before"]);
         let own = |by: &str| format!("= retraction 5 s5 ada {by} 2");
-        assert_eq!(judged(&own("A"), &[1, 3, 5]), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&own("A"), &[1, 3, 5]), InvariantVerdict::Pass { checked: 1 });
         let by_another = judged(&own("C"), &[1, 3, 5]).breaches();
         assert_eq!(by_another, ["B is shown number 2 of the room behind number 0, in the history"]);
     }
@@ -230,7 +222,7 @@ mod tests {
     #[test]
     fn the_history_is_as_long_as_was_asked_for_or_as_there_is_one() {
         for (wanted, shown) in [("0", &[][..]), ("2", &[2, 3]), ("20", &[1, 2, 3])] {
-            assert_eq!(judged(&asking(wanted, shown)), Verdict::Pass { checked: 1 }, "{wanted}");
+            assert_eq!(judged(&asking(wanted, shown)), InvariantVerdict::Pass { checked: 1 }, "{wanted}");
         }
         assert_eq!(breach(&asking("2", &[])), "B is shown 0 of the history of r@s, and not [2]");
         assert_eq!(breach(&asking("20", &[2, 3])), "B is shown 2 of the history of r@s, and not [3]");
@@ -242,10 +234,10 @@ mod tests {
         let keeps = |length: &str, shown: &[u32]| {
             asking("20", shown).replace("= say 3", &format!("= configure historylength:{length}\n= say 3"))
         };
-        assert_eq!(judged(&keeps("2", &[2, 3])), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&keeps("2", &[2, 3])), InvariantVerdict::Pass { checked: 1 });
         assert_eq!(breach(&keeps("2", &[1, 2, 3])), "B is shown 3 of the history of r@s, and not [2]");
         let anew = |shown: &[u32]| asking("20", shown).replace("= say 3", "= destroy\n= create A ada\n= say 3");
-        assert_eq!(judged(&anew(&[3])), Verdict::Pass { checked: 1 });
+        assert_eq!(judged(&anew(&[3])), InvariantVerdict::Pass { checked: 1 });
         assert_eq!(breach(&anew(&[])), "B is shown 0 of the history of r@s, and not [1]");
         let maker = "= destroy\nB enter e1 bob - 20\n= create B bob\nB sees bob - 110\nB topic\nB joined";
         assert!(judged(&SAID.replace("= join B bob\n= say 4 s4 ada A", maker)).passed(), "its maker is shown nothing");
@@ -277,6 +269,6 @@ mod tests {
 
     #[test]
     fn nobody_enters_nothing_is_tested() {
-        assert!(matches!(judged(SAID), Verdict::Untested(_)));
+        assert!(matches!(judged(SAID), InvariantVerdict::Untested(_)));
     }
 }

@@ -6,15 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Ranks, Room, bare, full};
 use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, Entry};
-use crate::judge::verdict::{Breach, Findings, Verdict};
+use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 use crate::traffic::payload::payload;
 
 /// Checks every answer of an archive.
-pub(crate) fn check(evidence: &Evidence<'_>) -> Verdict {
+pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let rooms = evidence.rooms.values();
     rooms.map(|room| of_room(evidence, room)).collect::<Findings>().verdict("nobody read an archive")
 }
@@ -29,7 +29,7 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
                 shown.entry(asked).or_default().push(Shown { line, stanza_id });
                 continue;
             }
-            Event::Ok { send, answer: Answer::Page { .. } } | Event::Refused { send, .. } => send.as_str(),
+            Event::Ok { send, answer: ActResult::Page { .. } } | Event::Refused { send, .. } => send.as_str(),
             _ => continue,
         };
         let Some(asked) = evidence.asked.get(send).filter(|asked| matches!(asked.act, Act::Archive { .. })) else { continue };
@@ -52,7 +52,7 @@ struct Archive<'a> {
     /// The entry that destroyed it, or made it again.
     gone: u64,
     /// The entries with its messages.
-    entries: Vec<&'a Entry>,
+    entries: Vec<&'a LoggedEntry>,
     /// The number of each message, by its stanza id.
     numbers: BTreeMap<&'a str, usize>,
 }
@@ -83,7 +83,7 @@ fn archives<'a>(room: &Room<'a>) -> Vec<Archive<'a>> {
 fn rules<'a>(room: &Room<'a>) -> Vec<(u64, Ranks<'a>)> {
     let (mut ranks, mut rules) = (Ranks::default(), Vec::new());
     for entry in &room.entries {
-        ranks.fold(entry);
+        ranks.apply(entry);
         if matches!(entry.deed, Deed::Join { creates: true, .. } | Deed::Moderate { .. } | Deed::Configure { .. }) {
             rules.push((entry.index, ranks.clone()));
         }
@@ -180,7 +180,7 @@ impl Reading<'_, '_> {
     /// Compares the place of the page, and what it says about itself, with what was asked for.
     fn place(&self, archive: &Archive<'_>, numbers: &[usize]) -> Result<(), Breach> {
         let Act::Archive { after, before, max } = self.asked.act else { return Ok(()) };
-        let Event::Ok { answer: Answer::Page { complete, first, last, count }, .. } = &self.end.event else { return Ok(()) };
+        let Event::Ok { answer: ActResult::Page { complete, first, last, count }, .. } = &self.end.event else { return Ok(()) };
         let (after, stop) = (self.known(archive, after)?, self.known(archive, before)?);
         let is_backwards = before.is_some();
         // A page that is read backwards begins with the first message of the archive if it is complete.
@@ -240,7 +240,7 @@ impl Reading<'_, '_> {
     }
 
     /// `what` goes on after the name of the session.
-    fn breach(&self, what: String, lines: &[&Line], entries: &[&Entry]) -> Breach {
+    fn breach(&self, what: String, lines: &[&Line], entries: &[&LoggedEntry]) -> Breach {
         let proof: Vec<&Line> = [self.asked.line].into_iter().chain(lines.iter().copied()).chain([self.end]).collect();
         Breach::new(format!("{} {what}", self.asked.line.session), &proof).with(entries)
     }
@@ -264,7 +264,7 @@ fn is_same(shown: &Event, deed: &Deed) -> bool {
     }
 }
 
-fn id_of(entry: &Entry) -> &str {
+fn id_of(entry: &LoggedEntry) -> &str {
     match &entry.deed {
         Deed::Message { stanza_id, .. } | Deed::Retract { stanza_id, .. } => stanza_id,
         _ => "none",
@@ -274,28 +274,24 @@ fn id_of(entry: &Entry) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::judge::checkers::preamble::first_breach as breach;
     use crate::judge::sketch::run;
 
     /// Three messages that everybody has seen.
     const SAID: &str = "= create A ada\nA invoke s1\nA invoke s2\nA invoke s3\n= say 1 s1 ada A\n= say 2 s2 ada A\n\
                         = say 3 s3 ada A\nA received 1 s1\nA received 2 s2\nA received 3 s3\n";
 
-    fn judged(text: &str) -> Verdict {
+    fn judged(text: &str) -> InvariantVerdict {
         check(&Evidence::of(&run(text)))
     }
 
     /// B asks for a page of these three messages, and is shown the ones with these numbers.
-    fn page(place: &str, shown: &[u32], end: &str) -> Verdict {
+    fn page(place: &str, shown: &[u32], end: &str) -> InvariantVerdict {
         judged(&format!("{SAID}B archive q {place}\n{}B page q {end}", archived(shown)))
     }
 
     fn archived(shown: &[u32]) -> String {
         shown.iter().map(|number| format!("B archived q {number} s{number}\n")).collect()
-    }
-
-    #[track_caller]
-    fn breach(verdict: Verdict) -> String {
-        verdict.breaches().swap_remove(0)
     }
 
     #[test]
@@ -312,7 +308,7 @@ mod tests {
             ("before:1 5", &[], "complete"),
         ];
         for (place, shown, end) in right {
-            assert_eq!(page(place, shown, end), Verdict::Pass { checked: 1 }, "{place}");
+            assert_eq!(page(place, shown, end), InvariantVerdict::Pass { checked: 1 }, "{place}");
         }
     }
 
@@ -433,6 +429,6 @@ mod tests {
     fn an_archive_knows_its_messages() {
         let refused = |id: &str| judged(&format!("{SAID}B archive q after:{id} 9\nB refused q cancel item-not-found"));
         assert_eq!(breach(refused("2")), "B is told that the archive of r@s does not have 2");
-        assert!(matches!(refused("9"), Verdict::Untested(_)));
+        assert!(matches!(refused("9"), InvariantVerdict::Untested(_)));
     }
 }

@@ -1,30 +1,30 @@
 //! I9, linearizable: affiliations, configuration, subject and registrations of a room are changed and read as if one call came
 //! after the other. A change that was acknowledged is never lost, and no room is ever without an owner.
 
-use crate::judge::journal::Entry;
-use crate::judge::linearizability::calls::{Call, calls, rooms};
-use crate::judge::linearizability::folded::{Folded, entries_of, tells_of};
+use crate::judge::journal::LoggedEntry;
+use crate::judge::linearizability::applied::{RoomStates, entries_of, tells_of};
+use crate::judge::linearizability::calls::{RoomCall, calls, rooms};
 use crate::judge::linearizability::keys::{explain, keys};
 use crate::judge::linearizability::witness::compare;
 use crate::judge::run_dir::Run;
-use crate::judge::verdict::{Breach, Verdict};
+use crate::judge::verdict::{Breach, InvariantVerdict};
 
 /// Checks every room. If the log of the room is complete, the calls are compared with it. Otherwise each key is judged by itself.
-pub fn check(run: &Run) -> Verdict {
+pub fn check(run: &Run) -> InvariantVerdict {
     let mut sums = Sums::default();
     for room in rooms(&run.history) {
         let calls = calls(&run.history, room);
         let all = entries_of(&run.journal, room);
         match tells_of(run, room) {
-            true => sums.by_log(room, &calls, &Folded::of(&run.journal, room), &all),
+            true => sums.by_log(room, &calls, &RoomStates::of(&run.journal, room), &all),
             false => sums.by_keys(room, &calls),
         }
     }
     match sums.gave_up.as_slice() {
         [room, ..] if sums.breaches.is_empty() => {
-            Verdict::Inconclusive(format!("the search of an order for {room} reached its limit"))
+            InvariantVerdict::Inconclusive(format!("the search of an order for {room} reached its limit"))
         }
-        _ => Verdict::of(sums.breaches, sums.checked, "nobody asked for what a room keeps"),
+        _ => InvariantVerdict::of(sums.breaches, sums.checked, "nobody asked for what a room keeps"),
     }
 }
 
@@ -36,18 +36,19 @@ struct Sums<'a> {
 }
 
 impl<'a> Sums<'a> {
-    fn by_log(&mut self, room: &'a str, calls: &[Call<'_>], folded: &Folded<'_>, all: &[&Entry]) {
-        let compared = compare(calls, folded, all);
+    fn by_log(&mut self, room: &'a str, calls: &[RoomCall<'_>], applied: &RoomStates<'_>, all: &[&LoggedEntry]) {
+        let compared = compare(calls, applied, all);
         self.add(room, compared.breaches, compared.checked, compared.gave_up);
-        let ownerless = folded.entries.iter().zip(folded.kept.iter().skip(1)).find(|(_, kept)| {
+        let ownerless = applied.entries.iter().zip(applied.kept.iter().skip(1)).find(|(_, kept)| {
             // A room that has ended needs no owner.
             kept.exists && !kept.affiliations.values().any(|affiliation| affiliation == "owner")
         });
-        let what = |entry: &Entry| format!("{room} has no owner any more behind entry {} of shard {}", entry.index, entry.shard);
+        let what =
+            |entry: &LoggedEntry| format!("{room} has no owner any more behind entry {} of shard {}", entry.index, entry.shard);
         self.breaches.extend(ownerless.map(|(entry, _)| Breach::new(what(entry), &[]).with(&[entry])));
     }
 
-    fn by_keys(&mut self, room: &'a str, calls: &[Call<'_>]) {
+    fn by_keys(&mut self, room: &'a str, calls: &[RoomCall<'_>]) {
         for key in keys(calls) {
             let explained = explain(&key, calls);
             self.add(room, explained.breach.into_iter().collect(), explained.checked, explained.gave_up);
@@ -67,17 +68,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::judge::linearizability::sketch::run;
 
-    #[track_caller]
-    fn breaches(history: &str, journal: &str) -> Vec<String> {
-        check(&run(history, journal)).breaches()
-    }
-
-    #[track_caller]
-    fn passes(history: &str, journal: &str, checked: usize) {
-        assert_eq!(check(&run(history, journal)), Verdict::Pass { checked });
-    }
+    crate::judge::checkers::preamble::search_helpers!();
 
     const MADE: &str = "a/x asks e1 enter alice\na/x told e1 created alice\n";
     const MADE_LOG: &str = "1 a/x creates alice\n";
@@ -142,7 +134,7 @@ mod tests {
         assert!(found[0].contains("those with outcast are [b], and not []"), "{found:?}");
         let found = breaches(&history, "");
         assert!(found[0].starts_with("r@s: no order of the calls explains what a/x was told of Affiliation(\"b\")"), "{found:?}");
-        let Verdict::Fail(proved) = check(&run(&history, &journal)) else { panic!("it passes") };
+        let InvariantVerdict::Fail(proved) = check(&run(&history, &journal)) else { panic!("it passes") };
         assert_eq!(proved[0].proof.len(), 2, "the question and its answer");
         // While a change has not been answered, a question may be answered with the old state or the new one.
         let both = "a/x asks s1 affiliation b outcast\na/y asks s2 affiliations outcast\na/x told s1 done\na/y told s2 jids";
@@ -206,11 +198,11 @@ mod tests {
         assert!(!check(&run).passed(), "nothing is missing, so it was lost");
         let replica = json!({"node": 1, "shard": 2, "applied": 9, "hash": "", "entries": null, "digests": []});
         run.replicas.push(serde_json::from_value(replica).expect("a replica"));
-        assert_eq!(check(&run), Verdict::Pass { checked: 4 });
+        assert_eq!(check(&run), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]
     fn a_run_in_which_nobody_asks_tests_nothing() {
-        assert!(matches!(check(&run("a/x asks s1 say\na/x told s1 reflected 1", "")), Verdict::Untested(_)));
+        assert!(matches!(check(&run("a/x asks s1 say\na/x told s1 reflected 1", "")), InvariantVerdict::Untested(_)));
     }
 }

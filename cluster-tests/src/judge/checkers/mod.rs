@@ -1,4 +1,4 @@
-//! One checker for each numbered promise.
+//! One checker for each numbered invariant.
 //!
 //! Most checkers compare what sessions were shown (`evidence`) with the journal. If the order of two things is not known, a
 //! checker accepts every possible order. I9, I11 and I12 search for an order that explains everything. I20 and I23 use only times
@@ -27,3 +27,5 @@ pub(crate) mod i6_honest_unknown;
 pub(crate) mod i7_join_cut;
 pub(crate) mod i8_archive;
 pub mod i9_linearizable;
+#[cfg(test)]
+mod preamble;

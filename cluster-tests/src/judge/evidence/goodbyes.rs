@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Departure, Gone, Presence, Room, Session, Stay, bare};
 use crate::judge::history::{Event, Line};
-use crate::judge::journal::Entry;
+use crate::judge::journal::LoggedEntry;
 
 /// The arrivals and departures of others during one stay, as the session was shown them.
 #[derive(Default)]
@@ -17,7 +17,7 @@ pub(crate) struct Goodbyes<'r, 'a> {
     /// Departures that the session should have been shown, and was not.
     pub missed: Vec<&'r Departure<'a>>,
     /// Arrivals that the session should have been shown, and was not: the entry and the nick.
-    pub unseen: Vec<(&'a Entry, &'a str)>,
+    pub unseen: Vec<(&'a LoggedEntry, &'a str)>,
     /// Presences of nicks that nobody had at that time.
     pub phantoms: Vec<(&'a Line, String)>,
 }
@@ -83,7 +83,7 @@ pub(crate) fn goodbyes<'r, 'a>(room: &'r Room<'a>, session: &Session<'a>, stay: 
         .arrivals
         .iter()
         .filter(|arrival| arrival.2 != bare(session.jid) && arrival.0.index > first && arrival.0.index < stay.seen);
-    let is_shown = |(entry, nick, _): &(&Entry, &str, &str)| {
+    let is_shown = |(entry, nick, _): &(&LoggedEntry, &str, &str)| {
         let spans = walk.shown.get(*nick).map_or(&[][..], Vec::as_slice);
         spans.iter().any(|(from, to)| *from <= entry.index && entry.index < *to)
     };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 
 /// How many messages a room keeps until its owner configures a number.
 const AT_FIRST: usize = 20;
@@ -28,7 +28,7 @@ impl Default for Kept<'_> {
 
 impl<'a> Kept<'a> {
     /// Takes the next entry of a room. `retracted` has the messages that were ever retracted there.
-    pub fn fold(&mut self, entry: &'a Entry, retracted: &BTreeMap<&str, &Entry>) {
+    pub fn apply(&mut self, entry: &'a LoggedEntry, retracted: &BTreeMap<&str, &LoggedEntry>) {
         let is_by_this = |id: &str| retracted.get(id).is_some_and(|by| by.index == entry.index);
         if matches!(entry.deed, Deed::Message { retracts: Some(_), .. } | Deed::Retract { .. }) {
             self.texts.retain(|(id, _)| !is_by_this(id));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::{Asked, Room};
 use crate::judge::history::Event;
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 use crate::judge::run_dir::Run;
 
 /// The precision of the entries' clock, in microseconds. Times of entries are rounded down to it.
@@ -35,7 +35,7 @@ impl Order {
     /// The times of all shards in the journal.
     pub fn of_shards(run: &Run, asked: &BTreeMap<&str, Asked<'_>>, rooms: &BTreeMap<&str, Room<'_>>) -> BTreeMap<u16, Order> {
         let shown = first_shown(rooms);
-        let known = |entry: &Entry| span(entry, asked, &shown);
+        let known = |entry: &LoggedEntry| span(entry, asked, &shown);
         let offset = offset(run, &known);
         let mut orders: BTreeMap<u16, Order> = BTreeMap::new();
         for entry in &run.journal {
@@ -105,7 +105,7 @@ fn first_shown<'a>(rooms: &BTreeMap<&'a str, Room<'a>>) -> BTreeMap<(&'a str, &'
 }
 
 /// The span in which a message or a moderator's retraction was decided and done; none if its sender is not known.
-fn span(entry: &Entry, asked: &BTreeMap<&str, Asked<'_>>, shown: &BTreeMap<(&str, &str), u64>) -> Option<Span> {
+fn span(entry: &LoggedEntry, asked: &BTreeMap<&str, Asked<'_>>, shown: &BTreeMap<(&str, &str), u64>) -> Option<Span> {
     let room = entry.room.as_deref()?;
     let asked = || asked.get(entry.deed.send()?);
     let to = match &entry.deed {
@@ -119,7 +119,7 @@ fn span(entry: &Entry, asked: &BTreeMap<&str, Asked<'_>>, shown: &BTreeMap<(&str
 
 /// How far the clock of the entries is ahead of the history's, at most. None if the run had wrong clocks, or if no constant
 /// difference fits all entries.
-fn offset(run: &Run, known: &dyn Fn(&Entry) -> Option<Span>) -> Option<i64> {
+fn offset(run: &Run, known: &dyn Fn(&LoggedEntry) -> Option<Span>) -> Option<i64> {
     if run.plan.faults.iter().any(|class| class.contains("clock")) {
         return None;
     }
@@ -135,6 +135,6 @@ fn offset(run: &Run, known: &dyn Fn(&Entry) -> Option<Span>) -> Option<i64> {
 }
 
 /// The time of an entry by the clock of its home, in microseconds, rounded down.
-fn microseconds(entry: &Entry) -> i64 {
+fn microseconds(entry: &LoggedEntry) -> i64 {
     i64::try_from(entry.time).unwrap_or(i64::MAX / CLOCK_TICK).saturating_mul(CLOCK_TICK)
 }

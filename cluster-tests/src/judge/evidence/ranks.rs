@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::bare;
-use crate::judge::journal::{Deed, Entry, Standing};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 
 /// The rules of a room after an entry.
 #[derive(Clone, Default)]
@@ -19,7 +19,7 @@ pub(crate) struct Ranks<'a> {
 }
 
 impl<'a> Ranks<'a> {
-    pub fn fold(&mut self, entry: &'a Entry) {
+    pub fn apply(&mut self, entry: &'a LoggedEntry) {
         match &entry.deed {
             Deed::Join { jid, creates: true, .. } => {
                 *self = Ranks::default();
@@ -35,8 +35,8 @@ impl<'a> Ranks<'a> {
         }
     }
 
-    fn item(&mut self, item: &'a Standing) {
-        if let Standing::Affiliation { jid, affiliation, .. } = item {
+    fn item(&mut self, item: &'a NewRank) {
+        if let NewRank::Affiliation { jid, affiliation, .. } = item {
             if affiliation == "none" {
                 self.affiliations.remove(jid.as_str())
             } else {

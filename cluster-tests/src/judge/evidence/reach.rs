@@ -2,7 +2,7 @@
 //! a session that is shown nothing any more would miss nothing.
 
 use super::{Gone, Order, Room, Seating, Stay};
-use crate::judge::journal::Entry;
+use crate::judge::journal::LoggedEntry;
 
 /// Without faults, everybody is shown within this time what was done, in microseconds (I13).
 const SHOWN_WITHIN: u64 = 5_000_000;
@@ -31,7 +31,7 @@ fn reach(seating: &Seating<'_>, jid: &str, stay: &Stay<'_>, order: &Order, whole
 
 /// The room tells a session in the order of the log that it is out. So the session was shown everything before that, unless it
 /// was removed because it had missed something.
-fn by_farewell(stay: &Stay<'_>, end: Option<(&Entry, Gone)>, order: &Order) -> u64 {
+fn by_farewell(stay: &Stay<'_>, end: Option<(&LoggedEntry, Gone)>, order: &Order) -> u64 {
     let (Some((line, presence)), Some((entry, how))) = (&stay.told, end) else { return 0 };
     let in_turn = how != Gone::Replaced && !presence.is_failure() && order.decided(entry.index) <= line.at;
     if in_turn { entry.index } else { 0 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::bare;
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 
 /// The entry that retracted each message, by the stanza id of the message. A retraction of somebody else's message has no effect,
 /// unless a moderator asks for it.
-pub(super) fn retracted<'a>(entries: &[&'a Entry]) -> BTreeMap<&'a str, &'a Entry> {
+pub(super) fn retracted<'a>(entries: &[&'a LoggedEntry]) -> BTreeMap<&'a str, &'a LoggedEntry> {
     let mut retracted = BTreeMap::new();
     // The account that sent each message of the present life of the room; none if the room itself did.
     let mut senders: BTreeMap<&str, Option<&str>> = BTreeMap::new();

@@ -1,10 +1,10 @@
-//! The seats of a room, by the journal. The judge folds the entries itself, because it must not trust the program under test.
+//! The seats of a room, by the journal. The judge applies the entries itself, because it must not trust the program under test.
 
-mod fold;
+mod apply;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::journal::Entry;
+use crate::judge::journal::LoggedEntry;
 
 /// All seats that a room ever had, over all of its lives.
 #[derive(Default)]
@@ -14,7 +14,7 @@ pub(crate) struct Seating<'a> {
     /// Each time that a nick was taken or became free: the index, the nick, and whether it was taken.
     pub turns: Vec<(u64, &'a str, bool)>,
     /// Each time that a nick was taken: the entry, the nick, and the bare JID that took it.
-    pub arrivals: Vec<(&'a Entry, &'a str, &'a str)>,
+    pub arrivals: Vec<(&'a LoggedEntry, &'a str, &'a str)>,
     /// For each nick, the ranges of indexes in which it was taken. The end of a range is the entry that freed the nick.
     pub taken: BTreeMap<&'a str, Vec<(u64, u64)>>,
     /// Each time that a nick became free, in the order of the log.
@@ -23,7 +23,7 @@ pub(crate) struct Seating<'a> {
     pub crowd: Vec<(u64, usize, usize)>,
     /// The nick and the role that the sender of each message had, by the index of the message. Private messages
     /// and retractions are included.
-    pub standing: BTreeMap<u64, Standing<'a>>,
+    pub standing: BTreeMap<u64, SenderState<'a>>,
     /// For each stanza id, the position of its message among the entries.
     pub spoken: BTreeMap<&'a str, usize>,
     /// The indexes of the entries that made the room.
@@ -41,23 +41,23 @@ pub(crate) struct Seat<'a> {
     /// The full JID.
     pub jid: &'a str,
     pub nick: &'a str,
-    pub taken: &'a Entry,
-    pub until: Option<(&'a Entry, Gone)>,
+    pub taken: &'a LoggedEntry,
+    pub until: Option<(&'a LoggedEntry, Gone)>,
     /// The roles of the session, each with the index from which on it had the role. A role is empty if the journal does not tell.
     pub roles: Vec<(u64, &'a str)>,
     /// The entries that detached the session.
-    pub detached: Vec<&'a Entry>,
+    pub detached: Vec<&'a LoggedEntry>,
     /// The node and the incarnation through which the session was connected when the seat ended.
     pub via: Option<(u32, u32)>,
     /// The entry after the end of the seat that says that the node missed frames for good, in this incarnation or a later one.
     /// The node may have missed how the seat ended.
-    pub missed: Option<&'a Entry>,
+    pub missed: Option<&'a LoggedEntry>,
 }
 
 /// A nick becomes free.
 #[derive(Clone, Debug)]
 pub(crate) struct Departure<'a> {
-    pub entry: &'a Entry,
+    pub entry: &'a LoggedEntry,
     pub nick: &'a str,
     /// The bare JID that had the nick.
     pub bare: &'a str,
@@ -89,7 +89,7 @@ pub(crate) enum Gone {
 
 /// The nick and the role of a sender at the time of its message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Standing<'a> {
+pub(crate) struct SenderState<'a> {
     /// The nick of the sender's seat; none if it has no seat.
     pub nick: Option<&'a str>,
     /// The role; empty if the journal does not tell.
@@ -97,9 +97,9 @@ pub(crate) struct Standing<'a> {
 }
 
 impl<'a> Seating<'a> {
-    /// Folds the entries of one room.
-    pub fn of(entries: &[&'a Entry]) -> Seating<'a> {
-        fold::fold(entries)
+    /// Applies the entries of one room.
+    pub fn of(entries: &[&'a LoggedEntry]) -> Seating<'a> {
+        apply::apply(entries)
     }
 
     /// Whether `is` holds for the taken nicks after any of the entries from one index to another.
@@ -145,13 +145,13 @@ impl<'a> Seating<'a> {
 
     /// The entry that ended the stay of the session that took a seat at this index. A change of its nick does not end the stay.
     /// None if the session still sits.
-    pub fn end_of(&self, jid: &str, taken: u64) -> Option<(&'a Entry, Gone)> {
+    pub fn end_of(&self, jid: &str, taken: u64) -> Option<(&'a LoggedEntry, Gone)> {
         let mut seats = self.seats.iter().filter(|seat| seat.jid == jid && seat.taken.index >= taken);
         seats.find_map(|seat| seat.until.filter(|(_, how)| *how != Gone::Renamed))
     }
 
     /// The last entry by which a session took a seat under this nick, or by which the nick became free.
-    pub fn last_of(&self, nick: &str) -> Option<&'a Entry> {
+    pub fn last_of(&self, nick: &str) -> Option<&'a LoggedEntry> {
         let seat = self.seats.iter().rfind(|seat| seat.nick == nick).map(|seat| seat.taken);
         let gone = self.departures.iter().rfind(|gone| gone.nick == nick).map(|gone| gone.entry);
         seat.into_iter().chain(gone).max_by_key(|entry| entry.index)

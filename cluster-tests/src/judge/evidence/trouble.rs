@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::history::{FaultLine, Line, Stage};
+use crate::judge::history::{FaultLine, FaultStage, Line};
 
 pub(crate) struct Trouble<'a> {
     pub class: &'a str,
@@ -28,16 +28,16 @@ pub(super) fn troubles<'a>(lines: &[(&'a Line, &'a FaultLine)]) -> Vec<Trouble<'
     let mut places: BTreeMap<u32, usize> = BTreeMap::new();
     let mut troubles: Vec<Trouble<'_>> = Vec::new();
     for (line, fault) in lines {
-        if fault.stage == Stage::Begun {
+        if fault.stage == FaultStage::Begun {
             places.insert(fault.fault, troubles.len());
             let (class, detail) = (fault.class.as_str(), fault.detail.as_str());
             troubles.push(Trouble { class, node: line.node, detail, begun: line, felt: None, ended: None });
         }
         let Some(trouble) = places.get(&fault.fault).map(|place| &mut troubles[*place]) else { continue };
         match fault.stage {
-            Stage::Begun => {}
-            Stage::Felt => trouble.felt = trouble.felt.or(Some(line)),
-            Stage::Ended => trouble.ended = Some(line),
+            FaultStage::Begun => {}
+            FaultStage::Felt => trouble.felt = trouble.felt.or(Some(line)),
+            FaultStage::Ended => trouble.ended = Some(line),
         }
     }
     troubles

@@ -19,7 +19,7 @@ impl<'r, 'a> Whois<'r, 'a> {
     pub fn of(room: &'r Room<'a>) -> Whois<'r, 'a> {
         let (mut ranks, mut for_all) = (Ranks::default(), vec![(0, false)]);
         for entry in &room.entries {
-            ranks.fold(entry);
+            ranks.apply(entry);
             if for_all.last().is_none_or(|last| last.1 != ranks.shows_jids) {
                 for_all.push((entry.index, ranks.shows_jids));
             }

@@ -1,8 +1,8 @@
 //! The journal: the entries in the nodes' logs at the end of a run, as JSON lines. The checkers compare it with what clients did
 //! and saw.
 
-pub mod folding;
 pub mod reading;
+pub mod replay;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// One committed entry of a shard, in words that people can read without the program.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Entry {
+pub struct LoggedEntry {
     pub shard: u16,
     pub index: u64,
     /// The epoch in which the home decided it.
@@ -131,7 +131,7 @@ pub enum Deed {
     /// Roles and affiliations change.
     Moderate {
         /// The occupants and accounts that it changes, with their new roles and affiliations.
-        items: Vec<Standing>,
+        items: Vec<NewRank>,
     },
     /// An account reserves a nick.
     Register {
@@ -205,7 +205,7 @@ impl Deed {
 /// The new role of an occupant, or the new affiliation of an account.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "of", rename_all = "snake_case")]
-pub enum Standing {
+pub enum NewRank {
     /// An occupant gets another role.
     Role {
         /// The nick of the occupant.
@@ -233,7 +233,7 @@ pub enum Standing {
 
 /// The state in which a replica ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Replica {
+pub struct FinalReplica {
     pub node: u32,
     /// None for a replica of meta.
     pub shard: Option<u16>,
@@ -248,7 +248,7 @@ pub struct Replica {
     pub digests: Vec<u64>,
 }
 
-impl fmt::Display for Entry {
+impl fmt::Display for LoggedEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
     }

@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 
 use conclave_raft::{Inspected, InspectedEntry, inspect};
 
-use super::folding::Folding;
-use super::{Entry, Replica};
+use super::replay::Replay;
+use super::{FinalReplica, LoggedEntry};
 
 /// The journal of a cluster, and the state of its replicas.
 pub struct Logs {
     /// The committed entries of all shards, by shard and index.
-    pub journal: Vec<Entry>,
+    pub journal: Vec<LoggedEntry>,
     /// The state in which every replica ended.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<FinalReplica>,
     /// Sentences that name what is missing in the journal.
     pub lacking: Vec<String>,
 }
@@ -69,10 +69,10 @@ fn inspected(dir: &Path) -> Result<Vec<Inspected>, String> {
     inspect(&conclave_node::membership::raft_dir(dir)).map(|(_, groups)| groups).map_err(|error| error.to_string())
 }
 
-fn replica(node: u32, shard: Option<u16>, group: &Inspected) -> Replica {
+fn replica(node: u32, shard: Option<u16>, group: &Inspected) -> FinalReplica {
     let (applied, hash) = group.checkpoint.map_or_else(Default::default, |(applied, hash)| (applied, hash.to_string()));
     let entries = group.entries.first().zip(group.entries.last()).map(|(first, last)| (first.index, last.index));
-    Replica { node, shard, applied, hash, entries, digests: group.entries.iter().map(digest).collect() }
+    FinalReplica { node, shard, applied, hash, entries, digests: group.entries.iter().map(digest).collect() }
 }
 
 fn digest(entry: &InspectedEntry) -> u64 {
@@ -83,15 +83,15 @@ fn digest(entry: &InspectedEntry) -> u64 {
 
 /// The committed entries of the replicas. The logs of `unread` more nodes could not be read, and these nodes may have had
 /// replicas of this shard.
-fn entries(shard: u16, replicas: &[Inspected], unread: usize) -> Result<Vec<Entry>, String> {
+fn entries(shard: u16, replicas: &[Inspected], unread: usize) -> Result<Vec<LoggedEntry>, String> {
     let all = committed(replicas, unread);
     let last = all.last_key_value().map_or(0, |(index, _)| *index);
-    let mut folding = Folding::new(shard);
+    let mut replay = Replay::new(shard);
     let mut journal = Vec::new();
     for index in 0..=last {
         // Raft's own entry 0 makes the group. The shard passes over it.
         let Some(entry) = all.get(&index) else { return Err(format!("entry {index} of {last} is in no log any more")) };
-        let line = folding.take(index, entry.proposal.as_deref()).map_err(|error| format!("entry {index}: {error}"))?;
+        let line = replay.take(index, entry.proposal.as_deref()).map_err(|error| format!("entry {index}: {error}"))?;
         journal.extend(line);
     }
     Ok(journal)

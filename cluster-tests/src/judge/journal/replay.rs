@@ -9,41 +9,41 @@ use conclave_muc::change::{Invitations, Item, Moderation, Said};
 use conclave_muc::{Change, Effect, Role, RoomConfig, SeatChange, What};
 use conclave_xmpp::{Attachment, Fragment, Timestamp, ns, stanza_text};
 
-use super::{Deed, Entry, Standing};
+use super::{Deed, LoggedEntry, NewRank};
 
-/// Folds the log of one shard from its first entry on.
-pub struct Folding {
+/// Applies the log of one shard from its first entry on.
+pub struct Replay {
     shard: u16,
-    folded: Shard,
+    applied: Shard,
 }
 
-impl Folding {
-    pub fn new(shard: u16) -> Folding {
-        Folding { shard, folded: Shard::default() }
+impl Replay {
+    pub fn new(shard: u16) -> Replay {
+        Replay { shard, applied: Shard::default() }
     }
 
     /// Takes the next entry. Raft's own entries have no bytes, and make no line.
-    pub fn take(&mut self, index: u64, bytes: Option<&[u8]>) -> Result<Option<Entry>, Undecodable> {
+    pub fn take(&mut self, index: u64, bytes: Option<&[u8]>) -> Result<Option<LoggedEntry>, Undecodable> {
         let Some(bytes) = bytes else {
-            self.folded.pass(index);
+            self.applied.pass(index);
             return Ok(None);
         };
         let entry = log::decode(bytes)?;
-        let folded = self.folded.fold(index, &entry);
-        let left = folded.frame.as_deref().map(left).unwrap_or_default();
+        let applied = self.applied.apply(index, &entry);
+        let left = applied.frame.as_deref().map(left).unwrap_or_default();
         // A void entry sends no message, so its index stands in for the stanza id.
-        let stanza_id = folded.frame.as_deref().and_then(stanza_id).unwrap_or_else(|| format!("{index:016x}"));
-        Ok(Some(self.line(index, &entry, folded.void, left, &stanza_id)))
+        let stanza_id = applied.frame.as_deref().and_then(stanza_id).unwrap_or_else(|| format!("{index:016x}"));
+        Ok(Some(self.line(index, &entry, applied.void, left, &stanza_id)))
     }
 
-    fn line(&self, index: u64, entry: &ShardEntry, void: bool, left: Vec<(String, String)>, stanza_id: &str) -> Entry {
+    fn line(&self, index: u64, entry: &ShardEntry, void: bool, left: Vec<(String, String)>, stanza_id: &str) -> LoggedEntry {
         let Timestamp(milliseconds) = entry.time;
         let origin = match &entry.change {
             ShardChange::Room { origin, .. } | ShardChange::Session { origin, .. } => origin.as_ref(),
             ShardChange::User { origin, .. } => Some(origin),
             _ => None,
         };
-        Entry {
+        LoggedEntry {
             shard: self.shard,
             index,
             epoch: entry.epoch,
@@ -202,13 +202,13 @@ fn fields(config: &RoomConfig) -> BTreeMap<String, String> {
     config.fields().map(|field| (field.var.trim_start_matches("muc#roomconfig_").to_owned(), field.values.join(","))).collect()
 }
 
-fn standing(item: &Item) -> Standing {
+fn standing(item: &Item) -> NewRank {
     match item {
-        Item::Role { nick, role, .. } => Standing::Role { nick: nick.to_string(), role: role.as_str().to_owned() },
+        Item::Role { nick, role, .. } => NewRank::Role { nick: nick.to_string(), role: role.as_str().to_owned() },
         Item::Affiliation { jid, affiliation, nick, evicted, roles, .. } => {
             let gone = roles.iter().filter(|(_, role)| *role == Role::None).map(|(nick, _)| nick);
             let stay = roles.iter().filter(|(_, role)| *role != Role::None);
-            Standing::Affiliation {
+            NewRank::Affiliation {
                 jid: jid.to_string(),
                 affiliation: affiliation.as_str().to_owned(),
                 nick: nick.as_ref().map(ToString::to_string),

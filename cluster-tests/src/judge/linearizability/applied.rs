@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::journal::{Deed, Entry, Standing};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 use crate::judge::linearizability::calls::bare_jid;
 use crate::judge::run_dir::Run;
 
 /// The entries that change the lasting state of a room, and all its states.
 #[derive(Clone, Debug)]
-pub struct Folded<'a> {
+pub struct RoomStates<'a> {
     /// In the order of the log.
-    pub entries: Vec<&'a Entry>,
+    pub entries: Vec<&'a LoggedEntry>,
     /// The state before the first entry, and after each one. So there is one state more than entries.
-    pub kept: Vec<Kept>,
+    pub kept: Vec<LastingState>,
 }
 
 /// The lasting state of a room.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct Kept {
+pub struct LastingState {
     /// Whether the room exists. A temporary room whose last occupant has left still counts as existing: nobody can ask it for
     /// anything until it is made again.
     pub exists: bool,
@@ -33,7 +33,7 @@ pub struct Kept {
 }
 
 /// All entries of one room that are not void, by index.
-pub fn entries_of<'a>(journal: &'a [Entry], room: &str) -> Vec<&'a Entry> {
+pub fn entries_of<'a>(journal: &'a [LoggedEntry], room: &str) -> Vec<&'a LoggedEntry> {
     journal.iter().filter(|entry| !entry.void && entry.room.as_deref() == Some(room)).collect()
 }
 
@@ -50,15 +50,15 @@ pub fn tells_of(run: &Run, room: &str) -> bool {
     }
 }
 
-impl<'a> Folded<'a> {
-    pub fn of(journal: &'a [Entry], room: &str) -> Folded<'a> {
-        let mut folded = Folded { entries: Vec::new(), kept: vec![Kept::default()] };
+impl<'a> RoomStates<'a> {
+    pub fn of(journal: &'a [LoggedEntry], room: &str) -> RoomStates<'a> {
+        let mut applied = RoomStates { entries: Vec::new(), kept: vec![LastingState::default()] };
         for entry in entries_of(journal, room).into_iter().filter(|entry| changes(&entry.deed)) {
-            let before = folded.kept.last().cloned().unwrap_or_default();
-            folded.kept.push(before.after(&entry.deed));
-            folded.entries.push(entry);
+            let before = applied.kept.last().cloned().unwrap_or_default();
+            applied.kept.push(before.after(&entry.deed));
+            applied.entries.push(entry);
         }
-        folded
+        applied
     }
 
     /// How many of the entries come before this index.
@@ -71,13 +71,13 @@ fn changes(deed: &Deed) -> bool {
     match deed {
         Deed::Join { creates, .. } => *creates,
         Deed::Message { subject, .. } => subject.is_some(),
-        Deed::Moderate { items } => items.iter().any(|item| matches!(item, Standing::Affiliation { .. })),
+        Deed::Moderate { items } => items.iter().any(|item| matches!(item, NewRank::Affiliation { .. })),
         Deed::Register { .. } | Deed::Unregister { .. } | Deed::Configure { .. } | Deed::Destroy => true,
         _ => false,
     }
 }
 
-impl Kept {
+impl LastingState {
     /// The affiliation of a bare JID, its own or that of its domain; `none` if it has none.
     pub fn affiliation(&self, jid: &str) -> &str {
         let of_domain = || jid.split_once('@').and_then(|(_, domain)| self.affiliations.get(domain));
@@ -96,13 +96,18 @@ impl Kept {
 
     /// The state after this deed.
     #[must_use]
-    pub fn after(mut self, deed: &Deed) -> Kept {
+    pub fn after(mut self, deed: &Deed) -> LastingState {
         match deed {
             Deed::Join { jid, creates: true, .. } => {
                 let owner = BTreeMap::from([(bare_jid(jid).to_owned(), "owner".to_owned())]);
-                return Kept { exists: true, incarnation: self.incarnation + 1, affiliations: owner, ..Kept::default() };
+                return LastingState {
+                    exists: true,
+                    incarnation: self.incarnation + 1,
+                    affiliations: owner,
+                    ..LastingState::default()
+                };
             }
-            Deed::Destroy => return Kept { incarnation: self.incarnation, ..Kept::default() },
+            Deed::Destroy => return LastingState { incarnation: self.incarnation, ..LastingState::default() },
             Deed::Message { subject: Some(subject), .. } => self.subject.clone_from(subject),
             Deed::Moderate { items } => items.iter().for_each(|item| self.moderate(item)),
             Deed::Configure { fields, .. } => self.fields.clone_from(fields),
@@ -113,8 +118,8 @@ impl Kept {
         self
     }
 
-    fn moderate(&mut self, item: &Standing) {
-        let Standing::Affiliation { jid, affiliation, nick, .. } = item else { return };
+    fn moderate(&mut self, item: &NewRank) {
+        let NewRank::Affiliation { jid, affiliation, nick, .. } = item else { return };
         match affiliation.as_str() {
             "none" => self.affiliations.remove(jid),
             _ => self.affiliations.insert(jid.clone(), affiliation.clone()),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_xmpp::{ns, stanza_text};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, History, Line};
 
 /// Errors that tell that nothing has happened (RFC 6120 §8.3.3). All others leave it open.
@@ -25,7 +25,7 @@ const WITHOUT_EFFECT: [&str; 12] = [
 
 /// One request of one session to one room.
 #[derive(Clone, Debug)]
-pub struct Call<'a> {
+pub struct RoomCall<'a> {
     /// The number of the line with which the call began, from 0. Lines are in the order of time. A session may ask to enter again
     /// without knowing what became of its earlier request. Then that one may let it in, so the call began with it.
     pub invoked: usize,
@@ -34,7 +34,7 @@ pub struct Call<'a> {
     pub act: &'a Act,
     /// The line with which the call ended, and its number; none if it never ended.
     pub ended: Option<(usize, &'a Line)>,
-    pub outcome: Outcome<'a>,
+    pub outcome: CallOutcome<'a>,
     /// Whether the session was in the room when it asked, as far as it knew.
     pub inside: bool,
     /// The subject that the session was shown, if it asked to enter (§7.2.15).
@@ -42,9 +42,9 @@ pub struct Call<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Outcome<'a> {
+pub enum CallOutcome<'a> {
     /// The room carried out the request, or answered the question.
-    Answered(&'a Answer),
+    Answered(&'a ActResult),
     /// The room refused the request, and nothing happened.
     Refused(&'a str),
     /// The request may have taken effect, it may still do so, or it never will.
@@ -52,8 +52,8 @@ pub enum Outcome<'a> {
 }
 
 /// All calls about one room, in the order in which they began.
-pub fn calls<'a>(history: &'a History, room: &str) -> Vec<Call<'a>> {
-    let mut calls: Vec<Call<'a>> = Vec::new();
+pub fn calls<'a>(history: &'a History, room: &str) -> Vec<RoomCall<'a>> {
+    let mut calls: Vec<RoomCall<'a>> = Vec::new();
     let mut by_send: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut inside: BTreeSet<&str> = BTreeSet::new();
     let mut entering: BTreeMap<&str, usize> = BTreeMap::new();
@@ -72,12 +72,12 @@ pub fn calls<'a>(history: &'a History, room: &str) -> Vec<Call<'a>> {
                     entering.insert(session, calls.len());
                 }
                 let before = in_doubt.get(session).filter(|_| enters);
-                calls.push(Call::begun(before.copied().unwrap_or(number), line, act, inside.contains(session)));
+                calls.push(RoomCall::begun(before.copied().unwrap_or(number), line, act, inside.contains(session)));
             }
             Event::Ok { send, .. } | Event::Refused { send, .. } | Event::Unknown { send } => {
                 if let Some(call) = by_send.get(&(session, send)).and_then(|at| calls.get_mut(*at)) {
                     call.end(number, line);
-                    if call.outcome == Outcome::Unknown && matches!(call.act, Act::Enter { .. }) {
+                    if call.outcome == CallOutcome::Unknown && matches!(call.act, Act::Enter { .. }) {
                         in_doubt.entry(session).or_insert(call.invoked);
                     }
                 }
@@ -116,9 +116,9 @@ pub fn bare_jid(jid: &str) -> &str {
     jid.split_once('/').map_or(jid, |(bare, _)| bare)
 }
 
-impl<'a> Call<'a> {
-    fn begun(invoked: usize, asked: &'a Line, act: &'a Act, inside: bool) -> Call<'a> {
-        Call { invoked, asked, act, ended: None, outcome: Outcome::Unknown, inside, subject: None }
+impl<'a> RoomCall<'a> {
+    fn begun(invoked: usize, asked: &'a Line, act: &'a Act, inside: bool) -> RoomCall<'a> {
+        RoomCall { invoked, asked, act, ended: None, outcome: CallOutcome::Unknown, inside, subject: None }
     }
 
     /// The full JID of the session that asked.
@@ -132,22 +132,22 @@ impl<'a> Call<'a> {
     }
 
     /// The answer, if there was one.
-    pub fn answer(&self) -> Option<&'a Answer> {
+    pub fn answer(&self) -> Option<&'a ActResult> {
         match self.outcome {
-            Outcome::Answered(answer) => Some(answer),
+            CallOutcome::Answered(answer) => Some(answer),
             _ => None,
         }
     }
 
     /// Whether it may have changed something.
     pub fn may_have_happened(&self) -> bool {
-        !matches!(self.outcome, Outcome::Refused(_))
+        !matches!(self.outcome, CallOutcome::Refused(_))
     }
 
     /// The number of the line that answered the call. None if there is no answer, because the call may then take effect at any
     /// later time.
     pub fn returned(&self) -> Option<usize> {
-        self.ended.filter(|_| self.outcome != Outcome::Unknown).map(|(number, _)| number)
+        self.ended.filter(|_| self.outcome != CallOutcome::Unknown).map(|(number, _)| number)
     }
 
     /// The lines that prove the call.
@@ -158,9 +158,9 @@ impl<'a> Call<'a> {
     fn end(&mut self, number: usize, line: &'a Line) {
         self.ended = Some((number, line));
         self.outcome = match &line.event {
-            Event::Ok { answer, .. } => Outcome::Answered(answer),
-            Event::Refused { error, .. } if is_without_effect(error) => Outcome::Refused(error),
-            _ => Outcome::Unknown,
+            Event::Ok { answer, .. } => CallOutcome::Answered(answer),
+            Event::Refused { error, .. } if is_without_effect(error) => CallOutcome::Refused(error),
+            _ => CallOutcome::Unknown,
         };
     }
 }
@@ -183,8 +183,8 @@ mod tests {
         let calls = calls(&history, ROOM);
         let spans: Vec<_> = calls.iter().map(|call| (call.by(), call.invoked, call.returned(), call.inside)).collect();
         assert_eq!(spans, [("A", 0, Some(3), false), ("B", 2, Some(5), false), ("A", 4, None, true)]);
-        assert_eq!(calls[0].answer(), Some(&Answer::Reflected { stanza_id: "7".to_owned() }));
-        assert_eq!(calls[1].outcome, Outcome::Refused("cancel:conflict"));
+        assert_eq!(calls[0].answer(), Some(&ActResult::Reflected { stanza_id: "7".to_owned() }));
+        assert_eq!(calls[1].outcome, CallOutcome::Refused("cancel:conflict"));
         assert!(!calls[1].may_have_happened() && calls[2].may_have_happened());
         assert_eq!(calls[0].lines(), [&history.lines[0], &history.lines[3]]);
     }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::Answer;
+use crate::judge::act::ActResult;
 use crate::judge::history::{Event, History};
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 
 /// Tells for one room which entries of its log certainly existed when a line was written, and which certainly did not.
-pub struct Clock {
+pub struct EntryBounds {
     /// Lines that show an entry, with the index of the entry. All entries up to it had been committed by then. Both numbers rise.
     seen: Vec<(usize, u64)>,
     /// Lines with which a message was sent, with the index that the message got later. No entry from that index on existed yet.
@@ -15,9 +15,9 @@ pub struct Clock {
     sent: Vec<(usize, u64)>,
 }
 
-impl Clock {
+impl EntryBounds {
     /// Takes the times from the messages of a room.
-    pub fn of(history: &History, entries: &[&Entry], room: &str) -> Clock {
+    pub fn of(history: &History, entries: &[&LoggedEntry], room: &str) -> EntryBounds {
         let mut by_name: BTreeMap<&str, u64> = BTreeMap::new();
         let mut by_send: BTreeMap<&str, u64> = BTreeMap::new();
         for entry in entries {
@@ -26,10 +26,10 @@ impl Clock {
                 by_send.extend(send.iter().map(|send| (send.as_str(), entry.index)));
             }
         }
-        let mut clock = Clock { seen: Vec::new(), sent: Vec::new() };
+        let mut clock = EntryBounds { seen: Vec::new(), sent: Vec::new() };
         for (number, line) in history.lines.iter().enumerate().filter(|(_, line)| line.room == room) {
             match &line.event {
-                Event::Received { stanza_id, .. } | Event::Ok { answer: Answer::Reflected { stanza_id }, .. } => {
+                Event::Received { stanza_id, .. } | Event::Ok { answer: ActResult::Reflected { stanza_id }, .. } => {
                     clock.saw(number, by_name.get(stanza_id.as_str()).copied());
                 }
                 Event::Invoke { send, act } if act.is_for_all() => {
@@ -78,7 +78,7 @@ mod tests {
     fn messages_say_what_was_there() {
         let journal = entries("3 a message i3 s1\n5 a message i5 s2\n7 b message i7 s3");
         let history = lines("a asks s1 say\na asks s2 say\nb received i5\na told s1 reflected i3\nb asks s3 say\na received i7");
-        let clock = Clock::of(&history, &journal.iter().collect::<Vec<_>>(), ROOM);
+        let clock = EntryBounds::of(&history, &journal.iter().collect::<Vec<_>>(), ROOM);
         let windows: Vec<_> = (0..6).map(|line| (clock.certainly_by(line), clock.possibly_by(line))).collect();
         assert_eq!(windows, [(0, 2), (0, 4), (5, 6), (5, 6), (5, 6), (7, u64::MAX)]);
     }
@@ -87,7 +87,7 @@ mod tests {
     fn what_was_sent_first_may_come_last() {
         let journal = entries("3 a message i3 s2\n5 a message i5 s1");
         let history = lines("a asks s1 say\nb asks s2 say");
-        let clock = Clock::of(&history, &journal.iter().collect::<Vec<_>>(), ROOM);
+        let clock = EntryBounds::of(&history, &journal.iter().collect::<Vec<_>>(), ROOM);
         assert_eq!((clock.possibly_by(0), clock.possibly_by(1), clock.possibly_by(2)), (2, 2, u64::MAX));
     }
 }

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::judge::act::{Act, Answer};
-use crate::judge::linearizability::calls::Call;
+use crate::judge::act::{Act, ActResult};
+use crate::judge::linearizability::calls::RoomCall;
 use crate::judge::linearizability::search::{Found, Object, STEPS_MAX, Span, Stuck, search};
 use crate::judge::verdict::Breach;
 
@@ -35,12 +35,12 @@ pub struct Explained {
 }
 
 /// All keys that the calls are about, except [`Key::Owner`] and [`Key::Existence`].
-pub fn keys(calls: &[Call<'_>]) -> BTreeSet<Key> {
+pub fn keys(calls: &[RoomCall<'_>]) -> BTreeSet<Key> {
     let mut keys = BTreeSet::from([Key::Subject]);
     for call in calls {
         match (call.act, call.answer()) {
             (Act::Affiliation { jid, .. }, _) => drop(keys.insert(Key::Affiliation(jid.clone()))),
-            (_, Some(Answer::Jids { jids })) => keys.extend(jids.iter().cloned().map(Key::Affiliation)),
+            (_, Some(ActResult::Jids { jids })) => keys.extend(jids.iter().cloned().map(Key::Affiliation)),
             (Act::Configure { fields }, _) => keys.extend(fields.keys().filter(|name| is_plain(name)).cloned().map(Key::Field)),
             (Act::Register { .. }, _) => drop(keys.insert(Key::Nick(call.bare().to_owned()))),
             (Act::Enter { .. }, _) => drop(keys.insert(Key::Affiliation(call.bare().to_owned()))),
@@ -57,8 +57,8 @@ pub fn is_plain(name: &str) -> bool {
 }
 
 /// Searches for an order that explains the calls about one key.
-pub fn explain(key: &Key, calls: &[Call<'_>]) -> Explained {
-    let happened: Vec<&Call<'_>> = calls.iter().filter(|call| call.may_have_happened()).collect();
+pub fn explain(key: &Key, calls: &[RoomCall<'_>]) -> Explained {
+    let happened: Vec<&RoomCall<'_>> = calls.iter().filter(|call| call.may_have_happened()).collect();
     let mut about = Vec::new();
     let mut spans = Vec::new();
     for call in happened {
@@ -121,8 +121,8 @@ impl Object for Cell {
 impl Key {
     /// The value before the first call. If the history shows that the room was made, this is the value for a room that never
     /// existed.
-    fn start(&self, calls: &[Call<'_>]) -> Option<String> {
-        let made = |call: &Call<'_>| matches!(call.answer(), Some(Answer::Inside { created: true, .. }));
+    fn start(&self, calls: &[RoomCall<'_>]) -> Option<String> {
+        let made = |call: &RoomCall<'_>| matches!(call.answer(), Some(ActResult::Inside { created: true, .. }));
         match self {
             Key::Field(_) => None,
             Key::Affiliation(_) => calls.iter().any(made).then(|| "none".to_owned()),
@@ -130,8 +130,8 @@ impl Key {
         }
     }
 
-    fn op(&self, call: &Call<'_>) -> Option<Op> {
-        let made = matches!(call.answer(), Some(Answer::Inside { created: true, .. }));
+    fn op(&self, call: &RoomCall<'_>) -> Option<Op> {
+        let made = matches!(call.answer(), Some(ActResult::Inside { created: true, .. }));
         if made || matches!(call.act, Act::Destroy) {
             return Some(self.anew(call, made));
         }
@@ -139,7 +139,7 @@ impl Key {
             Key::Affiliation(of) => affiliation(call, of),
             Key::Field(name) => match (call.act, call.answer()) {
                 (Act::Configure { fields }, _) => Some(Op::Write(plain(fields.get(name)?))),
-                (_, Some(Answer::Fields { fields })) => Some(Op::Is(plain(fields.get(name).map_or("", String::as_str)))),
+                (_, Some(ActResult::Fields { fields })) => Some(Op::Is(plain(fields.get(name).map_or("", String::as_str)))),
                 _ => None,
             },
             Key::Subject => match call.act {
@@ -149,14 +149,14 @@ impl Key {
             Key::Nick(of) => nick(call, of),
             Key::Owner(of) => owner(call, of),
             Key::Existence => {
-                let inside = matches!(call.answer(), Some(Answer::Inside { .. }));
+                let inside = matches!(call.answer(), Some(ActResult::Inside { .. }));
                 inside.then(|| Op::Is("made".to_owned()))
             }
         }
     }
 
     /// A room that is made, or that ends, keeps nothing of its earlier life.
-    fn anew(&self, call: &Call<'_>, made: bool) -> Op {
+    fn anew(&self, call: &RoomCall<'_>, made: bool) -> Op {
         match self {
             Key::Affiliation(of) if made && of == call.bare() => Op::Write("owner".to_owned()),
             Key::Affiliation(_) => Op::Write("none".to_owned()),
@@ -167,7 +167,7 @@ impl Key {
         }
     }
 
-    fn breach(&self, stuck: &Stuck<Option<String>>, calls: &[&Call<'_>]) -> Breach {
+    fn breach(&self, stuck: &Stuck<Option<String>>, calls: &[&RoomCall<'_>]) -> Breach {
         let shown = |value: &Option<String>| value.as_ref().map_or("anything".to_owned(), |value| format!("{value:?}"));
         let call = stuck.call.and_then(|call| calls.get(call));
         let before = stuck.order.iter().rev().filter_map(|call| calls.get(*call)).find(|call| !call.act.is_question());
@@ -182,31 +182,33 @@ impl Key {
     }
 }
 
-fn affiliation(call: &Call<'_>, of: &str) -> Option<Op> {
+fn affiliation(call: &RoomCall<'_>, of: &str) -> Option<Op> {
     match (call.act, call.answer()) {
         (Act::Affiliation { jid, affiliation }, _) => (jid == of).then(|| Op::Write(affiliation.clone())),
-        (Act::Affiliations { affiliation }, Some(Answer::Jids { jids })) => {
+        (Act::Affiliations { affiliation }, Some(ActResult::Jids { jids })) => {
             let listed = jids.iter().any(|jid| jid == of);
             Some(if listed { Op::Is(affiliation.clone()) } else { Op::IsNot(affiliation.clone()) })
         }
         (Act::Unregister, _) => (call.bare() == of).then(|| Op::Turn("member".to_owned(), "none".to_owned())),
-        (_, Some(Answer::Inside { affiliation, .. })) => (call.bare() == of && !call.inside).then(|| Op::Is(affiliation.clone())),
+        (_, Some(ActResult::Inside { affiliation, .. })) => {
+            (call.bare() == of && !call.inside).then(|| Op::Is(affiliation.clone()))
+        }
         _ => None,
     }
 }
 
-fn nick(call: &Call<'_>, of: &str) -> Option<Op> {
+fn nick(call: &RoomCall<'_>, of: &str) -> Option<Op> {
     let own = call.bare() == of;
     match (call.act, call.answer()) {
         (Act::Register { nick }, _) => own.then(|| Op::Write(nick.clone())),
         (Act::Unregister, _) => own.then(|| Op::Write(String::new())),
         (Act::Affiliation { jid, affiliation }, _) => (jid == of && loses_nick(affiliation)).then(|| Op::Write(String::new())),
-        (Act::Registration, Some(Answer::Nicks { nicks })) => own.then(|| Op::Is(nicks.first().cloned().unwrap_or_default())),
+        (Act::Registration, Some(ActResult::Nicks { nicks })) => own.then(|| Op::Is(nicks.first().cloned().unwrap_or_default())),
         _ => None,
     }
 }
 
-fn owner(call: &Call<'_>, of: &str) -> Option<Op> {
+fn owner(call: &RoomCall<'_>, of: &str) -> Option<Op> {
     let gives_up = |jid: &str| Some(Op::Turn(jid.to_owned(), String::new()));
     match call.act {
         Act::Register { nick } if nick == of => Some(Op::Claim(call.bare().to_owned())),

@@ -8,9 +8,9 @@
 //! There are two questions. If the journal of a room is complete, the order is given, and the question is whether it is valid
 //! ([`witness`]). Otherwise the question is whether any order explains what the clients were told, key by key ([`keys`]).
 
+pub mod applied;
 pub mod calls;
 pub mod clock;
-pub mod folded;
 pub mod keys;
 pub mod search;
 pub mod seats;

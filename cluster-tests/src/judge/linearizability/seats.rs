@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 use crate::judge::linearizability::calls::bare_jid;
 
 /// The nick of each session that has a seat, by full JID.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct Seats<'a> {
+pub struct SeatNicks<'a> {
     nicks: BTreeMap<&'a str, &'a str>,
 }
 
-impl<'a> Seats<'a> {
+impl<'a> SeatNicks<'a> {
     pub fn is_empty(&self) -> bool {
         self.nicks.is_empty()
     }
@@ -28,14 +28,14 @@ impl<'a> Seats<'a> {
     }
 
     /// Removes the sessions that lose their seats by this entry.
-    pub fn leave(&mut self, room: &str, entry: &Entry) {
+    pub fn leave(&mut self, room: &str, entry: &LoggedEntry) {
         for (_, jid) in entry.left.iter().filter(|(of, _)| of == room) {
             self.nicks.remove(jid.as_str());
         }
     }
 
     /// Applies one more entry of the room's shard, which may be about all rooms.
-    pub fn apply(&mut self, room: &str, entry: &'a Entry) {
+    pub fn apply(&mut self, room: &str, entry: &'a LoggedEntry) {
         self.leave(room, entry);
         if entry.room.as_deref() != Some(room) {
             return;
@@ -60,7 +60,7 @@ impl<'a> Seats<'a> {
 }
 
 /// All entries of the room's shard that are not void, by index.
-pub fn entries_of_shard<'a>(journal: &'a [Entry], room: &str) -> Vec<&'a Entry> {
+pub fn entries_of_shard<'a>(journal: &'a [LoggedEntry], room: &str) -> Vec<&'a LoggedEntry> {
     let shard = journal.iter().find(|entry| entry.room.as_deref() == Some(room)).map(|entry| entry.shard);
     journal.iter().filter(|entry| !entry.void && Some(entry.shard) == shard).collect()
 }

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, History, Line};
-use crate::judge::journal::Entry;
+use crate::judge::journal::LoggedEntry;
 use crate::judge::run_dir::{Plan, Run};
 use crate::judge::sketch::ROOM;
 
@@ -42,7 +42,7 @@ pub fn lines(text: &str) -> History {
     History { lines: text.lines().map(str::trim).filter(|line| !line.is_empty()).enumerate().map(line).collect() }
 }
 
-pub fn entries(text: &str) -> Vec<Entry> {
+pub fn entries(text: &str) -> Vec<LoggedEntry> {
     text.lines().map(str::trim).filter(|line| !line.is_empty()).map(entry).collect()
 }
 
@@ -65,30 +65,30 @@ fn act(words: &[&str]) -> Act {
     }
 }
 
-fn answer(words: &[&str]) -> Answer {
+fn answer(words: &[&str]) -> ActResult {
     let word = |at: usize| words[at].to_owned();
     let list = |at: usize| words.get(at).iter().flat_map(|words| words.split(',')).map(str::to_owned).collect();
     match words[0] {
-        "reflected" => Answer::Reflected { stanza_id: word(1) },
+        "reflected" => ActResult::Reflected { stanza_id: word(1) },
         "created" => inside(word(1), true, "owner"),
         "inside" => inside(word(1), false, words[2]),
-        "done" => Answer::Done,
-        "jids" => Answer::Jids { jids: list(1) },
-        "nicks" => Answer::Nicks { nicks: list(1) },
-        "fields" => Answer::Fields { fields: fields(&words[1..]) },
+        "done" => ActResult::Done,
+        "jids" => ActResult::Jids { jids: list(1) },
+        "nicks" => ActResult::Nicks { nicks: list(1) },
+        "fields" => ActResult::Fields { fields: fields(&words[1..]) },
         other => panic!("{other} is no answer"),
     }
 }
 
-fn inside(nick: String, created: bool, affiliation: &str) -> Answer {
-    Answer::Inside { nick, created, affiliation: affiliation.to_owned(), role: "participant".to_owned() }
+fn inside(nick: String, created: bool, affiliation: &str) -> ActResult {
+    ActResult::Inside { nick, created, affiliation: affiliation.to_owned(), role: "participant".to_owned() }
 }
 
 fn fields(words: &[&str]) -> BTreeMap<String, String> {
     words.iter().filter_map(|word| word.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-fn entry(line: &str) -> Entry {
+fn entry(line: &str) -> LoggedEntry {
     let words: Vec<&str> = line.split_whitespace().collect();
     let left = words.iter().position(|word| *word == "left");
     let seats: Vec<Value> = left.iter().flat_map(|at| words[at + 1].split(',')).map(|jid| json!([ROOM, jid])).collect();

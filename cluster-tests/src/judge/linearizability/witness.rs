@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::Line;
-use crate::judge::journal::{Deed, Entry, Standing};
-use crate::judge::linearizability::calls::Call;
-use crate::judge::linearizability::folded::{Folded, Kept};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank};
+use crate::judge::linearizability::applied::{LastingState, RoomStates};
+use crate::judge::linearizability::calls::RoomCall;
 use crate::judge::linearizability::keys::{is_plain, plain};
 use crate::judge::linearizability::search::{Found, Object, STEPS_MAX, Span, Stuck, search};
 use crate::judge::verdict::Breach;
@@ -28,10 +28,10 @@ pub struct Compared {
     pub gave_up: bool,
 }
 
-/// Compares the calls about a room with its log: `folded` has the lasting states of the room, and `all` has all entries of the
+/// Compares the calls about a room with its log: `applied` has the lasting states of the room, and `all` has all entries of the
 /// room that are not void.
-pub fn compare(calls: &[Call<'_>], folded: &Folded<'_>, all: &[&Entry]) -> Compared {
-    let witness = Witness { folded, all };
+pub fn compare(calls: &[RoomCall<'_>], applied: &RoomStates<'_>, all: &[&LoggedEntry]) -> Compared {
+    let witness = Witness { applied, all };
     let calls: Vec<Placed<'_>> = calls.iter().filter_map(|call| witness.placed(call)).collect();
     let claimed: BTreeSet<usize> =
         calls.iter().filter(|placed| placed.call.may_have_happened()).flat_map(Placed::places).copied().collect();
@@ -46,13 +46,13 @@ pub fn compare(calls: &[Call<'_>], folded: &Folded<'_>, all: &[&Entry]) -> Compa
 }
 
 struct Witness<'a> {
-    folded: &'a Folded<'a>,
-    all: &'a [&'a Entry],
+    applied: &'a RoomStates<'a>,
+    all: &'a [&'a LoggedEntry],
 }
 
 /// A call, and where it may be in the log.
 struct Placed<'a> {
-    call: &'a Call<'a>,
+    call: &'a RoomCall<'a>,
     op: Op<'a>,
 }
 
@@ -88,7 +88,7 @@ impl<'a> Object for Witness<'a> {
     type Op = Op<'a>;
 
     fn after(&self, place: &usize, op: &Op<'a>) -> Vec<usize> {
-        let kept = &self.folded.kept[*place];
+        let kept = &self.applied.kept[*place];
         match op {
             Op::Change(places) => places.contains(place).then_some(place + 1).into_iter().collect(),
             Op::Register { jid, nick, places } => {
@@ -107,17 +107,17 @@ impl<'a> Object for Witness<'a> {
     }
 
     fn may_end(&self, place: &usize) -> bool {
-        *place == self.folded.entries.len()
+        *place == self.applied.entries.len()
     }
 }
 
 impl<'a> Witness<'a> {
     /// Finds where a call may be in the log. None if the call is about nothing that a room keeps.
-    fn placed(&self, call: &'a Call<'a>) -> Option<Placed<'a>> {
+    fn placed(&self, call: &'a RoomCall<'a>) -> Option<Placed<'a>> {
         let op = match (call.act, call.answer()) {
             (Act::Affiliation { jid, affiliation }, _) => Op::Change(self.entries(call, |deed| sets(deed, jid, affiliation))),
             (Act::Configure { fields }, _) => Op::Change(self.entries(call, |deed| configures(deed, fields))),
-            (Act::Configuration, Some(Answer::Fields { fields })) => {
+            (Act::Configuration, Some(ActResult::Fields { fields })) => {
                 Op::Question { says: vec![Says::Exists, Says::Fields(fields)], behind: None }
             }
             (Act::Destroy, _) => Op::Change(self.entries(call, |deed| matches!(deed, Deed::Destroy))),
@@ -130,10 +130,10 @@ impl<'a> Witness<'a> {
                 let gives_back = |deed: &Deed| matches!(deed, Deed::Unregister { .. }) || sets(deed, call.bare(), "none");
                 Op::Change(self.entries(call, gives_back))
             }
-            (Act::Affiliations { affiliation }, Some(Answer::Jids { jids })) => {
+            (Act::Affiliations { affiliation }, Some(ActResult::Jids { jids })) => {
                 Op::Question { says: vec![Says::Exists, Says::List { affiliation, jids }], behind: None }
             }
-            (Act::Registration, Some(Answer::Nicks { nicks })) => {
+            (Act::Registration, Some(ActResult::Nicks { nicks })) => {
                 let nick = nicks.first().map(String::as_str);
                 Op::Question { says: vec![Says::Exists, Says::Nick { jid: call.bare(), nick }], behind: None }
             }
@@ -143,16 +143,15 @@ impl<'a> Witness<'a> {
         Some(Placed { call, op })
     }
 
-    fn entering(&self, call: &'a Call<'a>, answer: Option<&'a Answer>) -> Option<Op<'a>> {
-        let Some(Answer::Inside { nick, created: false, affiliation, .. }) = answer else {
+    fn entering(&self, call: &'a RoomCall<'a>, answer: Option<&'a ActResult>) -> Option<Op<'a>> {
+        let Some(ActResult::Inside { nick, created: false, affiliation, .. }) = answer else {
             let places = self.entries(call, |deed| matches!(deed, Deed::Join { creates: true, .. }));
             // A request to enter that was refused or never answered has usually made no room. It counts only if the log has an
             // entry of it.
             return (answer.is_some() || !places.is_empty()).then_some(Op::Change(places));
         };
-        let is_this =
-            |entry: &&&Entry| matches!(&entry.deed, Deed::Join { jid, nick: taken, .. } if jid == call.by() && taken == nick);
-        let behind: BTreeSet<usize> = self.all.iter().filter(is_this).map(|entry| self.folded.position(entry.index)).collect();
+        let is_this = |entry: &&&LoggedEntry| matches!(&entry.deed, Deed::Join { jid, nick: taken, .. } if jid == call.by() && taken == nick);
+        let behind: BTreeSet<usize> = self.all.iter().filter(is_this).map(|entry| self.applied.position(entry.index)).collect();
         // A session that was inside already is told its affiliation again, and the log has no join for that.
         let known = !call.inside && !behind.is_empty();
         let mut says = vec![Says::Exists, Says::Affiliation { jid: call.bare(), affiliation }];
@@ -161,12 +160,12 @@ impl<'a> Witness<'a> {
     }
 
     /// The positions of the entries that this call may be.
-    fn entries(&self, call: &Call<'_>, is_it: impl Fn(&Deed) -> bool) -> Vec<usize> {
-        let by = |entry: &Entry| match &entry.deed {
+    fn entries(&self, call: &RoomCall<'_>, is_it: impl Fn(&Deed) -> bool) -> Vec<usize> {
+        let by = |entry: &LoggedEntry| match &entry.deed {
             Deed::Join { jid, .. } => jid == call.by(),
             _ => entry.by.as_deref() == Some(call.by()),
         };
-        let places = self.folded.entries.iter().enumerate().filter(|(_, entry)| by(entry) && is_it(&entry.deed));
+        let places = self.applied.entries.iter().enumerate().filter(|(_, entry)| by(entry) && is_it(&entry.deed));
         places.map(|(place, _)| place).collect()
     }
 
@@ -181,13 +180,13 @@ impl<'a> Witness<'a> {
     /// Finds entries by sessions of this history that none of them asked for, or that were refused.
     fn unasked(&self, calls: &[Placed<'_>], claimed: &BTreeSet<usize>) -> Vec<Breach> {
         let sessions: BTreeSet<&str> = calls.iter().map(|placed| placed.call.by()).collect();
-        let by = |entry: &'a Entry| match &entry.deed {
+        let by = |entry: &'a LoggedEntry| match &entry.deed {
             Deed::Join { jid, .. } => Some(jid.as_str()),
             _ => entry.by.as_deref(),
         };
-        let unclaimed = self.folded.entries.iter().enumerate().filter(|(place, _)| !claimed.contains(place));
+        let unclaimed = self.applied.entries.iter().enumerate().filter(|(place, _)| !claimed.contains(place));
         let unasked = unclaimed.filter(|(_, entry)| by(entry).is_some_and(|by| sessions.contains(by)));
-        let breach = |(place, entry): (usize, &&Entry)| {
+        let breach = |(place, entry): (usize, &&LoggedEntry)| {
             let refused: Vec<&Line> =
                 calls.iter().filter(|placed| placed.places().contains(&place)).flat_map(|placed| placed.call.lines()).collect();
             let why = if refused.is_empty() { "nobody asked for" } else { "was refused to whoever asked for" };
@@ -202,7 +201,7 @@ impl<'a> Witness<'a> {
             |placed: &&Placed<'a>| Span { op: placed.op.clone(), invoked: placed.call.invoked, returned: placed.call.returned() };
         let mut spans: Vec<Span<Op<'a>>> = happened.iter().map(span).collect();
         // The log also has entries that no client of this history made. They may come at any time.
-        let others = (0..self.folded.entries.len()).filter(|place| !claimed.contains(place));
+        let others = (0..self.applied.entries.len()).filter(|place| !claimed.contains(place));
         spans.extend(others.map(|place| Span { op: Op::Change(vec![place]), invoked: 0, returned: None }));
         match search(self, 0, &spans, STEPS_MAX) {
             Found::Order(_) => {}
@@ -214,15 +213,15 @@ impl<'a> Witness<'a> {
     fn stuck(&self, stuck: &Stuck<usize>, calls: &[&Placed<'_>]) -> Breach {
         let place = stuck.state;
         let around =
-            |place: usize| self.folded.entries.get(place).map_or("the end of the log".to_owned(), |entry| written(entry));
+            |place: usize| self.applied.entries.get(place).map_or("the end of the log".to_owned(), |entry| written(entry));
         let before = place.checked_sub(1).map_or("the beginning of the log".to_owned(), around);
         let Some(placed) = stuck.call.and_then(|call| calls.get(call)) else {
             let what = format!("the log goes on behind all calls with what nobody is known to have asked for: {}", around(place));
-            return Breach::new(what, &[]).with(self.folded.entries.get(place..=place).unwrap_or_default());
+            return Breach::new(what, &[]).with(self.applied.entries.get(place..=place).unwrap_or_default());
         };
         let told = match &placed.op {
             Op::Question { says, .. } => {
-                let kept = &self.folded.kept[place];
+                let kept = &self.applied.kept[place];
                 let wrong: Vec<String> = says.iter().filter(|says| !says.is_true(kept)).map(|says| says.against(kept)).collect();
                 let wrong = if wrong.is_empty() { "the answer was true at another time".to_owned() } else { wrong.join("; ") };
                 format!("{} is answered what the log does not say at that time: {wrong}", placed.call.asked.session)
@@ -231,7 +230,7 @@ impl<'a> Witness<'a> {
         };
         let what =
             format!("{told}. Explained so far are {} calls, up to {before}; next comes {}", stuck.order.len(), around(place));
-        let around: Vec<&Entry> = self.folded.entries[place.saturating_sub(1)..].iter().take(2).copied().collect();
+        let around: Vec<&LoggedEntry> = self.applied.entries[place.saturating_sub(1)..].iter().take(2).copied().collect();
         Breach::new(what, &placed.call.lines()).with(&around)
     }
 }
@@ -246,7 +245,7 @@ impl Placed<'_> {
 }
 
 impl Says<'_> {
-    fn is_true(&self, kept: &Kept) -> bool {
+    fn is_true(&self, kept: &LastingState) -> bool {
         match self {
             Says::List { affiliation, jids } => {
                 let mut jids: Vec<&str> = jids.iter().map(String::as_str).collect();
@@ -262,7 +261,7 @@ impl Says<'_> {
     }
 
     /// Says what the room keeps, and what the answer says instead.
-    fn against(&self, kept: &Kept) -> String {
+    fn against(&self, kept: &LastingState) -> String {
         match self {
             Says::List { affiliation, jids } => {
                 let kept = kept.of_affiliation(affiliation);
@@ -287,7 +286,7 @@ impl Says<'_> {
 }
 
 fn sets(deed: &Deed, of: &str, to: &str) -> bool {
-    let is = |item: &Standing| matches!(item, Standing::Affiliation { jid, affiliation, .. } if jid == of && affiliation == to);
+    let is = |item: &NewRank| matches!(item, NewRank::Affiliation { jid, affiliation, .. } if jid == of && affiliation == to);
     matches!(deed, Deed::Moderate { items } if items.iter().any(is))
 }
 
@@ -302,14 +301,14 @@ fn agree(some: &BTreeMap<String, String>, all: &BTreeMap<String, String>) -> boo
     known.all(|(one, other)| plain(one) == plain(other))
 }
 
-fn is_subject(deed: &Deed, text: &str, answer: Option<&Answer>) -> bool {
+fn is_subject(deed: &Deed, text: &str, answer: Option<&ActResult>) -> bool {
     let Deed::Message { subject: Some(subject), stanza_id, .. } = deed else { return false };
-    let named = !matches!(answer, Some(Answer::Reflected { stanza_id: told }) if told != stanza_id);
+    let named = !matches!(answer, Some(ActResult::Reflected { stanza_id: told }) if told != stanza_id);
     subject == text && named
 }
 
 /// The entry in short: a configuration alone is longer than a line.
-fn written(entry: &Entry) -> String {
+fn written(entry: &LoggedEntry) -> String {
     let deed = serde_json::to_string(&entry.deed).unwrap_or_default();
     let short: String = deed.chars().take(DEED_CHARS_MAX).collect();
     let rest = if short.len() < deed.len() { "…" } else { "" };

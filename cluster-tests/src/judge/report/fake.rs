@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use crate::arena::runner::{Order, Row};
 use crate::dice::Dice;
-use crate::judge::history::{Event, FaultLine, History, Line, Phase, Stage};
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::history::{Event, FaultLine, FaultStage, History, Line, Phase};
+use crate::judge::journal::{Deed, LoggedEntry};
 use crate::judge::run_dir::{Plan, Run, Sample};
 use crate::judge::sums::Sums;
-use crate::judge::verdict::{Breach, Verdict};
-use crate::judge::{Judgement, Outcome};
+use crate::judge::verdict::{Breach, InvariantVerdict};
+use crate::judge::{Judgement, RunJudgement};
 
 /// Microseconds in a second.
 const S: u64 = 1_000_000;
@@ -61,7 +61,7 @@ pub fn run(seed: u64) -> Run {
 struct Fake {
     dice: Dice,
     lines: Vec<Line>,
-    entries: Vec<Entry>,
+    entries: Vec<LoggedEntry>,
 }
 
 impl Fake {
@@ -98,7 +98,7 @@ impl Fake {
             (5, "freeze", 2, 34.0, Some(34.1), Some(36.0), "SIGSTOP"),
         ];
         for (fault, class, node, begun, felt, ended, detail) in faults {
-            for (stage, at) in [(Stage::Begun, Some(begun)), (Stage::Felt, felt), (Stage::Ended, ended)] {
+            for (stage, at) in [(FaultStage::Begun, Some(begun)), (FaultStage::Felt, felt), (FaultStage::Ended, ended)] {
                 let Some(at) = at else { continue };
                 let line = FaultLine { fault, class: class.to_owned(), stage, detail: detail.to_owned() };
                 self.line((at * 1e6) as u64, "injector", node, "", Event::Fault(line));
@@ -163,28 +163,28 @@ fn name(speaker: u32) -> String {
     format!("speaker{speaker}@localhost/talk#1")
 }
 
-/// The judgement on a run with a broken promise.
+/// The judgement on a run with a broken invariant.
 pub fn judgement() -> Judgement {
     let run = run(7);
     let proof = run.history.lines.iter().filter(|line| matches!(line.event, Event::Received { .. })).take(2).cloned().collect();
     let what = "speaker3@localhost/talk#1 is not shown 2 messages of its stay, <evil> to 0000000000000042".to_owned();
     let breach = Breach { what, proof, entries: run.journal.iter().rev().take(1).cloned().collect(), records: Vec::new() };
     let mut judgement = good();
-    judgement.outcome = Outcome::Fail;
+    judgement.outcome = RunJudgement::Fail;
     judgement.missing = vec!["fault 3, freeze, was never felt: <evil>".to_owned()];
-    judgement.verdicts[1].2 = Verdict::Fail(vec![breach.clone(), breach]);
-    judgement.verdicts[3].2 = Verdict::Inconclusive("nobody asked for what a room keeps".to_owned());
+    judgement.verdicts[1].2 = InvariantVerdict::Fail(vec![breach.clone(), breach]);
+    judgement.verdicts[3].2 = InvariantVerdict::Inconclusive("nobody asked for what a room keeps".to_owned());
     judgement
 }
 
 /// The judgement on a run in which nothing went wrong.
 pub fn good() -> Judgement {
     let verdicts = vec![
-        ("I1", "order", Verdict::Pass { checked: 15_342 }),
-        ("I2", "gap-free, once", Verdict::Pass { checked: 15_300 }),
-        ("I3", "acknowledged is durable", Verdict::Pass { checked: 1401 }),
-        ("I9", "affiliations, settings", Verdict::Pass { checked: 87 }),
-        ("I11", "nicks", Verdict::Untested("nobody wanted a nick".to_owned())),
+        ("I1", "order", InvariantVerdict::Pass { checked: 15_342 }),
+        ("I2", "gap-free, once", InvariantVerdict::Pass { checked: 15_300 }),
+        ("I3", "acknowledged is durable", InvariantVerdict::Pass { checked: 1401 }),
+        ("I9", "affiliations, settings", InvariantVerdict::Pass { checked: 87 }),
+        ("I11", "nicks", InvariantVerdict::Untested("nobody wanted a nick".to_owned())),
     ];
     let totals = Sums {
         operations: 1512,
@@ -195,13 +195,13 @@ pub fn good() -> Judgement {
         out_of_order: Some(0),
         ..Sums::default()
     };
-    Judgement { outcome: Outcome::Pass, missing: Vec::new(), findings: Vec::new(), verdicts, totals }
+    Judgement { outcome: RunJudgement::Pass, missing: Vec::new(), findings: Vec::new(), verdicts, totals }
 }
 
-/// Breaks three promises. Returns how many messages are lost, doubled, and out of order.
+/// Breaks three invariants. Returns how many messages are lost, doubled, and out of order.
 pub fn spoil(run: &mut Run) -> (usize, usize, usize) {
-    let said = |entry: &&mut Entry| matches!(entry.deed, Deed::Message { .. });
-    let mut messages: Vec<&mut Entry> = run.journal.iter_mut().filter(said).collect();
+    let said = |entry: &&mut LoggedEntry| matches!(entry.deed, Deed::Message { .. });
+    let mut messages: Vec<&mut LoggedEntry> = run.journal.iter_mut().filter(said).collect();
     messages[5].void = true;
     let received = |line: &Line| matches!(&line.event, Event::Received { .. }) && line.session == name(3);
     let places: Vec<usize> = (0..run.history.lines.len()).filter(|at| received(&run.history.lines[*at])).collect();
@@ -214,13 +214,14 @@ pub fn spoil(run: &mut Run) -> (usize, usize, usize) {
 /// The row of one run. Seed 3 fails, and seed 4 is inconclusive.
 pub fn row(seed: u64) -> Row {
     let outcome = match seed {
-        3 => Outcome::Fail,
-        4 => Outcome::Inconclusive,
-        _ => Outcome::Pass,
+        3 => RunJudgement::Fail,
+        4 => RunJudgement::Inconclusive,
+        _ => RunJudgement::Pass,
     };
     let classes = ["kill", "one_way_cut freeze", "drain"][seed as usize % 3];
     let faults = classes.split(' ').map(str::to_owned).collect();
-    let red = if outcome == Outcome::Pass { vec![] } else { vec!["I2: <evil>".to_owned(), "there is no journal".to_owned()] };
+    let red =
+        if outcome == RunJudgement::Pass { vec![] } else { vec!["I2: <evil>".to_owned(), "there is no journal".to_owned()] };
     let row = Row::without_a_run(&Order::of(seed), String::new());
     Row {
         faults,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::html::{text, time};
-use crate::judge::history::{Event, Stage};
+use crate::judge::history::{Event, FaultStage};
 use crate::judge::run_dir::Run;
 
 /// Colours for classes of faults, and for nodes.
@@ -40,9 +40,9 @@ pub(super) fn faults(run: &Run) -> Vec<Fault<'_>> {
         };
         let known = faults.entry(fault.fault).or_insert_with(new);
         match fault.stage {
-            Stage::Begun => known.begun = line.at,
-            Stage::Felt => known.felt = known.felt.or(Some(line.at)),
-            Stage::Ended => known.ended = Some(line.at),
+            FaultStage::Begun => known.begun = line.at,
+            FaultStage::Felt => known.felt = known.felt.or(Some(line.at)),
+            FaultStage::Ended => known.ended = Some(line.at),
         }
         if !fault.detail.is_empty() && !known.details.contains(&fault.detail.as_str()) {
             known.details.push(&fault.detail);

@@ -19,8 +19,8 @@ pub use summary::summary;
 use crate::judge::report::html::{count, text};
 use crate::judge::report::timeline::Axis;
 use crate::judge::run_dir::Run;
-use crate::judge::verdict::Verdict;
-use crate::judge::{Judgement, Outcome};
+use crate::judge::verdict::InvariantVerdict;
+use crate::judge::{Judgement, RunJudgement};
 
 /// The content of `report.html`.
 pub fn page(run: &Run, judgement: &Judgement) -> String {
@@ -37,23 +37,23 @@ pub fn page(run: &Run, judgement: &Judgement) -> String {
 }
 
 /// The CSS class of an outcome.
-fn class(outcome: Outcome) -> &'static str {
+fn class(outcome: RunJudgement) -> &'static str {
     match outcome {
-        Outcome::Pass => "passed",
-        Outcome::Fail => "failed",
-        Outcome::Inconclusive => "inconclusive",
+        RunJudgement::Pass => "passed",
+        RunJudgement::Fail => "failed",
+        RunJudgement::Inconclusive => "inconclusive",
     }
 }
 
 fn headline(run: &Run, judgement: &Judgement) -> String {
-    let number = |is: fn(&Verdict) -> bool| judgement.verdicts.iter().filter(|(_, _, verdict)| is(verdict)).count();
-    let (kept, broken) = (number(Verdict::passed), number(|verdict| matches!(verdict, Verdict::Fail(_))));
+    let number = |is: fn(&InvariantVerdict) -> bool| judgement.verdicts.iter().filter(|(_, _, verdict)| is(verdict)).count();
+    let (kept, broken) = (number(InvariantVerdict::passed), number(|verdict| matches!(verdict, InvariantVerdict::Fail(_))));
     let says = match (judgement.outcome, broken) {
-        (Outcome::Pass, _) => "Every promise was kept".to_owned(),
-        (Outcome::Inconclusive, _) => "Nothing wrong was found, but the run does not tell enough".to_owned(),
-        (Outcome::Fail, 0) => "Something went wrong apart from the promises".to_owned(),
-        (Outcome::Fail, 1) => "One promise was broken".to_owned(),
-        (Outcome::Fail, broken) => format!("{broken} promises were broken"),
+        (RunJudgement::Pass, _) => "Every promise was kept".to_owned(),
+        (RunJudgement::Inconclusive, _) => "Nothing wrong was found, but the run does not tell enough".to_owned(),
+        (RunJudgement::Fail, 0) => "Something went wrong apart from the promises".to_owned(),
+        (RunJudgement::Fail, 1) => "One promise was broken".to_owned(),
+        (RunJudgement::Fail, broken) => format!("{broken} promises were broken"),
     };
     let rest = judgement.verdicts.len() - kept - broken;
     let list = |items: &[String]| items.iter().map(|item| format!("<li>{}</li>", text(item))).collect::<String>();

@@ -1,17 +1,17 @@
-//! The table of promises with their verdicts.
+//! The table of invariants with their verdicts.
 
 use std::fmt::Write;
 
 use super::html::{count, text};
-use crate::judge::verdict::{Breach, Verdict};
+use crate::judge::verdict::{Breach, InvariantVerdict};
 
-/// At most this many breaches are written out for one promise: the first ones tell enough.
+/// At most this many breaches are written out for one invariant: the first ones tell enough.
 const BREACHES_MAX: usize = 10;
 
 /// At most this many lines are written out for one breach.
 const LINES_MAX: usize = 20;
 
-/// The text of each promise, by its number.
+/// The text of each invariant, by its number.
 const WORDS: [(&str, &str); 24] = [
     ("I1", "All occupants of a room see its messages in the same order."),
     ("I2", "A client that stays in a room sees every message once, with no gap and no duplicate."),
@@ -40,30 +40,30 @@ const WORDS: [(&str, &str); 24] = [
 ];
 
 /// A table of the verdicts, the worst first.
-pub(super) fn table(verdicts: &[(&str, &str, Verdict)]) -> String {
-    let mut rows: Vec<&(&str, &str, Verdict)> = verdicts.iter().collect();
+pub(super) fn table(verdicts: &[(&str, &str, InvariantVerdict)]) -> String {
+    let mut rows: Vec<&(&str, &str, InvariantVerdict)> = verdicts.iter().collect();
     rows.sort_by_key(|(_, _, verdict)| match verdict {
-        Verdict::Fail(_) => 0,
-        Verdict::Inconclusive(_) => 1,
-        Verdict::Pass { .. } => 2,
-        Verdict::Untested(_) => 3,
+        InvariantVerdict::Fail(_) => 0,
+        InvariantVerdict::Inconclusive(_) => 1,
+        InvariantVerdict::Pass { .. } => 2,
+        InvariantVerdict::Untested(_) => 3,
     });
     let mut out = "<table><tr><th>Promise</th><th></th><th class='n'>Checked</th><th>Verdict</th></tr>".to_owned();
     for (number, title, verdict) in rows {
         let words = WORDS.iter().find(|(known, _)| known == number).map_or("", |(_, words)| words);
         let (class, word, checked) = match verdict {
-            Verdict::Pass { checked } => ("pass", "kept", count(*checked)),
-            Verdict::Fail(breaches) => ("fail", "broken", format!("{} ×", count(breaches.len()))),
-            Verdict::Inconclusive(_) => ("open", "inconclusive", String::new()),
-            Verdict::Untested(_) => ("idle", "untested", String::new()),
+            InvariantVerdict::Pass { checked } => ("pass", "kept", count(*checked)),
+            InvariantVerdict::Fail(breaches) => ("fail", "broken", format!("{} ×", count(breaches.len()))),
+            InvariantVerdict::Inconclusive(_) => ("open", "inconclusive", String::new()),
+            InvariantVerdict::Untested(_) => ("idle", "untested", String::new()),
         };
         let _ = write!(out, "<tr><td class='w'><b>{}</b> {}</td><td>{words}", text(number), text(title));
         match verdict {
-            Verdict::Inconclusive(why) | Verdict::Untested(why) => {
+            InvariantVerdict::Inconclusive(why) | InvariantVerdict::Untested(why) => {
                 let _ = write!(out, "<br/><span class='soft'>{}</span>", text(why));
             }
-            Verdict::Fail(breaches) => out += &proofs(breaches),
-            Verdict::Pass { .. } => {}
+            InvariantVerdict::Fail(breaches) => out += &proofs(breaches),
+            InvariantVerdict::Pass { .. } => {}
         }
         let _ = write!(out, "</td><td class='n'>{checked}</td><td><span class='mark {class}'>{word}</span></td></tr>");
     }

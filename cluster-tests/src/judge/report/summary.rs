@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use super::html::{count, document, text};
 use crate::arena::runner::Row;
-use crate::judge::Outcome;
+use crate::judge::RunJudgement;
 
 const HEADS: [&str; 12] = [
     "Fault",
@@ -24,8 +24,8 @@ const HEADS: [&str; 12] = [
 
 /// `soak.html`: a row for each class of faults, a row for all runs, and then each run that is red.
 pub fn summary(rows: &[Row]) -> String {
-    let red: Vec<&Row> = rows.iter().filter(|row| row.outcome != Outcome::Pass.word()).collect();
-    let failed = red.iter().any(|row| row.outcome == Outcome::Fail.word());
+    let red: Vec<&Row> = rows.iter().filter(|row| row.outcome != RunJudgement::Pass.word()).collect();
+    let failed = red.iter().any(|row| row.outcome == RunJudgement::Fail.word());
     let (class, says) = match (rows.len(), red.len()) {
         (0, _) => ("inconclusive", "No run".to_owned()),
         (all, 0) => ("passed", format!("All {} runs passed", count(all))),
@@ -56,13 +56,13 @@ fn classes(rows: &[Row]) -> String {
 
 fn line(name: &str, rows: &[&Row]) -> String {
     let sum = |of: fn(&Row) -> usize| rows.iter().map(|row| of(row)).sum::<usize>();
-    let of = |outcome: Outcome| rows.iter().filter(|row| row.outcome == outcome.word()).count();
+    let of = |outcome: RunJudgement| rows.iter().filter(|row| row.outcome == outcome.word()).count();
     let numbers = [
         rows.len(),
         sum(|row| row.operations),
-        of(Outcome::Pass),
-        of(Outcome::Fail),
-        of(Outcome::Inconclusive),
+        of(RunJudgement::Pass),
+        of(RunJudgement::Fail),
+        of(RunJudgement::Inconclusive),
         sum(|row| row.sent),
         sum(|row| row.acknowledged),
         sum(|row| row.delivered),
@@ -77,7 +77,7 @@ fn line(name: &str, rows: &[&Row]) -> String {
 fn red_runs(rows: &[&Row]) -> String {
     let mut out = "<table><tr><th class='n'>Seed</th><th>Traffic</th><th>Faults</th><th></th><th>Why</th></tr>".to_owned();
     for row in rows {
-        let mark = if row.outcome == Outcome::Fail.word() { "fail" } else { "open" };
+        let mark = if row.outcome == RunJudgement::Fail.word() { "fail" } else { "open" };
         let why: String = row.red.iter().map(|why| format!("<div>{}</div>", text(why))).collect();
         let _ = write!(
             out,

@@ -5,9 +5,9 @@ use std::fmt::Write;
 
 use super::faults::{COLOURS, Fault, colours, faults};
 use super::html::{text, time};
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Phase};
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 use crate::judge::run_dir::Run;
 
 /// The width of all drawings, in their own units.
@@ -207,7 +207,7 @@ fn homes(run: &Run) -> Vec<(u64, u16, u32)> {
     homes.map(|(entry, node)| (moment(micros(entry)), entry.shard, node)).collect()
 }
 
-fn micros(entry: &Entry) -> i64 {
+fn micros(entry: &LoggedEntry) -> i64 {
     i64::try_from(entry.time).unwrap_or(i64::MAX / 1000).saturating_mul(1000)
 }
 
@@ -217,7 +217,7 @@ fn offset(run: &Run) -> Option<i64> {
     for line in &run.history.lines {
         match &line.event {
             Event::Invoke { send, act: Act::Say { .. } } => drop(begun.insert(send.as_str(), line.at)),
-            Event::Ok { send, answer: Answer::Reflected { .. } } => {
+            Event::Ok { send, answer: ActResult::Reflected { .. } } => {
                 around.extend(begun.get(send.as_str()).map(|from| (send.as_str(), (from + line.at) / 2)));
             }
             _ => {}

@@ -6,9 +6,9 @@ use conclave_server::admin::cluster::ClusterStatus;
 use tokio::time::sleep;
 
 use crate::judge::history::Event;
-use crate::kubelet::account::Account;
-use crate::kubelet::pod::Order;
-use crate::kubelet::stage::{HEALTHY_MAX, SECRET, Stage};
+use crate::kubelet::account::PlayFigures;
+use crate::kubelet::pod::PodOrder;
+use crate::kubelet::stage::{HEALTHY_MAX, PlayStage, SECRET};
 use crate::traffic::client::Client;
 
 /// Long enough for the node to go on, if it did not wait.
@@ -17,7 +17,7 @@ const WATCHED: Duration = Duration::from_secs(20);
 /// The next secret of the cluster.
 const NEXT_SECRET: &str = "0f1e2d3c4b5a69788796a5b4c3d2e1f00f1e2d3c4b5a69788796a5b4c3d2e1f0";
 
-pub async fn update(stage: &mut Stage) -> Result<Account, String> {
+pub async fn update(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let began = Instant::now();
     stage.site.want(|wanted| wanted.revision += 1);
@@ -27,11 +27,11 @@ pub async fn update(stage: &mut Stage) -> Result<Account, String> {
 }
 
 /// The controller deletes the last pod although the first one is down. Its preStop has to wait for the first one.
-pub async fn update_while_down(stage: &mut Stage) -> Result<Account, String> {
+pub async fn update_while_down(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let pods = stage.site.pods();
     stage.site.want(|wanted| wanted.held = [0].into());
-    stage.site.order(&[0], Order::Lose);
+    stage.site.order(&[0], PodOrder::Lose);
     stage.gone(&pods[..1]).await?;
     stage.site.want(|wanted| wanted.revision += 1);
     sleep(WATCHED).await;
@@ -45,7 +45,7 @@ pub async fn update_while_down(stage: &mut Stage) -> Result<Account, String> {
     stage.finish().await
 }
 
-pub async fn scale(stage: &mut Stage) -> Result<Account, String> {
+pub async fn scale(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let began = Instant::now();
     stage.site.want(|wanted| wanted.replicas = 5);
@@ -76,7 +76,7 @@ fn has_replicas(status: &ClusterStatus) -> bool {
 }
 
 /// Removes the node of a pod, and waits until its replicas have moved.
-async fn remove(stage: &Stage, ordinal: u32) -> Result<(), String> {
+async fn remove(stage: &PlayStage, ordinal: u32) -> Result<(), String> {
     let host = format!("{}.", stage.site.pod_name(ordinal));
     let status = stage.status(0).await?;
     let node = status.nodes.iter().find(|node| node.peer.starts_with(&host)).ok_or_else(|| format!("no node at {host}"))?.node;
@@ -92,7 +92,7 @@ async fn remove(stage: &Stage, ordinal: u32) -> Result<(), String> {
     Ok(())
 }
 
-pub async fn certificate(stage: &mut Stage) -> Result<Account, String> {
+pub async fn certificate(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let (began, next) = (Instant::now(), stage.new_certificate()?);
     // Each connection goes to the next pod, and all have to show the new one.
@@ -115,7 +115,7 @@ pub async fn certificate(stage: &mut Stage) -> Result<Account, String> {
 }
 
 /// The new line first, and then without the old one. Each time a pod enters.
-pub async fn secret(stage: &mut Stage) -> Result<Account, String> {
+pub async fn secret(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     for (replicas, text) in [(4, format!("{NEXT_SECRET}\n{SECRET}\n")), (5, format!("{NEXT_SECRET}\n"))] {
         stage.site.put_secret("conclave-cluster", &[("secret", &text)])?;
@@ -125,13 +125,13 @@ pub async fn secret(stage: &mut Stage) -> Result<Account, String> {
     stage.finish().await
 }
 
-pub async fn service_deleted(stage: &mut Stage) -> Result<Account, String> {
+pub async fn service_deleted(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     stage.site.set_names(false);
     sleep(WATCHED).await;
     stage.talked(20).await?;
     let pod = stage.site.pod(1).ok_or("there is no second pod")?;
-    pod.order(Order::Delete);
+    pod.order(PodOrder::Delete);
     stage.gone(&[pod]).await?;
     sleep(WATCHED).await;
     let words = stage.site.pod(1).map(|pod| pod.standing.borrow().ready_words.clone()).unwrap_or_default();

@@ -2,27 +2,27 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::Health;
+use conclave_server::admin::cluster::ClusterHealth;
 use tokio::time::sleep;
 
-use crate::kubelet::account::Account;
-use crate::kubelet::pod::Order;
-use crate::kubelet::stage::Stage;
+use crate::kubelet::account::PlayFigures;
+use crate::kubelet::pod::PodOrder;
+use crate::kubelet::stage::PlayStage;
 
 /// Longer than the time after which a new node takes the place of a lost one.
 const WATCHED: Duration = Duration::from_secs(90);
 
-pub async fn restart(stage: &mut Stage) -> Result<Account, String> {
+pub async fn restart(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
-    all(stage, Order::Delete).await
+    all(stage, PodOrder::Delete).await
 }
 
-pub async fn power(stage: &mut Stage) -> Result<Account, String> {
+pub async fn power(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
-    all(stage, Order::Lose).await
+    all(stage, PodOrder::Lose).await
 }
 
-async fn all(stage: &mut Stage, order: Order) -> Result<Account, String> {
+async fn all(stage: &mut PlayStage, order: PodOrder) -> Result<PlayFigures, String> {
     let (began, pods) = (Instant::now(), stage.site.pods());
     pods.iter().for_each(|pod| pod.order(order));
     stage.gone(&pods).await?;
@@ -31,21 +31,21 @@ async fn all(stage: &mut Stage, order: Order) -> Result<Account, String> {
     stage.finish().await
 }
 
-pub async fn machine(stage: &mut Stage) -> Result<Account, String> {
+pub async fn machine(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let home = stage.home().await?;
     lose(stage, &[home], false).await?;
     back(stage).await
 }
 
-pub async fn volume(stage: &mut Stage) -> Result<Account, String> {
+pub async fn volume(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let home = stage.home().await?;
     lose(stage, &[home], true).await?;
     back(stage).await
 }
 
-async fn back(stage: &mut Stage) -> Result<Account, String> {
+async fn back(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     let began = Instant::now();
     let status = stage.healthy().await?;
     stage.findings.push(format!("healthy again after {:.1} s", began.elapsed().as_secs_f32()));
@@ -56,10 +56,10 @@ async fn back(stage: &mut Stage) -> Result<Account, String> {
 }
 
 /// The machines of these pods are gone. Other machines take the pods at once.
-async fn lose(stage: &Stage, ordinals: &[u32], with_volumes: bool) -> Result<(), String> {
+async fn lose(stage: &PlayStage, ordinals: &[u32], with_volumes: bool) -> Result<(), String> {
     let pods: Vec<_> = ordinals.iter().filter_map(|ordinal| stage.site.pod(*ordinal)).collect();
     stage.site.want(|wanted| wanted.held.extend(ordinals));
-    stage.site.order(ordinals, Order::Lose);
+    stage.site.order(ordinals, PodOrder::Lose);
     stage.gone(&pods).await?;
     if with_volumes {
         ordinals.iter().try_for_each(|ordinal| stage.site.delete_volume(*ordinal))?;
@@ -69,7 +69,7 @@ async fn lose(stage: &Stage, ordinals: &[u32], with_volumes: bool) -> Result<(),
 }
 
 /// Nothing may be decided, and everybody must be able to see why.
-pub async fn majority(stage: &mut Stage) -> Result<Account, String> {
+pub async fn majority(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     let talk = stage.talk.take().ok_or("nobody talks")?;
     lose(stage, &[1, 2], true).await?;
@@ -86,11 +86,11 @@ pub async fn majority(stage: &mut Stage) -> Result<Account, String> {
         stage.findings.push(format!("{}: {}", pod.name, standing.ready_words));
     }
     let status = stage.status(0).await?;
-    if status.health != Health::Unavailable {
+    if status.health != ClusterHealth::Unavailable {
         return Err("the cluster calls itself available without a majority".to_owned());
     }
     stage.findings.push(format!("`conclave cluster status`: {}", status.reasons.join("; ")));
     // Nobody is answered until people do something about it.
     let pause = lost.elapsed();
-    Ok(Account { pause_of_room: pause, pause_of_one: pause, ..Account::of(&talk.recorder.history()) })
+    Ok(PlayFigures { pause_of_room: pause, pause_of_one: pause, ..PlayFigures::of(&talk.recorder.history()) })
 }

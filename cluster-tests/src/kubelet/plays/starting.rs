@@ -4,26 +4,26 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use crate::kubelet::account::Account;
-use crate::kubelet::stage::Stage;
+use crate::kubelet::account::PlayFigures;
+use crate::kubelet::stage::PlayStage;
 
 /// As long as the slowest machine takes to load the image.
 const LATE: Duration = Duration::from_secs(20);
 
-pub async fn together(stage: &mut Stage) -> Result<Account, String> {
+pub async fn together(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     begin(stage, &[(0, Duration::ZERO), (1, Duration::ZERO), (2, Duration::ZERO)]).await
 }
 
-pub async fn backwards(stage: &mut Stage) -> Result<Account, String> {
+pub async fn backwards(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     begin(stage, &[(2, Duration::ZERO), (1, Duration::from_secs(1)), (0, Duration::from_secs(1))]).await
 }
 
-pub async fn late(stage: &mut Stage) -> Result<Account, String> {
+pub async fn late(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     begin(stage, &[(2, Duration::ZERO), (1, Duration::ZERO), (0, LATE)]).await
 }
 
 /// Lets the pods start in this order, each after its pause.
-async fn begin(stage: &mut Stage, order: &[(u32, Duration)]) -> Result<Account, String> {
+async fn begin(stage: &mut PlayStage, order: &[(u32, Duration)]) -> Result<PlayFigures, String> {
     let replicas = stage.site.manifests.set.spec.replicas;
     stage.site.want(|wanted| (wanted.replicas, wanted.held) = (replicas, (0..replicas).collect()));
     for (ordinal, pause) in order {

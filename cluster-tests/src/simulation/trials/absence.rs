@@ -5,11 +5,11 @@ use conclave_xmpp::{Element, ns};
 use super::with_light_faults;
 use crate::judge::history::Event;
 use crate::simulation::stanzas::{self, ROOM};
-use crate::simulation::{Chaos, Fault, Settings, World};
+use crate::simulation::{Chaos, SimulatedFault, World, WorldSettings};
 
 /// I14: the occupants of a node that died leave once, when their grace is over. I15: they do not leave if they come back in time.
 pub fn an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen(seed: u64) {
-    let settings = Settings { grace_ms: 8000, ..Settings::default() };
+    let settings = WorldSettings { grace_ms: 8000, ..WorldSettings::default() };
     let (mut world, crowd) = World::with_crowd(seed, settings, 3);
     // Neither member is on the owner's node.
     let (dead, alive) = if seed.is_multiple_of(2) { (2, 1) } else { (1, 2) };
@@ -50,7 +50,7 @@ pub fn an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen(seed: u64) 
 /// I15: the clients of a node that ends are back before any other node knows that it has ended. They have another resource, so
 /// only the room can tell that they are the same people.
 pub fn a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen(seed: u64) {
-    let settings = Settings { grace_ms: 8000, ..Settings::default() };
+    let settings = WorldSettings { grace_ms: 8000, ..WorldSettings::default() };
     let (mut world, crowd) = World::with_crowd(seed, settings, 3);
     let (ending, alive) = if seed.is_multiple_of(2) { (2, 1) } else { (1, 2) };
     let (moves, watcher) = (crowd.members[ending], crowd.members[alive]);
@@ -83,11 +83,12 @@ pub fn a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unsee
     assert_eq!(came, 1, "I15: times that {} sees it come", world.clients[watcher].label());
 }
 
-/// Tests the promise I15.
+/// Tests the invariant I15.
 pub fn a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap(seed: u64) {
-    let settings = Settings { grace_ms: 10_000, ..Settings::default() };
+    let settings = WorldSettings { grace_ms: 10_000, ..WorldSettings::default() };
     let (mut world, mut crowd) = World::with_crowd(seed, settings, 4);
-    let mut chaos = Chaos::of(&[Fault::DeclareDead, Fault::DeclareDead, Fault::Move, Fault::Break]);
+    let mut chaos =
+        Chaos::of(&[SimulatedFault::DeclareDead, SimulatedFault::DeclareDead, SimulatedFault::Move, SimulatedFault::Break]);
     crowd.talk(&mut world, 4000, &mut chaos);
     // This is longer than any grace, and nobody may lose a seat whose connection is there.
     world.run(15_000);

@@ -4,14 +4,22 @@ use conclave_xmpp::{Element, ns};
 
 use super::{is_result, with_light_faults};
 use crate::simulation::stanzas::{self, ROOM};
-use crate::simulation::{Chaos, Fault, Settings, World};
+use crate::simulation::{Chaos, SimulatedFault, World, WorldSettings};
 
 /// Faults that end no session.
-const FAULTS: [Fault; 7] = [Fault::Move, Fault::Cut, Fault::Break, Fault::Stall, Fault::Lag, Fault::Install, Fault::DeclareDead];
+const FAULTS: [SimulatedFault; 7] = [
+    SimulatedFault::Move,
+    SimulatedFault::Cut,
+    SimulatedFault::Break,
+    SimulatedFault::Stall,
+    SimulatedFault::Lag,
+    SimulatedFault::Install,
+    SimulatedFault::DeclareDead,
+];
 
-/// Tests the promise I19.
+/// Tests the invariant I19.
 pub fn a_private_message_reaches_its_occupant_alone(seed: u64) {
-    let (mut world, crowd) = World::with_crowd(seed, Settings { grace_ms: 60_000, ..Settings::default() }, 5);
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 5);
     let mut chaos = Chaos::of(&FAULTS);
     let mut said: Vec<(String, usize, usize)> = Vec::new();
     for number in 0..30 {
@@ -47,7 +55,7 @@ pub fn a_private_message_reaches_its_occupant_alone(seed: u64) {
 
 /// I1, for refusals: a refusal comes after everything that its sender said before.
 pub fn answers_come_in_the_order_of_what_was_asked(seed: u64) {
-    let (mut world, crowd) = World::with_crowd(seed, Settings { grace_ms: 60_000, ..Settings::default() }, 3);
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 3);
     for number in 0..60 {
         let member = crowd.members[world.up_to(2) as usize];
         let id = format!("s{number:02}");
@@ -68,7 +76,7 @@ pub fn answers_come_in_the_order_of_what_was_asked(seed: u64) {
 
 /// I16, I18: a home that was deposed and does not know it answers nothing.
 pub fn a_deposed_home_answers_nothing(seed: u64) {
-    let (mut world, crowd) = World::with_crowd(seed, Settings { grace_ms: 60_000, ..Settings::default() }, 3);
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 3);
     let on = |world: &World, node: u32| crowd.members.iter().copied().find(|member| world.clients[*member].node == node);
     // The owner of the room is on the first node.
     world.elect(2);

@@ -8,12 +8,11 @@ mod rivals;
 mod talk;
 mod users;
 
-use std::fmt;
 use std::panic::{UnwindSafe, catch_unwind};
 
 use conclave_xmpp::{Element, ns};
 
-use super::{Chaos, Fault, Settings, World};
+use super::{Chaos, SimulatedFault, World, WorldSettings};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Trial {
@@ -24,8 +23,9 @@ pub struct Trial {
 }
 
 /// A seed with which a trial failed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Failure {
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{trial}, seed {seed}: {why}\n  again: {}", self.command())]
+pub struct FailedSeed {
     pub trial: &'static str,
     pub seed: u64,
     /// The message of the panic.
@@ -116,26 +116,18 @@ impl Trial {
     }
 
     /// Plays the trial with a seed. The same seed plays the same on any machine.
-    pub fn run_seed(&self, seed: u64) -> Result<(), Failure> {
+    pub fn run_seed(&self, seed: u64) -> Result<(), FailedSeed> {
         let play = self.play;
-        catch(move || play(seed)).map_err(|why| Failure { trial: self.name, seed, why })
+        catch(move || play(seed)).map_err(|why| FailedSeed { trial: self.name, seed, why })
     }
 }
 
-impl Failure {
+impl FailedSeed {
     /// The command that plays this seed again, and no other.
     pub fn command(&self) -> String {
         format!("CONCLAVE_SEED={} cargo test --workspace --test quick simulation::{}", self.seed, self.trial)
     }
 }
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, seed {}: {}\n  again: {}", self.trial, self.seed, self.why, self.command())
-    }
-}
-
-impl std::error::Error for Failure {}
 
 /// Plays to the end. A play that fails ends with a panic, which says why.
 fn catch(play: impl FnOnce() + UnwindSafe) -> Result<(), String> {
@@ -147,13 +139,13 @@ fn catch(play: impl FnOnce() + UnwindSafe) -> Result<(), String> {
 }
 
 /// An open room, whose owner is on the first node.
-fn open_room(seed: u64, settings: Settings) -> (World, usize) {
+fn open_room(seed: u64, settings: WorldSettings) -> (World, usize) {
     let (world, crowd) = World::with_crowd(seed, settings, 1);
     (world, crowd.members[0])
 }
 
 /// Faults that clients need not be told of.
-const LIGHT: [Fault; 2] = [Fault::Move, Fault::Break];
+const LIGHT: [SimulatedFault; 2] = [SimulatedFault::Move, SimulatedFault::Break];
 
 /// Causes a few light faults, a little apart.
 fn with_light_faults(world: &mut World) {

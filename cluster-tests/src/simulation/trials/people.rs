@@ -1,13 +1,13 @@
-//! Plays people with the traffic of a profile and with all faults. The judge judges every promise that a simulation can test. The
-//! promises that the profile aims at must have been tested.
+//! Plays people with the traffic of a profile and with all faults. The judge judges every invariant that a simulation can test.
+//! The invariants that the profile aims at must have been tested.
 
-use crate::judge::{Outcome, judge};
+use crate::judge::{RunJudgement, judge};
 use crate::traffic::Profile;
 use crate::traffic::simulated::{Story, play};
 
 fn of(profile: Profile, seed: u64) {
     let judgement = judge(&play(&Story::of(profile, seed)));
-    assert!(judgement.outcome == Outcome::Pass, "{judgement}");
+    assert!(judgement.outcome == RunJudgement::Pass, "{judgement}");
 }
 
 pub fn people_chat(seed: u64) {

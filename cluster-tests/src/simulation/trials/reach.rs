@@ -2,12 +2,13 @@
 
 use crate::judge::history::Event;
 use crate::simulation::stanzas::{self, ROOM, codes};
-use crate::simulation::{Crowd, Settings, World};
+use crate::simulation::{SimulatedCrowd, World, WorldSettings};
 
-/// Tests the promises I2 and I15.
+/// Tests the invariants I2 and I15.
 pub fn an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica(seed: u64) {
     let nodes = if seed.is_multiple_of(2) { 3 } else { 4 };
-    let (mut world, crowd) = World::with_crowd(seed, Settings { nodes, grace_ms: 60_000, ..Settings::default() }, nodes);
+    let (mut world, crowd) =
+        World::with_crowd(seed, WorldSettings { nodes, grace_ms: 60_000, ..WorldSettings::default() }, nodes);
     let home = world.leader().expect("there is one");
     // The last node has no replica if there are four.
     let (deaf, talker) = (if home == nodes { 1 } else { nodes }, home);
@@ -32,9 +33,9 @@ pub fn an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_repli
     );
 }
 
-/// Tests the promises I2 and I15.
+/// Tests the invariants I2 and I15.
 pub fn what_a_new_home_lacks_comes_from_another_replica(seed: u64) {
-    let (mut world, crowd) = World::with_crowd(seed, Settings { grace_ms: 60_000, ..Settings::default() }, 6);
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 6);
     let (talking, deaf) = (member_on(&world, &crowd, 1), member_on(&world, &crowd, 3));
     world.elect(1);
     world.run(3000);
@@ -78,7 +79,7 @@ pub fn whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so(seed: 
 }
 
 fn told_when_all_is_forgotten(seed: u64, grace_ms: u64, taken_for_dead: bool) {
-    let (mut world, crowd) = World::with_crowd(seed, Settings { grace_ms, ..Settings::default() }, 6);
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms, ..WorldSettings::default() }, 6);
     let (talking, deaf) = (member_on(&world, &crowd, 1), members_on(&world, &crowd, 3));
     world.elect(1);
     world.run(3000);
@@ -122,10 +123,10 @@ fn told_when_all_is_forgotten(seed: u64, grace_ms: u64, taken_for_dead: bool) {
 }
 
 /// The members of a crowd that are connected to a node.
-fn members_on(world: &World, crowd: &Crowd, node: u32) -> Vec<usize> {
+fn members_on(world: &World, crowd: &SimulatedCrowd, node: u32) -> Vec<usize> {
     crowd.members.iter().copied().filter(|member| world.clients[*member].node == node).collect()
 }
 
-fn member_on(world: &World, crowd: &Crowd, node: u32) -> usize {
+fn member_on(world: &World, crowd: &SimulatedCrowd, node: u32) -> usize {
     members_on(world, crowd, node)[0]
 }

@@ -5,11 +5,11 @@ use conclave_muc::Change;
 use super::{is_result, open_room, with_light_faults};
 use crate::judge::history::Event;
 use crate::simulation::stanzas::{self, ROOM, codes};
-use crate::simulation::{Settings, World};
+use crate::simulation::{World, WorldSettings};
 
-/// Tests the promise I11.
+/// Tests the invariant I11.
 pub fn of_two_that_want_a_nick_one_gets_it(seed: u64) {
-    let (mut world, _) = open_room(seed, Settings::default());
+    let (mut world, _) = open_room(seed, WorldSettings::default());
     let rivals = [world.connect("ann", 2), world.connect("bob", 3)];
     with_light_faults(&mut world);
     for rival in rivals {
@@ -23,9 +23,9 @@ pub fn of_two_that_want_a_nick_one_gets_it(seed: u64) {
     assert_eq!(world.clients[lost[0]].refusal().as_deref(), Some("conflict"), "I11: the other is told");
 }
 
-/// Tests the promise I12.
+/// Tests the invariant I12.
 pub fn of_two_that_make_a_room_one_does(seed: u64) {
-    let mut world = World::new(seed, Settings::default());
+    let mut world = World::new(seed, WorldSettings::default());
     let rivals = [world.connect("ann", 2), world.connect("bob", 3)];
     with_light_faults(&mut world);
     for rival in rivals {
@@ -41,9 +41,9 @@ pub fn of_two_that_make_a_room_one_does(seed: u64) {
     assert_eq!(world.clients[lost[0]].refusal().as_deref(), Some("item-not-found"), "I12: it is locked");
 }
 
-/// Tests the promise I10.
+/// Tests the invariant I10.
 pub fn whoever_is_banned_says_nothing_and_hears_nothing_from_then_on(seed: u64) {
-    let (mut world, owner) = open_room(seed, Settings::default());
+    let (mut world, owner) = open_room(seed, WorldSettings::default());
     let (banned, other) = (world.connect("ann", 2), world.connect("bob", 3));
     for (client, nick) in [(banned, "Ann"), (other, "Bob")] {
         world.send(client, stanzas::join(ROOM, nick, None));
@@ -79,9 +79,9 @@ pub fn whoever_is_banned_says_nothing_and_hears_nothing_from_then_on(seed: u64) 
     assert_eq!(world.clients[banned].count(|stanza| codes(stanza).contains(&301)), 1, "I10: the banned client is told once");
 }
 
-/// Tests the promise I10.
+/// Tests the invariant I10.
 pub fn whoever_enters_behind_a_change_of_the_password_knew_the_new_one(seed: u64) {
-    let (mut world, owner) = open_room(seed, Settings::default());
+    let (mut world, owner) = open_room(seed, WorldSettings::default());
     let guests: Vec<usize> = (0..6).map(|number| world.connect(&format!("g{number}"), 1 + number % 3)).collect();
     let password = |number: usize| if number.is_multiple_of(2) { None } else { Some("new") };
     for (number, guest) in guests.iter().enumerate() {

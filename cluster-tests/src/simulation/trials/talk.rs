@@ -1,11 +1,17 @@
 //! Crowds that talk while things go wrong.
 
-use crate::simulation::{ALL, Chaos, Fault, Settings, World};
+use crate::simulation::{ALL, Chaos, SimulatedFault, World, WorldSettings};
 
 /// I1-I4, I13-I15: in spite of the faults, messages have one order without gaps, and rosters are true in the end.
 pub fn a_crowd_talks_while_the_home_changes_and_streams_break(seed: u64) {
-    let (mut world, mut crowd) = World::with_crowd(seed, Settings::default(), 4);
-    let mut chaos = Chaos::of(&[Fault::Move, Fault::Cut, Fault::Break, Fault::Stall, Fault::Lag]);
+    let (mut world, mut crowd) = World::with_crowd(seed, WorldSettings::default(), 4);
+    let mut chaos = Chaos::of(&[
+        SimulatedFault::Move,
+        SimulatedFault::Cut,
+        SimulatedFault::Break,
+        SimulatedFault::Stall,
+        SimulatedFault::Lag,
+    ]);
     crowd.talk(&mut world, 4000, &mut chaos);
     world.settle();
     world.check();
@@ -14,7 +20,7 @@ pub fn a_crowd_talks_while_the_home_changes_and_streams_break(seed: u64) {
 
 /// The same with all kinds of faults.
 pub fn a_crowd_talks_while_everything_goes_wrong(seed: u64) {
-    let (mut world, mut crowd) = World::with_crowd(seed, Settings::default(), 4);
+    let (mut world, mut crowd) = World::with_crowd(seed, WorldSettings::default(), 4);
     crowd.restless = true;
     let mut chaos = Chaos::of(&ALL);
     crowd.talk(&mut world, 5000, &mut chaos);
@@ -26,7 +32,7 @@ pub fn a_crowd_talks_while_everything_goes_wrong(seed: u64) {
 /// The same with more nodes than replicas, and with one.
 pub fn a_crowd_talks_on_one_node_and_on_five(seed: u64) {
     let nodes = if seed.is_multiple_of(2) { 1 } else { 5 };
-    let (mut world, mut crowd) = World::with_crowd(seed, Settings { nodes, ..Settings::default() }, nodes.max(2));
+    let (mut world, mut crowd) = World::with_crowd(seed, WorldSettings { nodes, ..WorldSettings::default() }, nodes.max(2));
     crowd.restless = true;
     let mut chaos = Chaos::of(&ALL);
     crowd.talk(&mut world, 4000, &mut chaos);
@@ -34,11 +40,17 @@ pub fn a_crowd_talks_on_one_node_and_on_five(seed: u64) {
     world.check();
 }
 
-/// Tests the promise I21.
+/// Tests the invariant I21.
 pub fn replicas_agree_byte_by_byte_whatever_they_were_restored_from(seed: u64) {
-    let (mut world, mut crowd) = World::with_crowd(seed, Settings::default(), 3);
+    let (mut world, mut crowd) = World::with_crowd(seed, WorldSettings::default(), 3);
     crowd.restless = true;
-    let mut chaos = Chaos::of(&[Fault::Move, Fault::KillHome, Fault::KillNode, Fault::Lag, Fault::Install]);
+    let mut chaos = Chaos::of(&[
+        SimulatedFault::Move,
+        SimulatedFault::KillHome,
+        SimulatedFault::KillNode,
+        SimulatedFault::Lag,
+        SimulatedFault::Install,
+    ]);
     for _ in 0..8 {
         crowd.talk(&mut world, 400, &mut chaos);
         world.replica_nodes().into_iter().for_each(|node| world.checkpoint(node));

@@ -3,14 +3,21 @@
 use conclave_xmpp::{Element, ns};
 
 use crate::simulation::stanzas::{self, ROOM};
-use crate::simulation::{Chaos, Fault, Settings, World};
+use crate::simulation::{Chaos, SimulatedFault, World, WorldSettings};
 
 /// Faults that end no session.
-const FAULTS: [Fault; 6] = [Fault::Move, Fault::Cut, Fault::Break, Fault::Stall, Fault::Lag, Fault::Install];
+const FAULTS: [SimulatedFault; 6] = [
+    SimulatedFault::Move,
+    SimulatedFault::Cut,
+    SimulatedFault::Break,
+    SimulatedFault::Stall,
+    SimulatedFault::Lag,
+    SimulatedFault::Install,
+];
 
 /// No message is lost without an error, none comes twice, and none is out of order.
 pub fn messages_from_user_to_user_arrive_once_and_in_order(seed: u64) {
-    let mut world = World::new(seed, Settings::default());
+    let mut world = World::new(seed, WorldSettings::default());
     let (ann, bob) = (world.connect("ann", 2), world.connect("bob", 3));
     is_bound(&mut world, ann);
     is_bound(&mut world, bob);
@@ -38,9 +45,9 @@ pub fn messages_from_user_to_user_arrive_once_and_in_order(seed: u64) {
 
 /// XEP-0045 §17.4, and I13: every question is answered once.
 pub fn a_question_between_occupants_is_answered_once(seed: u64) {
-    let (mut world, crowd) = World::with_crowd(seed, Settings { grace_ms: 60_000, ..Settings::default() }, 3);
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 3);
     let (asker, asked) = (crowd.members[1], crowd.members[2]);
-    let mut chaos = Chaos::of(&[Fault::Move, Fault::Break, Fault::Stall]);
+    let mut chaos = Chaos::of(&[SimulatedFault::Move, SimulatedFault::Break, SimulatedFault::Stall]);
     let mut read = 0;
     for step in 0..40 {
         if step % 4 == 0 {
@@ -67,7 +74,7 @@ pub fn a_question_between_occupants_is_answered_once(seed: u64) {
 
 /// A node is taken for dead, and lives. Its sessions can be reached again, except where their full JIDs have newer holders.
 pub fn a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_is_a_newer_one(seed: u64) {
-    let mut world = World::new(seed, Settings::default());
+    let mut world = World::new(seed, WorldSettings::default());
     let (older, bob) = (world.connect("ann", 2), world.connect("bob", 3));
     is_bound(&mut world, older);
     is_bound(&mut world, bob);

@@ -2,10 +2,10 @@
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_xmpp::{Attachment, BareJid, Element, FullJid, Jid, Session, Stanza};
 
-use super::super::client::Client;
+use super::super::client::SimulatedClient;
 use super::super::edge_task::Bound;
 use super::super::stanzas;
 use super::World;
@@ -39,7 +39,7 @@ impl World {
         let next = self.nodes.get(&node).map_or(0, |node| node.next_session);
         let id = former.map_or(next, |former| next + former.saturating_sub(next).next_multiple_of(ID_STEP));
         let session = Session { jid, id };
-        let client = Client::new(name, node, session.clone());
+        let client = SimulatedClient::new(name, node, session.clone());
         let bound = Bound { session: session.clone(), inbox: client.inbox.clone(), replaced: client.replaced.clone() };
         if let Some(node) = self.nodes.get_mut(&node) {
             assert!(node.alive, "a client connects to a node that is dead");
@@ -54,7 +54,7 @@ impl World {
     pub fn bind(&mut self, client: usize) {
         self.clients[client].bound = true;
         let session = self.clients[client].session.clone();
-        self.ask(client, Ask::Session(SessionRequest::Bind { session, attachment: Attachment::default() }));
+        self.ask(client, RequestKind::Session(SessionRequest::Bind { session, attachment: Attachment::default() }));
     }
 
     /// The clients of a node ask to hold their full JIDs again. The node has another incarnation, or it has missed frames.
@@ -65,7 +65,7 @@ impl World {
                 let session = client.session.clone();
                 let number = client.next_number;
                 let ask = SessionRequest::Rebind { session, attachment: Attachment::default(), priority: None };
-                self.ask(at, Ask::Session(ask));
+                self.ask(at, RequestKind::Session(ask));
                 self.clients[at].rebinds.insert(number);
             }
         }
@@ -74,7 +74,7 @@ impl World {
     /// A node tells the home that it is about to end its streams. Returns the position of the session with which it does so.
     pub fn edge_ends(&mut self, node: u32) -> usize {
         let own = self.connect_as("node", "own", node);
-        self.ask(own, Ask::EdgeEnds);
+        self.ask(own, RequestKind::EdgeEnds);
         own
     }
 
@@ -82,7 +82,7 @@ impl World {
     pub fn send_to(&mut self, client: usize, to: usize, stanza: Element) {
         let to = Jid::from(self.clients[to].session.jid.clone());
         let stanza = Stanza::from_element(stanza.with("to", to.as_str())).unwrap_or_else(|error| panic!("{error:?}"));
-        self.ask(client, Ask::User(to, stanza));
+        self.ask(client, RequestKind::User(to, stanza));
     }
 
     /// How many stanzas between users found no session at the edge of their receiver.
@@ -92,10 +92,10 @@ impl World {
 
     /// Ends the connection of a client. Its node knows that at once.
     pub fn disconnect(&mut self, client: usize) {
-        self.ask(client, Ask::LeaveRooms(Vec::new()));
+        self.ask(client, RequestKind::LeaveRooms(Vec::new()));
         if std::mem::take(&mut self.clients[client].bound) {
             let session = self.clients[client].session.clone();
-            self.ask(client, Ask::Session(SessionRequest::Unbind { session }));
+            self.ask(client, RequestKind::Session(SessionRequest::Unbind { session }));
         }
         let (node, id) = (self.clients[client].node, self.clients[client].session.id);
         if let Some(node) = self.nodes.get_mut(&node) {
@@ -129,10 +129,10 @@ impl World {
         }
         let stanza = Stanza::from_element(stanza).unwrap_or_else(|error| panic!("{error:?}"));
         let room = BareJid::parse(&room).unwrap_or_else(|error| panic!("{error}"));
-        self.ask(client, Ask::Room(room, stanza));
+        self.ask(client, RequestKind::Room(room, stanza));
     }
 
-    pub(super) fn ask(&mut self, at: usize, ask: Ask) {
+    pub(super) fn ask(&mut self, at: usize, ask: RequestKind) {
         let client = &mut self.clients[at];
         let number = client.next_number;
         client.next_number += 1;

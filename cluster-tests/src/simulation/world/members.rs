@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_cluster::{Incarnation, Lives};
 
 use super::super::edge_task::EdgeTask;
-use super::super::net::Event;
+use super::super::net::AgendaEvent;
 use super::super::replica_task::ReplicaTask;
 use super::super::store::Store;
 use super::{Node, Register, World};
@@ -26,11 +26,11 @@ impl World {
         self.nodes.insert(id, node);
         self.enrol(id);
         for _ in 0..self.register.len() {
-            self.net.after(0, Event::Register(id));
+            self.net.after(0, AgendaEvent::Register(id));
         }
-        self.net.after(0, Event::Apply(id));
+        self.net.after(0, AgendaEvent::Apply(id));
         let delay = self.net.up_to(300);
-        self.net.after(delay, Event::Leader(id));
+        self.net.after(delay, AgendaEvent::Leader(id));
     }
 
     /// Kills a node. Everything is lost that is not on its disk.
@@ -82,7 +82,7 @@ impl World {
         for id in self.living() {
             let longest = if self.net.once_in(4) { 1500 } else { 100 };
             let delay = self.net.up_to(longest);
-            self.net.after(delay, Event::Register(id));
+            self.net.after(delay, AgendaEvent::Register(id));
         }
     }
 
@@ -97,7 +97,7 @@ impl World {
         let nodes_ever = living.keys().next_back().copied().unwrap_or(0);
         if former.number != 0 && mine == Some((former.number, false)) {
             let delay = 20 + net.up_to(800);
-            net.after(delay, Event::RegisterAnew(id, former));
+            net.after(delay, AgendaEvent::RegisterAnew(id, former));
         }
         let me = me.filter(|me| me.number > former.number);
         let me_first = net.once_in(2);

@@ -5,11 +5,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use conclave_xmpp::BareJid;
 
-use super::super::net::Event;
+use super::super::net::AgendaEvent;
 use super::super::replica_task::ReplicaTask;
 use super::super::store::Store;
 use super::{Node, World};
-use crate::judge::journal::{self, folding::Folding};
+use crate::judge::journal::{self, replay::Replay};
 
 impl World {
     /// Writes the changes of a replica to its store. All replicas must agree after the same entry.
@@ -61,7 +61,7 @@ impl World {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.lags = lags;
         }
-        self.net.after(0, Event::Apply(id));
+        self.net.after(0, AgendaEvent::Apply(id));
     }
 
     /// Restores a replica from its own state. The frames that it kept are lost.
@@ -73,25 +73,32 @@ impl World {
     }
 
     /// All committed entries as a journal. Their times are those of the commits, because the clocks of the nodes differ.
-    pub fn journal(&self) -> Vec<journal::Entry> {
-        let mut folding = Folding::new(0);
+    pub fn journal(&self) -> Vec<journal::LoggedEntry> {
+        let mut replay = Replay::new(0);
         let entry = |index| {
             let bytes = self.log.get(index).and_then(Option::as_deref);
-            let entry = folding.take(index, bytes).unwrap_or_else(|error| panic!("entry {index}: {error}"));
-            entry.map(|entry| journal::Entry { time: self.log.time(index).unwrap_or(entry.time), ..entry })
+            let entry = replay.take(index, bytes).unwrap_or_else(|error| panic!("entry {index}: {error}"));
+            entry.map(|entry| journal::LoggedEntry { time: self.log.time(index).unwrap_or(entry.time), ..entry })
         };
         (1..=self.log.last()).filter_map(entry).collect()
     }
 
     /// The state of every replica.
-    pub fn ends_of_replicas(&self) -> Vec<journal::Replica> {
+    pub fn ends_of_replicas(&self) -> Vec<journal::FinalReplica> {
         let end = |(id, node): (&u32, &Node)| {
             let replica = &node.replica.as_ref()?.replica();
             let store = Store::frozen(replica);
             let mut hasher = DefaultHasher::new();
             store.records.hash(&mut hasher);
             let (applied, hash) = (replica.shard().applied(), format!("{:016x}", hasher.finish()));
-            Some(journal::Replica { node: *id, shard: Some(0), applied, hash, entries: Some((1, applied)), digests: Vec::new() })
+            Some(journal::FinalReplica {
+                node: *id,
+                shard: Some(0),
+                applied,
+                hash,
+                entries: Some((1, applied)),
+                digests: Vec::new(),
+            })
         };
         self.nodes.iter().filter_map(end).collect()
     }

@@ -7,7 +7,7 @@ use super::{End, Person};
 use crate::judge::history::Phase;
 use crate::traffic::cast::Habit;
 use crate::traffic::scripts::archive;
-use crate::traffic::seat::Place;
+use crate::traffic::seat::SeatState;
 use crate::traffic::session::Session;
 
 /// The queries of one burst, and the messages that each asks for.
@@ -45,7 +45,7 @@ impl Person {
             return Ok(());
         }
         let wait = self.at_least(if self.bursts.made == 0 { FIRST_MS } else { EVERY_MS });
-        let rooms: Vec<usize> = (0..session.seats.len()).filter(|room| session.seats[*room].place == Place::Inside).collect();
+        let rooms: Vec<usize> = (0..session.seats.len()).filter(|room| session.seats[*room].place == SeatState::Inside).collect();
         if *self.bursts.next.get_or_insert(Instant::now() + wait) > Instant::now() || rooms.is_empty() {
             return Ok(());
         }

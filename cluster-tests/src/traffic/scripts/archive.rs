@@ -3,7 +3,7 @@
 
 use super::{View, chance};
 use crate::dice::Dice;
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 
 /// How many messages a page may have. Some pages are shorter than what was said, so that others follow.
 const PAGES: [usize; 3] = [5, 20, 100];
@@ -27,8 +27,8 @@ pub(in super::super) fn newest(max: usize) -> Act {
 }
 
 /// The page that follows this one in the same direction, if there is one.
-pub(in super::super) fn next(act: &Act, answer: &Answer) -> Option<Act> {
-    let (Act::Archive { before, max, .. }, Answer::Page { complete: false, first, last, .. }) = (act, answer) else {
+pub(in super::super) fn next(act: &Act, answer: &ActResult) -> Option<Act> {
+    let (Act::Archive { before, max, .. }, ActResult::Page { complete: false, first, last, .. }) = (act, answer) else {
         return None;
     };
     let max = *max;
@@ -39,6 +39,6 @@ pub(in super::super) fn next(act: &Act, answer: &Answer) -> Option<Act> {
 }
 
 /// The next page, if the person reads on.
-pub(in super::super) fn next_by_chance(act: &Act, answer: &Answer, dice: &mut Dice) -> Option<Act> {
+pub(in super::super) fn next_by_chance(act: &Act, answer: &ActResult, dice: &mut Dice) -> Option<Act> {
     next(act, answer).filter(|_| chance(60, dice))
 }

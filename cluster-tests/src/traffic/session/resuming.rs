@@ -7,7 +7,7 @@ use tokio::time::{Duration, Instant, sleep, sleep_until};
 use super::{Alive, OPEN_LIMIT, Session, forsake};
 use crate::arena::doors::Doors;
 use crate::judge::checkers::i17_resumed::RESUMABLE_FOR;
-use crate::judge::history::{Event, Resumption};
+use crate::judge::history::{Event, ResumeOutcome};
 
 /// How long a person goes from node to node with its session.
 const RESUMING_MAX: Duration = Duration::from_secs(8);
@@ -39,10 +39,10 @@ impl Session<'_> {
         let (since, from) = (*self.broken.get_or_insert_with(Instant::now), self.node);
         let outcome = self.ask_around(doors, first, Instant::now() + RESUMING_MAX).await;
         self.note_resumption(since, from, outcome);
-        if outcome == Resumption::Done {
+        if outcome == ResumeOutcome::Done {
             (self.broken, self.alive) = (None, Alive::Heard(Instant::now()));
         }
-        outcome == Resumption::Done
+        outcome == ResumeOutcome::Done
     }
 
     /// Asks for the session when its time is over. It has ended for the person already.
@@ -50,8 +50,8 @@ impl Session<'_> {
         let (since, from) = (*self.broken.get_or_insert_with(Instant::now), self.node);
         sleep_until(since + RESUMABLE_FOR + LATE_BY).await;
         let outcome = match self.ask_around(doors, from + 1, Instant::now() + OPEN_LIMIT / 4).await {
-            Resumption::Refused => Resumption::TooLate,
-            Resumption::Done => Resumption::Overdue,
+            ResumeOutcome::Refused => ResumeOutcome::TooLate,
+            ResumeOutcome::Done => ResumeOutcome::Overdue,
             other => other,
         };
         self.note_resumption(since, from, outcome);
@@ -60,30 +60,30 @@ impl Session<'_> {
 
     pub(super) fn note_miscount(&self, error: &ConnectionError) {
         if matches!(error, ConnectionError::Miscount { .. }) {
-            self.note_resumption(Instant::now(), self.node, Resumption::Miscounted);
+            self.note_resumption(Instant::now(), self.node, ResumeOutcome::Miscounted);
         }
     }
 
-    async fn ask_around(&mut self, doors: &Doors, first: u32, until: Instant) -> Resumption {
+    async fn ask_around(&mut self, doors: &Doors, first: u32, until: Instant) -> ResumeOutcome {
         while Instant::now() < until {
             for (node, address) in doors.beginning_with(first) {
                 match self.connection.resume(&address, "password", until.min(Instant::now() + OPEN_LIMIT / 2)).await {
                     Ok(connection) => {
                         forsake(std::mem::replace(&mut self.connection, connection));
                         self.node = node;
-                        return Resumption::Done;
+                        return ResumeOutcome::Done;
                     }
-                    Err(ConnectionError::NotResumed) => return Resumption::Refused,
-                    Err(ConnectionError::Miscount { .. }) => return Resumption::Miscounted,
+                    Err(ConnectionError::NotResumed) => return ResumeOutcome::Refused,
+                    Err(ConnectionError::Miscount { .. }) => return ResumeOutcome::Miscounted,
                     Err(_) => {}
                 }
             }
             sleep(AGAIN_AFTER).await;
         }
-        Resumption::Unanswered
+        ResumeOutcome::Unanswered
     }
 
-    fn note_resumption(&self, since: Instant, from: u32, outcome: Resumption) {
+    fn note_resumption(&self, since: Instant, from: u32, outcome: ResumeOutcome) {
         let since = self.recorder.time_of(since.into_std());
         self.recorder.record(&self.name, self.node, "", Event::Resumed { since, from, outcome });
     }

@@ -2,11 +2,11 @@
 //! work that people of the profile ever ask for. Then the looker asks about every room through every node.
 
 use super::super::look::questions;
-use super::{ARRIVAL_MAX, Kind, Place, Stage, is_kept};
-use crate::judge::act::{Act, Answer};
+use super::{ARRIVAL_MAX, SeatState, Stage, TrafficKind, is_kept};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Phase};
 use crate::simulation::World;
-use crate::traffic::cast::{LOOKER, Part};
+use crate::traffic::cast::{LOOKER, Persona};
 use crate::traffic::simulated::person::Person;
 
 /// How long an answer may take when nothing is broken, in milliseconds of the simulation.
@@ -48,11 +48,11 @@ impl Stage {
                 let kind = self.cast.rooms[room].kind;
                 let (nick, another) = self.people[at].nicks(room);
                 let mut acts = kind.proof(&nick, another.as_deref());
-                if kind == Kind::Fresh {
+                if kind == TrafficKind::Fresh {
                     // The room ends when its maker leaves, and the next entry makes it again.
                     let enter = Act::Enter { nick, password: None, history: None };
                     acts.splice(0..0, [enter.clone(), Act::Leave, enter]);
-                } else if kind == Kind::Race || !self.people[at].is_inside(room) {
+                } else if kind == TrafficKind::Race || !self.people[at].is_inside(room) {
                     continue;
                 }
                 self.all_succeed(at, room, acts);
@@ -68,7 +68,7 @@ impl Stage {
             let (_, another) = self.people[owner].nicks(room);
             self.all_succeed(owner, room, kind.proof_of_owner(another.as_deref()));
             let other = |person: &Person| person.is_inside(room) && another == Some(person.nicks(room).0);
-            if let Some(out) = self.people.iter().position(other).filter(|_| kind == Kind::Moderation) {
+            if let Some(out) = self.people.iter().position(other).filter(|_| kind == TrafficKind::Moderation) {
                 self.until("the person who was thrown out is told so", ANSWER_MAX, |stage| !stage.people[out].is_inside(room));
             }
         }
@@ -102,7 +102,7 @@ impl Stage {
     pub(super) fn all_go_in(&mut self) {
         for at in 0..self.people.len() {
             for room in self.cast.parts[at].rooms.clone() {
-                if is_kept(&self.cast.rooms[room]) && self.people[at].place(room) == Place::Outside {
+                if is_kept(&self.cast.rooms[room]) && self.people[at].place(room) == SeatState::Outside {
                     self.people[at].enter(room, None, &mut self.world, &mut self.scribe);
                 }
             }
@@ -116,14 +116,14 @@ impl Stage {
     /// A person without voice gets one if it enters again. A person outside may have a seat that waits for it, and would come
     /// back to this seat as it is. So the grace must end first.
     fn all_leave_and_go_in(&mut self, grace_ms: u64) {
-        let moderated = |room: &usize| self.cast.rooms[*room].kind == Kind::Moderation;
+        let moderated = |room: &usize| self.cast.rooms[*room].kind == TrafficKind::Moderation;
         let stands_outside = |person: &Person| person.rooms_kept(&self.cast).1.iter().any(moderated);
         if self.people.iter().any(stands_outside) {
             self.pass(grace_ms + GONE_WITHIN);
         }
         for at in 0..self.people.len() {
             for room in self.people[at].rooms_kept(&self.cast).0 {
-                if self.cast.rooms[room].kind == Kind::Moderation && self.cast.rooms[room].owner != Some(at) {
+                if self.cast.rooms[room].kind == TrafficKind::Moderation && self.cast.rooms[room].owner != Some(at) {
                     self.all_succeed(at, room, vec![Act::Leave]);
                 }
             }
@@ -135,7 +135,7 @@ impl Stage {
     }
 
     fn look_through(&mut self, node: u32) {
-        let part = Part {
+        let part = Persona {
             account: LOOKER.to_owned(),
             resource: format!("look{node}"),
             nick: LOOKER.to_owned(),
@@ -161,7 +161,7 @@ impl Stage {
             let jid = self.cast.rooms[room].jid();
             if let Some((occupants, detached)) = self.world.count(node, &jid) {
                 let send = format!("count{node}-{}", self.cast.rooms[room].local);
-                let (session, answer) = (format!("admin#{node}"), Answer::Count { occupants, detached });
+                let (session, answer) = (format!("admin#{node}"), ActResult::Count { occupants, detached });
                 let asked = Event::Invoke { send: send.clone(), act: Act::Occupants };
                 self.scribe.write(self.world.now(), &session, node, &jid, asked);
                 self.scribe.write(self.world.now(), &session, node, &jid, Event::Ok { send, answer });

@@ -7,7 +7,7 @@ use crate::judge::act::Act;
 use crate::judge::history::Event;
 use crate::simulation::World;
 use crate::traffic::asking::Asking;
-use crate::traffic::seat::{Place, Seat};
+use crate::traffic::seat::{Seat, SeatState};
 use crate::traffic::sends::{Sends, Settled};
 use crate::traffic::session::{courtesy, event_of, shown};
 
@@ -29,7 +29,7 @@ impl Life {
 
     pub fn ask(&mut self, send: &str, (room, seat): (usize, &mut Seat), act: Act, world: &mut World, scribe: &mut Scribe) {
         if let Act::Enter { .. } = act {
-            seat.place = Place::Asking;
+            seat.place = SeatState::Asking;
         }
         self.write(room, Event::Invoke { send: send.to_owned(), act: act.clone() }, world.now(), scribe);
         let stanzas = Asking { send, room: &self.rooms[room], nick: &seat.nick }.stanzas(&act);
@@ -71,7 +71,7 @@ impl Life {
         for settled in self.sends.abandoned() {
             self.settle(&settled, seats, now, scribe);
         }
-        for (room, seat) in seats.iter_mut().enumerate().filter(|(_, seat)| seat.place != Place::Outside) {
+        for (room, seat) in seats.iter_mut().enumerate().filter(|(_, seat)| seat.place != SeatState::Outside) {
             seat.go_out();
             self.write(room, Event::Left { why: why.to_owned() }, now, scribe);
         }
@@ -80,7 +80,7 @@ impl Life {
     fn settle(&self, settled: &Settled, seats: &mut [Seat], now: u64, scribe: &mut Scribe) {
         self.write(settled.room, settled.event.clone(), now, scribe);
         let seat = &mut seats[settled.room];
-        if let (Act::Enter { .. }, Event::Refused { error, .. }, Place::Asking) = (&settled.act, &settled.event, seat.place) {
+        if let (Act::Enter { .. }, Event::Refused { error, .. }, SeatState::Asking) = (&settled.act, &settled.event, seat.place) {
             seat.go_out();
             self.write(settled.room, Event::Left { why: format!("not let in: {error}") }, now, scribe);
         }

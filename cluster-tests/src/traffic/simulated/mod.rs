@@ -8,14 +8,14 @@ mod life;
 mod person;
 mod scribe;
 
-use super::cast::{Cast, Room};
-use super::kind::Kind;
+use super::cast::{Cast, TrafficRoom};
+use super::kind::TrafficKind;
 use super::profile::Profile;
-use super::seat::Place;
+use super::seat::SeatState;
 use crate::dice::Dice;
 use crate::judge::history::Phase;
 use crate::judge::run_dir::{Finding, Plan, Run};
-use crate::simulation::{ALL, Chaos, Fault, Settings, World};
+use crate::simulation::{ALL, Chaos, SimulatedFault, World, WorldSettings};
 use person::Person;
 use scribe::Scribe;
 
@@ -25,8 +25,8 @@ const ARRIVAL_MAX: u64 = 20_000;
 /// How long faults come and go unless a story says otherwise, in milliseconds of the simulation.
 const SAFETY_MS: u64 = 4000;
 
-/// Promises that a simulation cannot put to the test, even if the profile does. I23: a simulation has no processes whose memory,
-/// files and disks could grow.
+/// Invariants that a simulation cannot put to the test, even if the profile does. I23: a simulation has no processes whose
+/// memory, files and disks could grow.
 const BEYOND: [&str; 1] = ["I23"];
 
 /// What a play consists of.
@@ -35,7 +35,7 @@ pub struct Story {
     /// The rooms, the people, and what they do.
     pub profile: Profile,
     /// The kinds of faults that may come.
-    pub faults: &'static [Fault],
+    pub faults: &'static [SimulatedFault],
     /// How long faults come and go, in milliseconds of the simulation.
     pub safety_ms: u64,
     /// All chance of the play comes from this seed.
@@ -49,7 +49,7 @@ impl Story {
     }
 
     /// The plan for the judge. It names no kind of fault: the dice pick among them, so none of them must come.
-    fn plan(&self, settings: &Settings) -> Plan {
+    fn plan(&self, settings: &WorldSettings) -> Plan {
         let tested = self.profile.promises().iter().filter(|number| !BEYOND.contains(number));
         Plan {
             seed: self.seed,
@@ -82,7 +82,7 @@ struct Stage {
 ///
 /// If the cluster does not come to rest after the faults.
 pub fn play(story: &Story) -> Run {
-    let settings = Settings { judged: true, ..Settings::default() };
+    let settings = WorldSettings { judged: true, ..WorldSettings::default() };
     let cast = story.profile.cast();
     let people = (0..cast.parts.len()).map(|at| Person::new(&cast, at)).collect();
     let mut stage = Stage {
@@ -115,7 +115,9 @@ impl Stage {
             self.connect(at);
         }
         for room in 0..self.cast.rooms.len() {
-            let Some(owner) = self.cast.rooms[room].owner.filter(|_| self.cast.rooms[room].kind != Kind::Fresh) else { continue };
+            let Some(owner) = self.cast.rooms[room].owner.filter(|_| self.cast.rooms[room].kind != TrafficKind::Fresh) else {
+                continue;
+            };
             self.people[owner].enter(room, None, &mut self.world, &mut self.scribe);
             self.until("an owner is in its room", ARRIVAL_MAX, |stage| stage.people[owner].is_inside(room));
             let acts = self.cast.rooms[room].setting(&self.cast, None);
@@ -202,6 +204,6 @@ impl Stage {
     }
 }
 
-fn is_kept(room: &Room) -> bool {
+fn is_kept(room: &TrafficRoom) -> bool {
     room.kind.is_kept()
 }

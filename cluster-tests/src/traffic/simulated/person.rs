@@ -8,20 +8,20 @@ use super::is_kept;
 use super::life::Life;
 use super::scribe::Scribe;
 use crate::dice::Dice;
-use crate::judge::act::{Act, Answer};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::Event;
 use crate::simulation::World;
-use crate::traffic::cast::{Cast, Habit, Part};
-use crate::traffic::kind::Kind;
+use crate::traffic::cast::{Cast, Habit, Persona};
+use crate::traffic::kind::TrafficKind;
 use crate::traffic::scripts::{View, archive, race};
-use crate::traffic::seat::{Place, Seat};
+use crate::traffic::seat::{Seat, SeatState};
 use crate::traffic::sends::Settled;
 
 /// The most sends of one person that are under way.
 const UNDER_WAY_MAX: usize = 8;
 
 pub(super) struct Person {
-    part: Part,
+    part: Persona,
     dice: Dice,
     /// The accounts of the others.
     accounts: Vec<String>,
@@ -64,12 +64,12 @@ impl Person {
         self.life.as_ref().is_some_and(|life| life.client == client)
     }
 
-    pub fn place(&self, room: usize) -> Place {
+    pub fn place(&self, room: usize) -> SeatState {
         self.seats[room].place
     }
 
     pub fn is_inside(&self, room: usize) -> bool {
-        self.place(room) == Place::Inside
+        self.place(room) == SeatState::Inside
     }
 
     /// The person's rooms that exist during the whole play: first those that it is in, then the others.
@@ -123,7 +123,7 @@ impl Person {
 
     /// Makes the person ask for its own nick in the rooms that it enters next.
     pub fn take_own_nicks(&mut self) {
-        for seat in self.seats.iter_mut().filter(|seat| seat.place == Place::Outside) {
+        for seat in self.seats.iter_mut().filter(|seat| seat.place == SeatState::Outside) {
             seat.nick.clone_from(&self.part.nick);
         }
     }
@@ -162,7 +162,8 @@ impl Person {
             self.ask(room, act, world, scribe);
             return;
         }
-        let rooms: Vec<usize> = self.part.rooms.iter().copied().filter(|room| cast.rooms[*room].kind != Kind::Fresh).collect();
+        let rooms: Vec<usize> =
+            self.part.rooms.iter().copied().filter(|room| cast.rooms[*room].kind != TrafficKind::Fresh).collect();
         let under_way = self.life.as_ref().map_or(0, |life| life.sends.count());
         if rooms.is_empty() || under_way >= UNDER_WAY_MAX {
             return;
@@ -171,7 +172,7 @@ impl Person {
         let kind = cast.rooms[room].kind;
         let busy = self.life.as_ref().is_some_and(|life| life.is_busy(room));
         match self.seats[room].place {
-            Place::Outside if !busy => {
+            SeatState::Outside if !busy => {
                 if let Some(nick) = kind.nick(&mut self.dice) {
                     self.seats[room].nick = nick;
                 }
@@ -181,7 +182,7 @@ impl Person {
                 let password = kind.password(&mut self.dice);
                 self.enter(room, password, world, scribe);
             }
-            Place::Inside if !busy => {
+            SeatState::Inside if !busy => {
                 let view = View { seat: &self.seats[room], accounts: &self.accounts };
                 if let Some(act) = kind.wish(&view, &mut self.dice) {
                     self.ask(room, act, world, scribe);
@@ -221,8 +222,8 @@ impl Person {
             _ => return,
         };
         self.outcomes.insert(send.clone(), done);
-        let makes = matches!(&settled.event, Event::Ok { answer: Answer::Inside { created: true, .. }, .. });
-        if makes && cast.rooms[settled.room].kind == Kind::Race {
+        let makes = matches!(&settled.event, Event::Ok { answer: ActResult::Inside { created: true, .. }, .. });
+        if makes && cast.rooms[settled.room].kind == TrafficKind::Race {
             let opening = race::opening(&mut self.dice).into_iter().map(|act| (settled.room, act));
             self.errands.extend(opening);
         }

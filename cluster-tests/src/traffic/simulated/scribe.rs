@@ -1,6 +1,6 @@
 //! Writes the history of a simulation. No two lines have the same time: the later line gets a microsecond more.
 
-use crate::judge::history::{Event, FaultLine, History, Line, Phase, Stage};
+use crate::judge::history::{Event, FaultLine, FaultStage, History, Line, Phase};
 use crate::simulation::FaultNote;
 
 #[derive(Default)]
@@ -30,8 +30,8 @@ impl Scribe {
         for FaultNote { number, fault, ended } in notes {
             let class = format!("{fault:?}");
             let line =
-                |stage: Stage| Event::Fault(FaultLine { fault: number, class: class.clone(), stage, detail: class.clone() });
-            let stages = if ended { &[Stage::Ended][..] } else { &[Stage::Begun, Stage::Felt] };
+                |stage: FaultStage| Event::Fault(FaultLine { fault: number, class: class.clone(), stage, detail: class.clone() });
+            let stages = if ended { &[FaultStage::Ended][..] } else { &[FaultStage::Begun, FaultStage::Felt] };
             for stage in stages {
                 self.write(now, "injector", 0, "", line(*stage));
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster_tests::arena::faults::{Class, Injector, Planned, Schedule};
 use cluster_tests::arena::runner::nodes_for;
 use cluster_tests::arena::{Arena, Ground};
-use cluster_tests::judge::history::{FaultLine, Stage};
+use cluster_tests::judge::history::{FaultLine, FaultStage};
 use cluster_tests::{Event, History, Recorder};
 
 /// The program under test.
@@ -66,8 +66,8 @@ fn run(classes: &[Class]) {
     println!("{}", told(&history));
     assert_eq!((result, healed, arena.deaths()), (Ok(()), Ok(()), Vec::new()), "{}", told(&history));
     for class in classes {
-        let stages: Vec<Stage> = lines(&history).filter(|line| line.class == class.name()).map(|line| line.stage).collect();
-        assert_eq!(stages, [Stage::Begun, Stage::Felt, Stage::Ended], "{class}:\n{}", told(&history));
+        let stages: Vec<FaultStage> = lines(&history).filter(|line| line.class == class.name()).map(|line| line.stage).collect();
+        assert_eq!(stages, [FaultStage::Begun, FaultStage::Felt, FaultStage::Ended], "{class}:\n{}", told(&history));
     }
     arena.end(HEALED_MAX).unwrap();
 }

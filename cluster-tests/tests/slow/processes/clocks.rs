@@ -6,7 +6,7 @@ use cluster_tests::Client;
 use cluster_tests::arena::awaiting::awaited;
 use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::traffic::client::SERVICE;
-use conclave_node::probes::TIME_FILE;
+use conclave_node::shards::probes::TIME_FILE;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::Timestamp;
 

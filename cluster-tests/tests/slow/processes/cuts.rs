@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::arena::passage::Passage;
 use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_groupchat, is_presence_of, is_unavailable};
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
@@ -43,7 +43,7 @@ enum Meta {
 
 /// What happens to an occupant that waits for a message.
 #[derive(PartialEq, Eq, Debug)]
-enum Outcome {
+enum RunJudgement {
     /// The message came.
     Heard,
     /// The occupant had sent the message itself, and it came back as an error of type `wait`.
@@ -54,7 +54,7 @@ enum Outcome {
 
 /// A room with three occupants. The connection between the room's home and the edge of the far occupant will be cut.
 struct Scene {
-    cluster: Cluster,
+    cluster: ProcessCluster,
     room: String,
     home: u32,
     edge: u32,
@@ -117,7 +117,7 @@ impl Scene {
         let mut far = Client::must_open(&cluster.door(edge), "user3", "cut").await;
         far.enter(&room, FAR).await;
         let mut scene = Scene { cluster, room, home, edge, third, near, middle, far };
-        assert_eq!(scene.said(NEAR, "before").await, Ok((NEAR, Outcome::Heard)));
+        assert_eq!(scene.said(NEAR, "before").await, Ok((NEAR, RunJudgement::Heard)));
         for client in [&mut scene.near, &mut scene.middle, &mut scene.far] {
             drop(client.passed());
         }
@@ -132,9 +132,9 @@ impl Scene {
             for nick in [NEAR, FAR] {
                 let outcome = self.said(nick, &format!("{nick}-{round}")).await;
                 match outcome.unwrap_or_else(|why| panic!("{what}, {:?} after the cut: {why}", start.elapsed())) {
-                    (who, Outcome::Told(why)) => return Some((who, why)),
-                    (_, Outcome::Heard) => heard += 1,
-                    (_, Outcome::Wait) => {}
+                    (who, RunJudgement::Told(why)) => return Some((who, why)),
+                    (_, RunJudgement::Heard) => heard += 1,
+                    (_, RunJudgement::Wait) => {}
                 }
             }
             if start.elapsed() > CUT_FOR {
@@ -148,7 +148,7 @@ impl Scene {
 
     /// One occupant sends a message. When the sender receives it, it is committed: all others must receive it too, or be told
     /// that they are out. Returns the outcome, and the nick of the occupant that it concerns.
-    async fn said(&mut self, nick: &'static str, id: &str) -> Result<(&'static str, Outcome), String> {
+    async fn said(&mut self, nick: &'static str, id: &str) -> Result<(&'static str, RunJudgement), String> {
         let room = self.room.clone();
         let mut clients = [(NEAR, &mut self.near), (MIDDLE, &mut self.middle), (FAR, &mut self.far)];
         clients.sort_by_key(|(other, _)| *other != nick);
@@ -156,12 +156,12 @@ impl Scene {
         for (at, (other, client)) in clients.into_iter().enumerate() {
             let outcome = outcome(client, &room, other, id).await.map_err(|why| format!("{other}, {id}: {why}"))?;
             match outcome {
-                Outcome::Heard => {}
-                Outcome::Wait if at > 0 => return Err(format!("{other} has the error of {nick}, {id}")),
-                Outcome::Wait | Outcome::Told(_) => return Ok((other, outcome)),
+                RunJudgement::Heard => {}
+                RunJudgement::Wait if at > 0 => return Err(format!("{other} has the error of {nick}, {id}")),
+                RunJudgement::Wait | RunJudgement::Told(_) => return Ok((other, outcome)),
             }
         }
-        Ok((nick, Outcome::Heard))
+        Ok((nick, RunJudgement::Heard))
     }
 
     /// The connection between the nodes is whole again. The occupant that was told that it is out enters again. The others have
@@ -181,7 +181,7 @@ impl Scene {
         for nick in [NEAR, MIDDLE, FAR] {
             for attempt in 0.. {
                 match self.said(nick, &format!("{nick}-after-{attempt}")).await.unwrap() {
-                    (_, Outcome::Heard) => break,
+                    (_, RunJudgement::Heard) => break,
                     (who, outcome) => assert!(start.elapsed() < LIMIT, "the wire is whole, and still: {who} {outcome:?}"),
                 }
             }
@@ -205,7 +205,7 @@ async fn let_in_again(door: &str, user: &str) -> Client {
 
 /// Returns a room, and its home, edge and third node, so that meta is led where the test wants it. First waits until leadership
 /// is spread over the nodes, because it would move later otherwise.
-fn place(cluster: &Cluster, meta: Meta) -> (String, [u32; 3]) {
+fn place(cluster: &ProcessCluster, meta: Meta) -> (String, [u32; 3]) {
     let nodes = cluster.nodes();
     let status = cluster.await_status(1, "leaders that are spread", |status| {
         let led = nodes
@@ -230,16 +230,16 @@ fn place(cluster: &Cluster, meta: Meta) -> (String, [u32; 3]) {
 }
 
 /// An error means that the occupant heard nothing in time, or received something that it must not receive.
-async fn outcome(client: &mut Client, room: &str, nick: &str, id: &str) -> Result<Outcome, String> {
+async fn outcome(client: &mut Client, room: &str, nick: &str, id: &str) -> Result<RunJudgement, String> {
     let is_it = |stanza: &Element| stanza.is("message", ns::CLIENT) && stanza.attribute("id") == Some(id);
     let own = |stanza: &Element| codes(stanza).contains(&"110") && codes(stanza).contains(&"333");
     let out = |stanza: &Element| is_presence_of(stanza, room, nick) && is_unavailable(stanza) && own(stanza);
     let ends = |stanza: &Element| is_it(stanza) || out(stanza) || stanza.is("error", ns::STREAM);
     match client.try_until(NO_SILENCE_FOR, ends).await {
-        Ok(Some(stanza)) if is_it(&stanza) && is_groupchat(&stanza) => Ok(Outcome::Heard),
-        Ok(Some(stanza)) if is_it(&stanza) && error_of(&stanza).starts_with("wait ") => Ok(Outcome::Wait),
+        Ok(Some(stanza)) if is_it(&stanza) && is_groupchat(&stanza) => Ok(RunJudgement::Heard),
+        Ok(Some(stanza)) if is_it(&stanza) && error_of(&stanza).starts_with("wait ") => Ok(RunJudgement::Wait),
         Ok(Some(stanza)) if is_it(&stanza) => Err(stanza.to_string()),
-        Ok(Some(stanza)) => Ok(Outcome::Told(stanza.to_string())),
+        Ok(Some(stanza)) => Ok(RunJudgement::Told(stanza.to_string())),
         Ok(None) => Err(format!("silence for {NO_SILENCE_FOR:?}")),
         Err(closed) => Err(format!("its connection ended without a word: {closed}")),
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cluster_tests::arena::awaiting::awaited;
 use cluster_tests::traffic::client::{SERVICE, is_presence_of, is_unavailable, stanza};
-use cluster_tests::{Client, Cluster, Event, History, Line};
+use cluster_tests::{Client, Event, History, Line, ProcessCluster};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::Element;
 
@@ -41,7 +41,7 @@ async fn nobody_sees_the_clients_of_a_node_move_that_ends() {
     }
 }
 
-async fn move_away(cluster: &Cluster, leaving: u32, drained_first: bool) {
+async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) {
     let others: Vec<u32> = cluster.nodes().into_iter().filter(|node| *node != leaving).collect();
     let mut observers = Vec::new();
     for (user, node, nick) in [("admin", others[0], "Owner"), ("user", others[0], "One"), ("user2", others[1], "Two")] {
@@ -133,7 +133,7 @@ async fn a_talk_goes_on_while_the_home_is_drained() {
     cluster.await_status(others[1], "a drained node that leads nothing", |status| {
         status.groups.iter().all(|group| group.leader.is_some_and(|leader| leader != drained))
     });
-    // Nodes that attend the rooms hear of the new home a moment later.
+    // Nodes that subscribe to the rooms hear of the new home a moment later.
     awaited("another home of the room", || (cluster.home(&room) != drained).then_some(()));
     // The drained node still has its replicas, and answers questions.
     cluster.await_status(drained, "a drained node that says so", |status| {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::traffic::client::{SERVICE, codes, is_error, is_presence_of, is_unavailable};
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 
 use super::three;
@@ -17,7 +17,7 @@ const FORGOTTEN_AFTER: usize = 400;
 
 /// An occupant on a node that will die, and two observers on the other nodes.
 struct Scene {
-    cluster: Cluster,
+    cluster: ProcessCluster,
     victim: u32,
     others: [u32; 2],
     one: Client,

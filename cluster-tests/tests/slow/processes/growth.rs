@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
-use cluster_tests::{Client, Cluster};
-use conclave_server::admin::cluster::{ClusterStatus, Health, NodeStands};
+use cluster_tests::{Client, ProcessCluster};
+use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus, NodeStands};
 use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -25,7 +25,7 @@ struct Chat {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_chat_goes_on_while_nodes_come_and_go() {
     // New nodes get a snapshot of the state, and not the log.
-    let cluster = Cluster::start(PROGRAM, 1, &[("CONCLAVE_LOG_ENTRIES_KEPT", "0")]);
+    let cluster = ProcessCluster::start(PROGRAM, 1, &[("CONCLAVE_LOG_ENTRIES_KEPT", "0")]);
     let mut owner = Client::must_open(&cluster.door(1), "user", "growth").await;
     owner.enter(ROOM, "Owner").await;
     owner.configure(ROOM, &[]).await;
@@ -44,7 +44,7 @@ async fn a_chat_goes_on_while_nodes_come_and_go() {
         stands(status, 2) == Some(NodeStands::Drained)
             && status.groups.iter().all(|group| ![None, Some(2)].contains(&group.leader))
     });
-    assert!(drained.health < Health::Unavailable, "{drained:#?}");
+    assert!(drained.health < ClusterHealth::Unavailable, "{drained:#?}");
     cluster.remove(1, 2);
     cluster.await_status(3, "two nodes without the second", |status| serve_all(status, &[1, 3]));
     cluster.await_end(2);
@@ -64,7 +64,7 @@ async fn a_chat_goes_on_while_nodes_come_and_go() {
 /// cannot count a majority of votes. The word of one remaining node is enough.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_slept_while_it_was_removed_ends() {
-    let cluster = Cluster::start(PROGRAM, 4, &[]);
+    let cluster = ProcessCluster::start(PROGRAM, 4, &[]);
     let voters =
         |status: &ClusterStatus| status.groups.iter().find(|group| group.shard.is_none()).map(|meta| meta.voters.clone());
     let status =
@@ -89,7 +89,7 @@ fn serve_all(status: &ClusterStatus, nodes: &[u32]) -> bool {
         voters == nodes && group.learners.is_empty()
     });
     // Two nodes are less safe than one, and the status says so.
-    let health = if nodes.len() == 2 { Health::Degraded } else { Health::Healthy };
+    let health = if nodes.len() == 2 { ClusterHealth::Degraded } else { ClusterHealth::Healthy };
     listed && serving && voters && status.health == health
 }
 

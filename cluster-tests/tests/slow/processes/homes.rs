@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_tests::Cluster;
+use cluster_tests::ProcessCluster;
 use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::dice::Dice;
 use cluster_tests::traffic::client::SERVICE;
-use conclave_scansion::{Act, Hook, Options, Reason, Script, Targets, play};
+use conclave_scansion::{FailureReason, Hook, Options, Script, StepAction, Targets, play};
 use conclave_xmpp::Jid;
 use tokio::sync::watch;
 
@@ -124,7 +124,7 @@ async fn play_case(case: &Case) -> Result<(), String> {
     for _ in 0..TRIES_MAX {
         let cluster = tokio::task::spawn_blocking(|| three(&[])).await.expect("a cluster");
         match play_on(Arc::new(cluster), &script, case).await {
-            Err(Reason::Hook(why)) => moved = why,
+            Err(FailureReason::Hook(why)) => moved = why,
             Err(reason) => return Err(reason.to_string()),
             Ok(report) => return report,
         }
@@ -133,7 +133,7 @@ async fn play_case(case: &Case) -> Result<(), String> {
 }
 
 /// `Err` if the hook failed. If the server did something wrong, the inner result has the report.
-async fn play_on(cluster: Arc<Cluster>, script: &Script, case: &Case) -> Result<Result<(), String>, Reason> {
+async fn play_on(cluster: Arc<ProcessCluster>, script: &Script, case: &Case) -> Result<Result<(), String>, FailureReason> {
     let room = room_of(script);
     let home = cluster.home(&room);
     let others = cluster.nodes().into_iter().filter(|node| *node != home);
@@ -162,12 +162,12 @@ async fn play_on(cluster: Arc<Cluster>, script: &Script, case: &Case) -> Result<
     };
     match &outcome.failure {
         None => Ok(Ok(())),
-        Some(failure) if matches!(failure.reason, Reason::Hook(_)) => Err(Reason::Hook(failure.reason.to_string())),
+        Some(failure) if matches!(failure.reason, FailureReason::Hook(_)) => Err(FailureReason::Hook(failure.reason.to_string())),
         Some(_) => Ok(Err(format!("{outcome}\nnode {home} was the home; the nodes said:\n{}", cluster.said()))),
     }
 }
 
-fn hook(cluster: Arc<Cluster>, room: String, home: u32, fault: Fault, frozen: watch::Sender<bool>) -> Hook {
+fn hook(cluster: Arc<ProcessCluster>, room: String, home: u32, fault: Fault, frozen: watch::Sender<bool>) -> Hook {
     Hook::new(&format!("{fault:?} of node {home}"), move || {
         let (cluster, room, frozen) = (cluster.clone(), room.clone(), frozen.clone());
         async move {
@@ -177,7 +177,7 @@ fn hook(cluster: Arc<Cluster>, room: String, home: u32, fault: Fault, frozen: wa
     })
 }
 
-fn fall(cluster: &Cluster, room: &str, home: u32, fault: Fault, frozen: &watch::Sender<bool>) -> Result<(), String> {
+fn fall(cluster: &ProcessCluster, room: &str, home: u32, fault: Fault, frozen: &watch::Sender<bool>) -> Result<(), String> {
     let now = cluster.home(room);
     if now != home {
         return Err(format!("the home of {room} has moved from node {home} to node {now}"));
@@ -195,7 +195,7 @@ fn fall(cluster: &Cluster, room: &str, home: u32, fault: Fault, frozen: &watch::
 /// The first room that the script speaks to.
 pub fn room_of(script: &Script) -> String {
     let sent = script.steps.iter().filter_map(|step| match &step.act {
-        Act::Send(stanzas) => Some(stanzas),
+        StepAction::Send(stanzas) => Some(stanzas),
         _ => None,
     });
     let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());

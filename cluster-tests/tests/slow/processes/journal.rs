@@ -2,7 +2,7 @@
 
 use cluster_tests::Client;
 use cluster_tests::arena::awaiting::awaited_while;
-use cluster_tests::judge::journal::{Deed, Entry, reading};
+use cluster_tests::judge::journal::{Deed, LoggedEntry, reading};
 use cluster_tests::traffic::client::SERVICE;
 
 use super::three;
@@ -30,7 +30,7 @@ async fn the_logs_of_all_nodes_tell_what_was_said() {
         if logs.lacking.is_empty() { Ok(logs) } else { Err(logs.lacking.join("; ")) }
     });
     let room = format!("told@{SERVICE}");
-    let of_room: Vec<&Entry> = logs.journal.iter().filter(|entry| entry.room.as_ref() == Some(&room)).collect();
+    let of_room: Vec<&LoggedEntry> = logs.journal.iter().filter(|entry| entry.room.as_ref() == Some(&room)).collect();
     let said = of_room.iter().filter_map(|entry| match &entry.deed {
         Deed::Message { send, body, .. } => Some((send.as_deref(), body.as_deref())),
         _ => None,

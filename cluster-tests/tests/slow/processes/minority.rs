@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster_tests::arena::awaiting::{LIMIT, awaited_while};
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
@@ -14,7 +14,7 @@ use super::three;
 
 const ROOM: &str = "minority";
 
-/// The promise is 5 s. This limit is wider, because the machine may be busy with other tests.
+/// The guarantee is 5 s. This limit is wider, because the machine may be busy with other tests.
 const REFUSED_WITHIN: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -25,7 +25,7 @@ async fn a_message_to_a_minority_comes_back_as_an_error_and_is_not_reflected() {
     }
 }
 
-async fn refused_alone(cluster: &Cluster, alone_is_home: bool) {
+async fn refused_alone(cluster: &ProcessCluster, alone_is_home: bool) {
     let home = cluster.home(&format!("{ROOM}@{SERVICE}"));
     let alone = cluster.nodes().into_iter().find(|node| (*node == home) == alone_is_home).expect("there are three");
     let mut client = Client::must_open(&cluster.door(alone), "user", "minority").await;

@@ -24,14 +24,14 @@ mod weather;
 
 use std::path::{Path, PathBuf};
 
-use cluster_tests::Cluster;
+use cluster_tests::ProcessCluster;
 
 /// The program under test.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_conclave-under-test");
 
 /// Three nodes with these settings.
-fn three(settings: &[(&str, &str)]) -> Cluster {
-    Cluster::start(PROGRAM, 3, settings)
+fn three(settings: &[(&str, &str)]) -> ProcessCluster {
+    ProcessCluster::start(PROGRAM, 3, settings)
 }
 
 /// The project's own scenarios.

@@ -2,7 +2,7 @@
 
 use cluster_tests::arena::awaiting::awaited;
 use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_error, is_presence_of, is_subject};
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 
 use super::{PROGRAM, three};
@@ -90,7 +90,7 @@ async fn the_archive_is_on_disk_before_a_checkpoint() {
 /// The first page, after more messages than a node ever applies again.
 async fn archive_after_a_power_loss(settings: &[(&str, &str)]) -> String {
     let unpaced = [("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0"), ("CONCLAVE_ROOM_MESSAGES_PER_SECOND", "0")];
-    let cluster = Cluster::start(PROGRAM, 1, &[settings, &unpaced].concat());
+    let cluster = ProcessCluster::start(PROGRAM, 1, &[settings, &unpaced].concat());
     let mut owner = Client::must_open(&cluster.door(1), "user", "restart").await;
     owner.enter(ROOM, "Owner").await;
     owner.configure(ROOM, &[("persistentroom", "1")]).await;
@@ -110,7 +110,7 @@ async fn archive_after_a_power_loss(settings: &[(&str, &str)]) -> String {
     owner.passed().iter().map(Element::to_string).collect()
 }
 
-fn kill_and_restart_all(cluster: &Cluster) {
+fn kill_and_restart_all(cluster: &ProcessCluster) {
     let nodes = cluster.nodes();
     nodes.iter().for_each(|node| cluster.kill(*node));
     cluster.restart_all(&nodes);

@@ -6,7 +6,7 @@ use cluster_tests::arena::passage::Passage;
 use cluster_tests::traffic::client::{
     SERVER, SERVICE, error_of, groupchat, is_error, is_groupchat, is_presence_of, is_unavailable,
 };
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_client::ConnectionError;
 use conclave_node::ticks::wall_clock;
 use conclave_server::admin::cluster::{NodeLine, NodeStands};
@@ -21,9 +21,10 @@ const ROOM: &str = "train";
 /// How long a test with a planted bug waits for a stanza that the bug has lost.
 const LOST_AFTER: Duration = Duration::from_secs(8);
 
-/// A room whose home has the phone's connection. The desk is on the node after the next, which is neither keeper nor heir.
+/// A room whose home has the phone's connection. The desk is on the node after the next, which is neither standby nor target
+/// node.
 struct Train {
-    cluster: Cluster,
+    cluster: ProcessCluster,
     /// The home, the next node, and the node of the desk.
     nodes: [u32; 3],
     desk: Client,
@@ -146,7 +147,7 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     train.desk.hear("asleep").await;
     train.desk.send(&format!("<presence to='{ROOM}@{SERVICE}/Desk'><status>held</status></presence>")).await;
     train.desk.until("its presence", |stanza| is_presence_of(stanza, ROOM, "Desk")).await;
-    // The node answers this when the keeper has the presence: it writes nothing before.
+    // The node answers this when the standby has the presence: it writes nothing before.
     let mut other = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
     other.enable().await;
     other.ask(&format!("{ROOM}@{SERVICE}"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
@@ -174,7 +175,7 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     assert_eq!([named("open"), named("unsent")].map(delayed_since), [None, None]);
 }
 
-async fn survives_a_drain_and_the_death_of_the_heir(settings: &[(&str, &str)]) {
+async fn survives_a_drain_and_the_death_of_the_target(settings: &[(&str, &str)]) {
     let mut train = Train::start(settings).await;
     // The phone reads up to the last moment, and the room is never quiet for as long as a move takes.
     let (mut plain, mut said) = (Vec::new(), Vec::new());
@@ -249,12 +250,12 @@ macro_rules! stories {
 stories! {
     moves_while_everybody_talks finds "deaf-after-move";
     survives_a_kill finds "held-unkept";
-    survives_a_drain_and_the_death_of_the_heir finds "heir-unkept";
+    survives_a_drain_and_the_death_of_the_target finds "heir-unkept";
     is_not_ended_by_its_former_node finds "former-node-heard";
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_heir_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
+async fn an_target_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
     let mut train = Train::start(&[("CONCLAVE_DETACH_GRACE_MS", "500")]).await;
     let mut plain = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
     plain.enter(ROOM, "Plain").await;
@@ -342,12 +343,12 @@ async fn a_client_that_moves_all_the_time_is_slowed_down_and_one_that_miscounts_
 }
 
 /// The node of the phone dies when it has lost its way to one other node. Without the home of the guest it has not delivered the
-/// invitation. Without its keeper it has, and nobody knows.
+/// invitation. Without its standby it has, and nobody knows.
 async fn invites_and_is_killed(is_delivered: bool) {
     let mut train = Train::start(&[]).await;
-    let [former, keeper, last] = train.nodes;
+    let [former, standby, last] = train.nodes;
     let mut guest = train.guest(last).await;
-    train.cluster.cut(former, if is_delivered { keeper } else { last }, Passage::held());
+    train.cluster.cut(former, if is_delivered { standby } else { last }, Passage::held());
     let invitation = format!("<x xmlns='{}'><invite to='{}'/></x>", ns::MUC_USER, guest.jid());
     let is_invitation = |stanza: &Element| stanza.child("x", ns::MUC_USER).is_some();
     train.phone.send(&format!("<message id='come' to='{ROOM}@{SERVICE}'>{invitation}</message>")).await;

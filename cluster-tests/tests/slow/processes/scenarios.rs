@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cluster_tests::Cluster;
+use cluster_tests::ProcessCluster;
 use cluster_tests::arena::awaiting::LIMIT;
 use conclave_scansion::{Options, Targets, files, play_file};
 
@@ -11,7 +11,7 @@ use cluster_tests::arena::runner::upgrade::scenarios::CONTACTS;
 
 /// Plays every scenario once for each way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
 async fn all_scenarios_on(nodes: u32) {
-    let cluster = Cluster::start(PROGRAM, nodes, &[CONTACTS]);
+    let cluster = ProcessCluster::start(PROGRAM, nodes, &[CONTACTS]);
     let scripts = scripts();
     let mut failed = Vec::new();
     for rotation in 0..nodes {
@@ -37,7 +37,7 @@ fn scripts() -> Vec<PathBuf> {
     scripts
 }
 
-fn options(cluster: &Cluster, rotation: u32) -> Options {
+fn options(cluster: &ProcessCluster, rotation: u32) -> Options {
     let doors: Vec<String> = cluster.nodes().into_iter().map(|node| cluster.door(node)).collect();
     let targets = Targets::parse(&doors.join(",")).unwrap().rotated(rotation as usize);
     Options { targets, timeout: LIMIT, exact: true, extra_dir: Some(spec().join("extra")), ..Options::default() }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::traffic::client::{error_of, is_error, stanza};
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::{Element, ns};
 
@@ -111,7 +111,7 @@ async fn sessions_end_with_their_node() {
     redirected(&mut sender, &mut other, "user@localhost/lost").await;
 }
 
-fn await_dead(cluster: &Cluster, node: u32) {
+fn await_dead(cluster: &ProcessCluster, node: u32) {
     cluster.await_status(1, "a node that counts as dead", |status| {
         status.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Down)
     });

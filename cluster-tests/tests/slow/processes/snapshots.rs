@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use cluster_tests::arena::awaiting::awaited;
 use cluster_tests::arena::runner::CHECKPOINTED;
-use cluster_tests::judge::journal::{Replica, reading};
+use cluster_tests::judge::journal::{FinalReplica, reading};
 use cluster_tests::traffic::client::{SERVICE, is_groupchat, is_subject};
-use cluster_tests::{Client, Cluster};
+use cluster_tests::{Client, ProcessCluster};
 use conclave_xmpp::ns;
 
 use super::three;
@@ -78,7 +78,7 @@ async fn a_node_that_was_away_for_long_is_a_home_by_what_it_was_handed() {
 }
 
 /// Makes `node` the home of the room: one of the others stops, and the other one is drained.
-fn lead(cluster: &Cluster, room: &str, node: u32, others: [u32; 2]) {
+fn lead(cluster: &ProcessCluster, room: &str, node: u32, others: [u32; 2]) {
     cluster.tell_to_end(others[0]);
     cluster.await_end(others[0]);
     cluster.drain(node, others[1]);
@@ -98,23 +98,23 @@ fn newest(prefix: &str, of: usize) -> Vec<String> {
 }
 
 /// How many snapshots the nodes have installed so far.
-fn taken(cluster: &Cluster) -> usize {
+fn taken(cluster: &ProcessCluster) -> usize {
     cluster.said().matches(TAKEN).count()
 }
 
 /// Kills all nodes, compares their states on disk, and starts them again. The nodes are killed because a node that stops in order
 /// writes an entry about it. Only checkpoints of the same entry can be compared. Returns whether all were: if nothing happens in
 /// the cluster, they are after a moment.
-fn agree(cluster: &Cluster, away: u32, moment: Duration) -> bool {
+fn agree(cluster: &ProcessCluster, away: u32, moment: Duration) -> bool {
     std::thread::sleep(moment);
     let nodes = cluster.nodes();
     nodes.iter().for_each(|node| cluster.kill(*node));
     let replicas = reading::read(&nodes.iter().map(|node| (*node, cluster.node_dir(*node))).collect()).replicas;
-    let begins_late = |replica: &&Replica| replica.shard.is_some() && replica.entries.is_some_and(|(first, _)| first > 100);
+    let begins_late = |replica: &&FinalReplica| replica.shard.is_some() && replica.entries.is_some_and(|(first, _)| first > 100);
     let carried = replicas.iter().find(begins_late).expect("a log that does not go back to the beginning").shard;
     let states: Vec<_> = replicas.iter().filter(|replica| replica.shard == carried).collect();
     assert_eq!(states.len(), nodes.len());
-    let of_before = |replica: &Replica| replica.node == away && replica.entries.is_some_and(|(first, _)| first == 0);
+    let of_before = |replica: &FinalReplica| replica.node == away && replica.entries.is_some_and(|(first, _)| first == 0);
     assert!(!states.iter().any(|replica| of_before(replica)), "node {away} still has its old log");
     let comparable = states.iter().all(|state| state.applied == states[0].applied);
     for state in states.iter().filter(|state| state.applied == states[0].applied) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::traffic::client::SERVICE;
 use cluster_tests::traffic::speaker::{LAST, Speaker, Talk, spoken};
-use cluster_tests::{CHECKERS, Client, Cluster, Committed, Event, History, Recorder};
+use cluster_tests::{CHECKERS, Client, Committed, Event, History, ProcessCluster, Recorder};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -27,7 +27,7 @@ pub struct Talking {
 impl Talking {
     /// `user` owns the room and enters first. Then the speakers enter, each with `sends` messages to say. Returns when all of
     /// them are in.
-    pub async fn begin(cluster: &Cluster, room: &'static str, speakers: &[(&str, u32)], sends: usize) -> Talking {
+    pub async fn begin(cluster: &ProcessCluster, room: &'static str, speakers: &[(&str, u32)], sends: usize) -> Talking {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{room}.jsonl"));
         let talk = Talk {
             doors: cluster.doors(),
@@ -72,7 +72,7 @@ impl Talking {
 
     /// A client says the last message through the first of these nodes, and all speakers receive it. A witness enters through the
     /// second node and reads the room's history. Then everything is compared. Returns what happened.
-    pub async fn judge(self, cluster: &Cluster, nodes: [u32; 2]) -> History {
+    pub async fn judge(self, cluster: &ProcessCluster, nodes: [u32; 2]) -> History {
         // A room ends with its last occupant, so the closer stays until the witness has read the history.
         let closer = self.end(cluster, nodes[0]).await;
         for speaker in self.speakers {
@@ -83,7 +83,7 @@ impl Talking {
         judge(self.room, &self.talk.recorder)
     }
 
-    async fn end(&self, cluster: &Cluster, node: u32) -> Client {
+    async fn end(&self, cluster: &ProcessCluster, node: u32) -> Client {
         let mut closer = Client::must_open(&cluster.door(node), "user2", "closer").await;
         closer.enter(self.room, "closer").await;
         let (room, recorder) = (format!("{}@{SERVICE}", self.room), &self.talk.recorder);
@@ -102,7 +102,7 @@ async fn reached(count: &watch::Sender<usize>, target: usize, what: &str) {
 }
 
 /// A witness enters, and records the whole history of the room.
-async fn look(cluster: &Cluster, room: &str, node: u32, recorder: &Recorder) {
+async fn look(cluster: &ProcessCluster, room: &str, node: u32, recorder: &Recorder) {
     let mut witness = Client::must_open(&cluster.door(node), "user3", WITNESS).await;
     witness.ask_to_enter(room, WITNESS, "<history maxstanzas='5000'/>").await;
     witness.until("the subject of the room", cluster_tests::traffic::client::is_subject).await;

@@ -1,6 +1,6 @@
 //! I1-I4: a thousand messages through one room, with occupants on all nodes, while its home is killed three times.
 
-use cluster_tests::Cluster;
+use cluster_tests::ProcessCluster;
 use cluster_tests::traffic::client::SERVICE;
 
 use super::talk::{HISTORY_MAX, Talking};
@@ -38,7 +38,7 @@ async fn messages_arrive_once_and_in_one_order_while_the_home_is_killed_three_ti
 }
 
 /// The home is killed in the middle of the talk, and starts again. Returns its node.
-fn fall(cluster: &Cluster) -> u32 {
+fn fall(cluster: &ProcessCluster) -> u32 {
     let home = cluster.home(&format!("{ROOM}@{SERVICE}"));
     cluster.kill(home);
     cluster.restart(home);

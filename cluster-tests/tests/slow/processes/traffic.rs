@@ -8,7 +8,9 @@ use cluster_tests::judge::history::Phase;
 use cluster_tests::traffic::client::{SERVICE, is_subject};
 use cluster_tests::traffic::speaker::spoken;
 use cluster_tests::traffic::{Manner, Profile, Traffic};
-use cluster_tests::{Act, Answer, CHECKERS, Client, Cluster, Committed, Event, History, Line, Recorder, Verdict};
+use cluster_tests::{
+    Act, ActResult, CHECKERS, Client, Committed, Event, History, InvariantVerdict, Line, ProcessCluster, Recorder,
+};
 use tokio::sync::watch;
 
 use super::talk::HISTORY_MAX;
@@ -44,7 +46,7 @@ async fn of_every_profile_works_while_nothing_is_broken() {
 }
 
 /// Returns what went wrong.
-async fn play_all(cluster: &Cluster, profiles: &[Profile]) -> Vec<String> {
+async fn play_all(cluster: &ProcessCluster, profiles: &[Profile]) -> Vec<String> {
     let seed = number("CONCLAVE_SEED").unwrap_or(SEED);
     let only = std::env::var("CONCLAVE_TRAFFIC").map(|name| Profile::parse(&name).unwrap());
     let profiles = only.map_or(profiles.to_vec(), |only| vec![only]);
@@ -63,7 +65,7 @@ async fn play_all(cluster: &Cluster, profiles: &[Profile]) -> Vec<String> {
 }
 
 /// Returns the rooms.
-async fn play(cluster: &Cluster, manner: Manner, recorder: &Recorder) -> Result<Vec<String>, String> {
+async fn play(cluster: &ProcessCluster, manner: Manner, recorder: &Recorder) -> Result<Vec<String>, String> {
     let phase = watch::Sender::new(Phase::Setting);
     let enter = |next| {
         recorder.record("runner", 0, "", Event::Phase { phase: next });
@@ -87,7 +89,7 @@ async fn play(cluster: &Cluster, manner: Manner, recorder: &Recorder) -> Result<
 }
 
 /// A witness enters each room, and records its whole history.
-async fn witness(cluster: &Cluster, rooms: &[String], recorder: &Recorder) {
+async fn witness(cluster: &ProcessCluster, rooms: &[String], recorder: &Recorder) {
     let mut witness = Client::must_open(&cluster.door(1), "looker", "witness").await;
     for room in judged(rooms) {
         let local = room.strip_suffix(&format!("@{SERVICE}")).unwrap();
@@ -107,7 +109,7 @@ fn judged(rooms: &[String]) -> impl Iterator<Item = &String> {
 
 /// The next profile may use the same names of rooms. So each room is made temporary first: the address of a persistent one would be
 /// taken for a month.
-async fn destroy(cluster: &Cluster, rooms: &[String]) {
+async fn destroy(cluster: &ProcessCluster, rooms: &[String]) {
     const TEMPORARY: &str = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'>\
         <value>http://jabber.org/protocol/muc#roomconfig</value></field>\
         <field var='muc#roomconfig_persistentroom'><value>0</value></field></x>";
@@ -135,7 +137,7 @@ fn complaints(history: &History, rooms: &[String], profile: Profile) -> Vec<Stri
         let committed = Committed::shown_to("witness", history, room);
         for (promise, check) in CHECKERS {
             match check(history, &committed) {
-                Verdict::Pass { checked: more } => checked += more,
+                InvariantVerdict::Pass { checked: more } => checked += more,
                 other => complaints.push(format!("{room}: {promise}: {other}")),
             }
         }
@@ -162,7 +164,7 @@ fn of_messages(history: &History) -> History {
     let subjects: BTreeSet<&str> = subjects.collect();
     let is_kept = |line: &&Line| match &line.event {
         Event::Ok { send, .. } if subjects.contains(send.as_str()) => false,
-        Event::Received { stanza_id, .. } | Event::Ok { answer: Answer::Reflected { stanza_id }, .. } => {
+        Event::Received { stanza_id, .. } | Event::Ok { answer: ActResult::Reflected { stanza_id }, .. } => {
             !retracted.contains(stanza_id)
         }
         _ => true,

@@ -13,7 +13,7 @@ use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::arena::faults::{Class, Injector, Schedule};
 use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::dice::Dice;
-use cluster_tests::judge::history::{Event, Stage};
+use cluster_tests::judge::history::{Event, FaultStage};
 use conclave_scansion::{Options, Script, Targets, play};
 
 use super::homes::room_of;
@@ -171,9 +171,9 @@ impl Faults {
             let at = Duration::from_micros(line.at);
             faults.lines.push(format!("{at:.3?} {} (no. {}) {:?}: {}", fault.class, fault.fault, fault.stage, fault.detail));
             match fault.stage {
-                Stage::Begun => drop(faults.begun.insert(fault.fault)),
-                Stage::Felt => drop(faults.felt.insert(fault.fault)),
-                Stage::Ended => {}
+                FaultStage::Begun => drop(faults.begun.insert(fault.fault)),
+                FaultStage::Felt => drop(faults.felt.insert(fault.fault)),
+                FaultStage::Ended => {}
             }
         }
         faults

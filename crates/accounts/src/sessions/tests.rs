@@ -19,7 +19,7 @@ fn unbind(jid: &str, id: u64) -> SessionRequest {
     SessionRequest::Unbind { session: session(jid, id) }
 }
 
-/// Decides and folds the requests, one after the other.
+/// Decides and applies the requests, one after the other.
 fn after(requests: &[SessionRequest]) -> BoundSessions {
     let mut sessions = BoundSessions::default();
     for request in requests {
@@ -300,9 +300,9 @@ fn a_session_that_was_replaced_changes_nothing_any_more() {
         SessionChange::Moved { session: old, attachment: Attachment(3) },
         SessionChange::Ended { attachment },
     ] {
-        let mut folded = sessions.clone();
-        assert_eq!(folded.apply(&change), []);
-        assert_eq!(folded, sessions, "{change:?}");
+        let mut applied = sessions.clone();
+        assert_eq!(applied.apply(&change), []);
+        assert_eq!(applied, sessions, "{change:?}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The index of a segment in memory. It grows with the segment, or is read from the segment's file.
+//! A segment's index in memory. It is updated on each append, or rebuilt by scanning the segment's file.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,26 +6,26 @@ use std::path::Path;
 
 use sha2::{Digest as _, Sha256};
 
-use super::{Entry, Summary};
-use crate::record::{HEAD_BYTES, Head, lasting};
+use super::{IndexEntry, SegmentSummary};
+use crate::record::{HEAD_BYTES, RecordHeader, lasting};
 use crate::segment_file::{HEADER_BYTES, Scan};
 
 #[derive(Debug, Clone)]
 pub struct Live {
-    pub owners: BTreeMap<u64, Vec<Entry>>,
-    /// All but the hash.
-    summary: Summary,
+    pub owners: BTreeMap<u64, Vec<IndexEntry>>,
+    /// The `hash` field is not set here; `summary()` computes it from `heads`.
+    summary: SegmentSummary,
     heads: Sha256,
 }
 
 impl Live {
-    /// Of a segment without records.
+    /// The index of an empty segment.
     pub fn new() -> Self {
-        let summary = Summary { bytes: HEADER_BYTES as u64, ..Summary::default() };
+        let summary = SegmentSummary { bytes: HEADER_BYTES as u64, ..SegmentSummary::default() };
         Self { owners: BTreeMap::new(), summary, heads: Sha256::new() }
     }
 
-    pub fn add(&mut self, offset: u64, head: &Head, head_bytes: &[u8; HEAD_BYTES]) {
+    pub fn add(&mut self, offset: u64, head: &RecordHeader, head_bytes: &[u8; HEAD_BYTES]) {
         let summary = &mut self.summary;
         if summary.records == 0 {
             (summary.first, summary.oldest_ms) = (head.position(), head.time_ms);
@@ -36,20 +36,20 @@ impl Live {
         summary.bytes = offset + head.whole_bytes();
         summary.records += 1;
         self.heads.update(lasting(head_bytes));
-        // The offset fits: the writer lets no segment grow beyond it.
-        let entry = Entry { index: head.index, time_ms: head.time_ms, part: head.part, offset: offset as u32 };
+        // The cast is safe: the writer refuses to append at an offset above `u32::MAX`.
+        let entry = IndexEntry { index: head.index, time_ms: head.time_ms, part: head.part, offset: offset as u32 };
         self.owners.entry(head.owner).or_default().push(entry);
     }
 
-    pub fn summary(&self) -> Summary {
-        Summary { hash: self.heads.clone().finalize().into(), ..self.summary.clone() }
+    pub fn summary(&self) -> SegmentSummary {
+        SegmentSummary { hash: self.heads.clone().finalize().into(), ..self.summary.clone() }
     }
 
     pub fn is_empty(&self) -> bool {
         self.summary.records == 0
     }
 
-    /// The length of the segment's file up to here.
+    /// The offset at which the last indexed record ends.
     pub fn bytes(&self) -> u64 {
         self.summary.bytes
     }
@@ -58,7 +58,7 @@ impl Live {
         self.summary.last
     }
 
-    /// Reads the segment up to its end, or up to the first damage.
+    /// Indexes the segment up to its end or its first damage. Also returns the error that stopped the scan, if any.
     pub fn scan(path: &Path, first: u64) -> (Self, io::Result<()>) {
         let mut live = Self::new();
         let read = Scan::new(path, first).and_then(|mut scan| {
@@ -70,7 +70,7 @@ impl Live {
         (live, read)
     }
 
-    /// As [`scan`](Self::scan), for a segment that has to be whole.
+    /// Like [`scan`](Self::scan), but fails if the segment is damaged or empty.
     pub fn of_whole(path: &Path, first: u64) -> io::Result<Self> {
         let (live, read) = Self::scan(path, first);
         read?;

@@ -1,18 +1,18 @@
 //! The index file of a closed segment. It is derived from the segment, so a corrupt index is rebuilt.
 //!
 //! ```text
-//! magic 8 | version u32 | checksum u32 | summary | hash of the heads 32
+//! magic 8 | version u32 | checksum u32 | summary | hash of the record headers 32
 //! for each owner, ascending:   owner u64 | its first entry u32 | its entries u32 | checksum u32
 //! for each record, by owner:   index u64 | time u64 | part u32 | offset u32 | checksum u32
 //! ```
-//! Each row has a checksum, so that a query can trust the few rows that it reads. The checksum begins with that of the header,
-//! and with the number of the row.
+//! Each row has its own checksum, so that a query can verify just the rows that it reads. A row's checksum is seeded with the
+//! header's checksum and the row's number.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::live::Live;
-use super::{Entry, Run, Summary};
+use super::{IndexEntry, OwnerEntries, SegmentSummary};
 use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::names;
@@ -27,15 +27,15 @@ const HEADER_BYTES: usize = 104;
 const OWNER_BYTES: usize = 20;
 const ENTRY_BYTES: usize = 28;
 
-/// How much of the file a query reads at once, in bytes: more than the rows of a page.
+/// How many bytes a query reads at once: more than the rows of one page.
 const WINDOW_BYTES: usize = 4096;
 
 #[derive(Debug, Clone)]
 pub struct Stored {
     path: PathBuf,
-    pub summary: Summary,
+    pub summary: SegmentSummary,
     owners: u32,
-    /// The checksum of the header.
+    /// The header's checksum, which seeds the checksum of each row.
     seed: u32,
 }
 
@@ -51,7 +51,7 @@ impl Stored {
         Ok(stored)
     }
 
-    /// Whether the file has what it should have for these records.
+    /// Whether the index file matches `live` byte for byte.
     pub fn is_of(&self, live: &Live) -> bool {
         let (_, expected) = Self::of(&self.path, live);
         File::open(&self.path).and_then(|file| file.read(0, expected.len() + 1)).is_ok_and(|found| found == expected)
@@ -67,7 +67,7 @@ impl Stored {
             first += count;
         }
         for (number, entry) in (u64::from(stored.owners)..).zip(live.owners.values().flatten()) {
-            let Entry { index, time_ms, part, offset } = entry;
+            let IndexEntry { index, time_ms, part, offset } = entry;
             let fields: [&[u8]; 4] = [&index.to_le_bytes(), &time_ms.to_le_bytes(), &part.to_le_bytes(), &offset.to_le_bytes()];
             push_row(&mut bytes, seed, number, &fields);
         }
@@ -81,7 +81,7 @@ impl Stored {
         if bytes.len() < HEADER_BYTES || bytes[..8] != *MAGIC || word(&bytes, 8) != VERSION || word(&bytes, 12) != seed(&bytes) {
             return bad("invalid index header");
         }
-        let summary = Summary {
+        let summary = SegmentSummary {
             first: (long(&bytes, 16), word(&bytes, 24)),
             last: (long(&bytes, 28), word(&bytes, 36)),
             oldest_ms: long(&bytes, 40),
@@ -98,7 +98,7 @@ impl Stored {
     }
 
     fn header(&self) -> (Vec<u8>, u32) {
-        let Summary { first, last, oldest_ms, newest_ms, bytes: length, records, hash } = &self.summary;
+        let SegmentSummary { first, last, oldest_ms, newest_ms, bytes: length, records, hash } = &self.summary;
         let mut bytes = Vec::with_capacity(self.entry_offset(*records) as usize);
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
@@ -149,23 +149,22 @@ impl Stored {
     }
 }
 
-/// The entries of one owner.
 pub struct StoredRun<'a> {
     rows: Rows<'a>,
     first: u32,
     count: u32,
 }
 
-impl Run for StoredRun<'_> {
+impl OwnerEntries for StoredRun<'_> {
     fn length(&self) -> u32 {
         self.count
     }
 
-    fn entry(&mut self, at: u32) -> io::Result<Entry> {
+    fn entry(&mut self, at: u32) -> io::Result<IndexEntry> {
         let at = self.first + at;
         let number = u64::from(self.rows.index.owners) + u64::from(at);
         let row = self.rows.row(self.rows.index.entry_offset(at), ENTRY_BYTES, number)?;
-        Ok(Entry { index: long(row, 0), time_ms: long(row, 8), part: word(row, 16), offset: word(row, 20) })
+        Ok(IndexEntry { index: long(row, 0), time_ms: long(row, 8), part: word(row, 16), offset: word(row, 20) })
     }
 }
 
@@ -175,7 +174,7 @@ struct Owner {
     count: u32,
 }
 
-/// Reads rows, and keeps the neighbours of the last one.
+/// Reads the rows of an index file, and caches a window around the last one.
 struct Rows<'a> {
     index: &'a Stored,
     file: File,
@@ -193,11 +192,11 @@ impl<'a> Rows<'a> {
         Ok(Owner { owner: long(row, 0), first: word(row, 8), count: word(row, 12) })
     }
 
-    /// The row without its checksum.
+    /// Reads and verifies a row. Returns it without its checksum.
     fn row(&mut self, offset: u64, length: usize, number: u64) -> io::Result<&[u8]> {
         let end = offset + length as u64;
         if offset < self.window_at || end > self.window_at + self.window.len() as u64 {
-            // Queries go forwards and backwards.
+            // Centre the window on the row, because queries page in both directions.
             self.window_at = offset.saturating_sub(WINDOW_BYTES as u64 / 2);
             self.window = self.file.read(self.window_at, WINDOW_BYTES)?;
         }
@@ -225,7 +224,7 @@ fn row_sum(seed: u32, number: u64, row: &[u8]) -> u32 {
     sum.finalize()
 }
 
-/// The checksum of the header, without the place where it stands.
+/// The header's checksum, computed over all its bytes except the checksum field.
 fn seed(header: &[u8]) -> u32 {
     let mut sum = crc32fast::Hasher::new();
     sum.update(&header[..12]);

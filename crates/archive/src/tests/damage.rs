@@ -110,10 +110,10 @@ fn each_byte_of_the_open_segment() {
             assert_eq!((&damage.file, damage.byte), (&path, begin_of(&bounds, at)), "{what}: {damage}");
             assert!(page(&archive, &all(1)).is_err(), "{what}");
         } else {
-            // What came behind the mark was never synced.
+            // What came after the mark was never synced.
             assert_eq!(check(dir, what), []);
         }
-        // The log goes on behind it. Older segments are served.
+        // The log continues after it. Older segments are served.
         feed(&mut archive, &records(COUNT + 9));
         let first = records(1).remove(0);
         assert_eq!(archive.reader().get(first.owner, first.index, first.part), Ok(Some(first)), "{what}");
@@ -176,15 +176,15 @@ fn a_page_that_does_not_touch_the_damage_is_served() {
     let archive = open(dir.path());
     let all: Vec<_> = records(COUNT).into_iter().filter(|record| record.owner == 1).collect();
     let behind = all.iter().filter(|record| record.index > info.last).count();
-    let newest = Query { owner: 1, backwards: true, max: behind, ..Query::default() };
+    let newest = RecordQuery { owner: 1, backwards: true, max: behind, ..RecordQuery::default() };
     let found = page(&archive, &newest).unwrap();
     assert_eq!((found.records.as_slice(), found.complete), (&all[all.len() - behind..], false));
-    let damage = page(&archive, &Query { max: behind + 1, ..newest }).unwrap_err();
+    let damage = page(&archive, &RecordQuery { max: behind + 1, ..newest }).unwrap_err();
     assert_eq!(
         damage.to_string(),
         format!("{}, byte 0: the file is truncated in its header", segment_path(dir.path(), &info).display())
     );
-    assert!(page(&archive, &Query { owner: 1, max: 1, ..Query::default() }).is_ok());
+    assert!(page(&archive, &RecordQuery { owner: 1, max: 1, ..RecordQuery::default() }).is_ok());
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn a_lone_node_goes_on_with_what_can_be_read() {
             assert_eq!(archive.accept_loss().unwrap().into_iter().map(file).next(), damage.map(file), "{what}");
             let left = content(&archive).unwrap();
             assert!(left.iter().all(|record| records(COUNT).contains(record)), "{what}");
-            // A damaged byte costs one record, a cut file those behind the cut.
+            // A damaged byte costs one record; a truncated file costs those after the cut.
             assert!(left.len() as u64 + 1 >= COUNT || what.contains("cut"), "{what}: {}", left.len());
             assert_eq!(archive.last(), last, "{what}");
             feed(&mut archive, &records(COUNT + 5));

@@ -112,18 +112,18 @@ impl Both {
         }
     }
 
-    fn query(&self, owner: u64, dice: &mut Dice) -> Query {
+    fn query(&self, owner: u64, dice: &mut Dice) -> RecordQuery {
         let end = self.log.last().map_or(9, |last| last.index + 5);
         let mut position = |odds: u32| (dice.below(odds) == 0).then(|| (dice.below(end), dice.below(2_u32)));
         let (after, before) = (position(3), position(3));
         let mut time = |odds: u32| (dice.below(odds) == 0).then(|| dice.below(self.time_ms + 50));
         let (start_ms, end_ms) = (time(5), time(5));
-        Query { owner, after, before, start_ms, end_ms, backwards: dice.below(2) == 0, max: dice.below(12) }
+        RecordQuery { owner, after, before, start_ms, end_ms, backwards: dice.below(2) == 0, max: dice.below(12) }
     }
 }
 
 /// What the standard asks, in the plainest way.
-fn answer(own: &[Record], query: &Query) -> Page {
+fn answer(own: &[Record], query: &RecordQuery) -> RecordPage {
     let fits = |record: &&Record| {
         let position = (record.index, record.part);
         query.after.is_none_or(|after| position > after)
@@ -134,7 +134,7 @@ fn answer(own: &[Record], query: &Query) -> Page {
     let found: Vec<_> = own.iter().filter(fits).cloned().collect();
     let count = found.len().min(query.max);
     let records = if query.backwards { found[found.len() - count..].to_vec() } else { found[..count].to_vec() };
-    Page { records, complete: found.len() <= query.max }
+    RecordPage { records, complete: found.len() <= query.max }
 }
 
 /// The long form: `CONCLAVE_ROUNDS=2000 cargo test -p conclave-archive model`

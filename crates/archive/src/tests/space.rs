@@ -1,7 +1,7 @@
 //! Space on the disk comes back: that of an owner whose records are wiped, and that of the oldest records.
 
 use super::*;
-use crate::{Usage, evict, usage_by_owner};
+use crate::{OwnerUsage, evict, usage_by_owner};
 
 const KIB: u64 = 1024;
 
@@ -101,6 +101,6 @@ fn zeros_that_an_older_version_wrote_count_as_space_that_is_freed() {
 fn usage_is_counted_in_closed_and_open_segments() {
     let (dir, _archive) = example(30);
     let own: Vec<u64> = records(30).iter().filter(|record| record.owner == 1).map(|record| record.body.len() as u64).collect();
-    let expected = Usage { records: own.len() as u64, bytes: own.iter().map(|bytes| bytes + 56).sum() };
+    let expected = OwnerUsage { records: own.len() as u64, bytes: own.iter().map(|bytes| bytes + 56).sum() };
     assert_eq!(usage_by_owner(dir.path()).unwrap()[&1], expected);
 }

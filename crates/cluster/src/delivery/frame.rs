@@ -1,4 +1,4 @@
-//! Frames, by which the home tells the edges what is committed and answered.
+//! Frames carry committed entries and answers from the home to the edges.
 
 use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, View, What};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
@@ -9,8 +9,8 @@ use crate::incarnation::Incarnation;
 
 /// The effects of one entry, or of one answer, for the sessions of some edges.
 ///
-/// Every replica keeps the frames of entries for a while, in this form: they share memory with the room. Only a replica that
-/// sends a frame encodes it.
+/// Every replica keeps recent frames in its ring in this form, which shares memory with the rooms. Only a replica that sends a
+/// frame encodes it.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Frame {
     /// The index of the entry; `None` for answers and stanzas that are not logged.
@@ -23,8 +23,8 @@ pub struct Frame {
     pub direct: Vec<Direct>,
     /// The answers to requests.
     pub answers: Vec<Answer>,
-    /// The incarnation that lost all its seats with this entry, because its edge has missed frames for good. The edge begins
-    /// again with an empty seating.
+    /// The incarnation whose seats this entry removes, because its edge has permanently missed frames. That edge starts over
+    /// without seats.
     pub unseated: Option<Incarnation>,
     /// The attachments of the sessions that receive a private message.
     pub whispered: Vec<Attachment>,
@@ -32,7 +32,7 @@ pub struct Frame {
     pub nodes: Vec<u32>,
 }
 
-/// The session that made a request, and the way to it.
+/// The session that made a request, and its attachment.
 pub type Asker<'a> = (&'a Session, Attachment);
 
 /// The events in one room.
@@ -42,11 +42,11 @@ pub struct Section {
     pub room: BareJid,
     /// The effects, in the order of sending.
     pub effects: Vec<Routed>,
-    /// The occupants before the effects, if those change the seating.
+    /// The seats before the effects; `None` if the effects change no seat.
     pub before: Option<Seated>,
 }
 
-/// An effect, and what the home knew of its receivers when it happened.
+/// An effect, with the routing information that was valid when its entry was applied.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Routed {
     /// The effect.
@@ -57,10 +57,10 @@ pub struct Routed {
     pub only: Option<u32>,
 }
 
-/// Something for one session, outside of rooms.
+/// A stanza or a notice for one session, outside of rooms.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Direct {
-    /// A finished stanza, with `to`.
+    /// A complete stanza, including its `to` attribute.
     Stanza {
         /// The receiver.
         session: Session,
@@ -73,21 +73,21 @@ pub enum Direct {
     Replaced(Session),
     /// An administrator ends this session.
     Ended(Session),
-    /// The session has gone to another node.
+    /// The session has moved to another node.
     Moved {
         /// The session.
         session: Session,
-        /// How often it has done so.
+        /// How often it has moved.
         moves: u32,
     },
 }
 
 impl Direct {
-    /// Stands for the node of a session that has none at the moment. Nodes are numbered from 1. A node that was wrongly taken for
-    /// dead still has the session, and delivers its stanzas.
+    /// The `node` of a stanza for a detached session. No real node has this id, because ids start at 1. A node that was wrongly
+    /// declared dead still has the session, and delivers the stanza.
     pub const NO_NODE: u32 = 0;
 
-    /// Whether a frame with these sends one stanza to several sessions of an account.
+    /// Whether `all` holds copies of one stanza for several sessions of an account.
     pub fn are_copies(all: &[Direct]) -> bool {
         matches!(all, [Direct::Stanza { session: one, .. }, Direct::Stanza { session: other, .. }, ..] if one != other)
     }
@@ -99,8 +99,8 @@ impl Frame {
         Frame { index: Some(index), time, ..Frame::default() }
     }
 
-    /// Adds the effects of an entry in a room, and folds them into the room's seating, which tells the receivers. `asker` is the
-    /// session that asked for the change; it can receive answers without a seat.
+    /// Adds the effects of an entry in a room. Seat changes are applied to `seats`, which determine the receivers of each stanza.
+    /// `asker` is the session that requested the change; it can receive replies without a seat.
     pub fn add(
         &mut self,
         room: BareJid,
@@ -111,7 +111,7 @@ impl Frame {
         let before = before.filter(|_| effects.iter().any(|effect| matches!(effect, Effect::Seat(_))));
         let routed = effects.into_iter().map(|effect| match &effect {
             Effect::Seat(change) => {
-                self.fold(change, seats);
+                self.apply(change, seats);
                 Routed { effect, views: ViewSet::default(), only: None }
             }
             Effect::Send { .. } => self.route(effect, seats, asker),
@@ -122,7 +122,7 @@ impl Frame {
         }
     }
 
-    /// Adds stanzas in a room that are not logged. They change no seat.
+    /// Adds stanzas that are sent in a room without being logged. They change no seat.
     pub fn add_soft(&mut self, room: BareJid, effects: Vec<Effect>, seats: Option<&Seats<Attachment>>, asker: Option<Asker<'_>>) {
         let none = Seats::default();
         let seats = seats.unwrap_or(&none);
@@ -182,8 +182,8 @@ impl Frame {
         self.nodes.binary_search(&node).is_ok()
     }
 
-    /// Roughly the memory that the frame holds, in bytes. Memory that it shares with the room counts too, because the room may
-    /// drop it first.
+    /// The approximate memory that the frame holds, in bytes. Memory shared with the room counts too, because the frame may
+    /// outlive the room's reference.
     pub fn weight(&self) -> usize {
         let effects = self.sections.iter().flat_map(|section| &section.effects);
         let effects: usize = effects.map(|routed| EFFECT_BYTES + said(&routed.effect)).sum();
@@ -194,31 +194,31 @@ impl Frame {
         size_of::<Frame>() + effects + self.direct.iter().map(direct).sum::<usize>()
     }
 
-    fn fold(&mut self, change: &SeatChange, seats: &mut Seats<Attachment>) {
+    fn apply(&mut self, change: &SeatChange, seats: &mut Seats<Attachment>) {
         match change {
             SeatChange::Taken { session, attachment, .. } => {
-                // The former edge of a session that has moved drops its seat.
+                // If the session has moved, its former edge needs the frame to drop the seat.
                 if let Some(former) = seats.get(session) {
                     self.concern(*former);
                 }
                 self.concern(*attachment);
-                seats.fold(change, |_| Some(*attachment));
+                seats.apply(change, |_| Some(*attachment));
             }
             SeatChange::Left(jid) => {
                 if let Some(attachment) = seats.find(jid) {
                     self.concern(*attachment);
                 }
-                seats.fold(change, |_| None);
+                seats.apply(change, |_| None);
             }
             SeatChange::Moderator(..) | SeatChange::RealJidsForAll(_) => {
                 seats.each(&Audience::Everyone, None, |attachment, _| self.concern(*attachment));
-                seats.fold(change, |_| None);
+                seats.apply(change, |_| None);
             }
         }
     }
 }
 
-/// The bytes that clients wrote, in an effect.
+/// The size of the client-supplied content of an effect, in bytes.
 fn said(effect: &Effect) -> usize {
     match effect {
         Effect::Send { what: What::Message { message, .. }, .. } => message.content.as_str().len(),
@@ -229,5 +229,5 @@ fn said(effect: &Effect) -> usize {
     }
 }
 
-/// The weight of an effect without these bytes.
+/// The estimated size of an effect without its client-supplied content.
 const EFFECT_BYTES: usize = 512;

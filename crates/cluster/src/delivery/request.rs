@@ -1,82 +1,83 @@
 //! Requests of sessions, which an edge passes on to a home.
 
 use conclave_accounts::sessions::SessionRequest;
-use conclave_muc::{Asked, RoomQuery};
+use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
-/// A numbered request of a session. The home recognises repeats by session and number.
+/// A numbered request of a session. The home recognises a retry by its session and number.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Request {
     /// The session that asks.
     pub session: Session,
-    /// The generation of the account that logged in. Homes refuse that of a deleted account.
+    /// The generation of the account that logged in. Homes refuse requests from the generation of a deleted account.
     pub generation: u64,
-    /// A later stanza of the client has a higher number: see [`crate::journal::numbers`].
+    /// The request's number. A later stanza of the client has a higher one: see [`crate::journal::numbers`].
     pub number: u64,
-    /// No request of the session with a lower number will be repeated to this shard. The edge lowers it to the first one that has
-    /// no answer yet.
+    /// The edge will never retry a request of this session with a lower number at this shard. Before sending, the edge lowers
+    /// this to the number of the session's first unanswered request.
     pub floor: u64,
     /// The request itself.
-    pub ask: Ask,
+    pub ask: RequestKind,
 }
 
 /// The kinds of requests.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Ask {
+pub enum RequestKind {
     /// A stanza to a room or to one of its occupants.
     Room(BareJid, Stanza),
-    /// The session wants to leave all rooms of the shard: it has ended, or has sent an unavailable presence without `to`.
-    /// The elements are the content of its last presence.
+    /// The session leaves all rooms of the shard, because it has ended or has sent an unavailable presence without `to`. The
+    /// elements are the payloads of that last presence.
     LeaveRooms(Vec<Element>),
     /// A stanza to an account or one of its sessions.
     User(Jid, Stanza),
-    /// The session wants to hold its full JID, or to give it up, or tells its priority.
+    /// The session binds or unbinds its full JID, or reports its priority.
     Session(SessionRequest),
-    /// The edge is about to end its streams, and its clients are to come back through other nodes. The home detaches the seats of
-    /// its sessions, and removes its bound sessions.
+    /// The edge is about to close its client streams, and the clients will reconnect to other nodes. The home detaches the seats
+    /// of the edge's sessions, and removes its bound sessions.
     EdgeEnds,
-    /// A request that this version cannot read.
+    /// A request that this version cannot decode.
     Unreadable,
-    /// All public rooms. Below feature level 4, this stands for [`Ask::RoomPage`].
+    /// Lists all public rooms. Used in place of [`RequestKind::RoomPage`] below feature level 4.
     Listings,
     /// A page of the public rooms. Since feature level 4.
     RoomPage(RoomQuery),
-    /// The room of this address, or all rooms, for administrators.
+    /// Describes one room, or all rooms if `None`, for administrators.
     Rooms(Option<BareJid>),
-    /// Some rooms, for administrators.
+    /// Searches the rooms, for administrators.
     Search(Search),
     /// Bound sessions, for administrators.
     Sessions(WhichSessions),
-    /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may stay if
-    /// its node is out of reach.
+    /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may survive
+    /// if its node is unreachable.
     EndSessions(Vec<Session>),
     /// The vCard of an account. Since feature level 4.
     VCardOf(BareJid),
-    /// The session replaces the vCard of its account, or takes it away. Its node has checked the content. Since feature level 4.
+    /// Replaces the vCard of the session's account; `None` deletes it. The node has validated the content. Since feature level 4.
     SetVCard(Option<Fragment>),
-    /// The session goes on at the node that asks. Since feature level 5.
+    /// Moves the session to the requesting node. Since feature level 5.
     Resume(Resume),
 }
 
 /// A node takes over a session (XEP-0198).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Resume {
-    /// How often the session has gone to another node, this time included.
+    /// How often the session has moved between nodes, including this move.
     pub moves: u32,
     /// The node has the session's stanzas of all entries up to this index.
     pub after: u64,
-    /// Whether this is the shard of the session's account. It is asked first, and lets only one node make each move.
+    /// Whether the request is addressed to the shard of the session's account. That shard is asked first, and grants each move to
+    /// only one node.
     pub of_account: bool,
-    /// The node tells so many shards.
+    /// The number of shards that the node notifies of the move.
     pub shards: u32,
 }
 
 /// What administrators look for among all rooms.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Search {
-    /// Rooms in which this account is, or with which it has an affiliation.
+    /// Rooms in which this account is an occupant or has an affiliation.
     Of(BareJid),
-    /// Rooms without occupants in which nothing has happened for so many days.
+    /// Empty rooms that have been unused for this many days.
     IdleFor(u32),
     /// Rooms that this account has created. Since feature level 7.
     CreatedBy(BareJid),
@@ -85,54 +86,59 @@ pub enum Search {
 /// The bound sessions that administrators want to see.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct WhichSessions {
-    /// The sessions of this account, or the one of this full JID; `None`: of all accounts.
+    /// Only the sessions of this bare or full JID; `None` lists those of all accounts.
     pub of: Option<Jid>,
-    /// Only sessions that follow this one, by account and resource.
-    pub behind: Option<FullJid>,
-    /// The number of sessions, at most.
+    /// The page cursor: list only sessions after this one, ordered by account and resource.
+    pub after: Option<FullJid>,
+    /// The maximum number of sessions to list.
     pub max: u32,
 }
 
-impl Ask {
+impl RequestKind {
     /// The stanza of the request, if its sender waits for an answer to it.
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
-            Ask::Room(_, stanza) | Ask::User(_, stanza) => Some(stanza),
-            Ask::LeaveRooms(_)
-            | Ask::Session(_)
-            | Ask::EdgeEnds
-            | Ask::Unreadable
-            | Ask::Listings
-            | Ask::RoomPage(_)
-            | Ask::Rooms(_)
-            | Ask::Search(_)
-            | Ask::Sessions(_)
-            | Ask::VCardOf(_)
-            | Ask::SetVCard(_)
-            | Ask::Resume(_)
-            | Ask::EndSessions(_) => None,
+            RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) => Some(stanza),
+            RequestKind::LeaveRooms(_)
+            | RequestKind::Session(_)
+            | RequestKind::EdgeEnds
+            | RequestKind::Unreadable
+            | RequestKind::Listings
+            | RequestKind::RoomPage(_)
+            | RequestKind::Rooms(_)
+            | RequestKind::Search(_)
+            | RequestKind::Sessions(_)
+            | RequestKind::VCardOf(_)
+            | RequestKind::SetVCard(_)
+            | RequestKind::Resume(_)
+            | RequestKind::EndSessions(_) => None,
         }
     }
 
-    /// Whether the edge repeats the request until a home answers, however long that takes. Otherwise sessions that have ended
-    /// would stay bound or seated, and living sessions would stay out of reach.
+    /// Whether the edge retries the request without a timeout. If it gave up on these, ended sessions would stay bound or seated,
+    /// and live sessions would stay unreachable.
     pub fn is_repeated_until_answered(&self) -> bool {
         use SessionRequest::{Rebind, Resumable, Unbind};
-        matches!(self, Ask::LeaveRooms(_) | Ask::Resume(_) | Ask::Session(Unbind { .. } | Rebind { .. } | Resumable { .. }))
+        matches!(
+            self,
+            RequestKind::LeaveRooms(_)
+                | RequestKind::Resume(_)
+                | RequestKind::Session(Unbind { .. } | Rebind { .. } | Resumable { .. })
+        )
     }
 }
 
 impl Request {
-    /// Whether a later request may make this one superfluous. That is so if it only updates an occupant's presence.
+    /// Whether a later request can supersede this one, which is true only for a plain presence update.
     pub fn may_be_superseded(&self) -> bool {
-        matches!(&self.ask, Ask::Room(_, Stanza::Presence(presence)) if is_update(presence))
+        matches!(&self.ask, RequestKind::Room(_, Stanza::Presence(presence)) if is_update(presence))
     }
 
     /// Whether this request makes an earlier one superfluous: both update the presence of the same occupant, and only the newer
     /// presence counts.
     pub fn supersedes(&self, earlier: &Request) -> bool {
         match (&self.ask, &earlier.ask) {
-            (Ask::Room(room, Stanza::Presence(newer)), Ask::Room(other, Stanza::Presence(older))) => {
+            (RequestKind::Room(room, Stanza::Presence(newer)), RequestKind::Room(other, Stanza::Presence(older))) => {
                 self.session == earlier.session
                     && room == other
                     && newer.head.to == older.head.to
@@ -142,14 +148,14 @@ impl Request {
         }
     }
 
-    /// The request in the form that a room judges.
-    pub(crate) fn as_room_request(&self, attachment: conclave_xmpp::Attachment, stanza: Stanza) -> conclave_muc::Request {
+    /// Converts the request to the form that a room decides.
+    pub(crate) fn as_room_request(&self, attachment: conclave_xmpp::Attachment, stanza: Stanza) -> conclave_muc::RoomRequest {
         let Request { session, number, floor, .. } = self.clone();
-        conclave_muc::Request { session, attachment, number, floor, what: Asked::Stanza(stanza), revisions: None }
+        conclave_muc::RoomRequest { session, attachment, number, floor, what: RequestBody::Stanza(stanza), revisions: None }
     }
 }
 
-/// Whether a presence neither enters nor leaves a room.
+/// Whether a presence is neither a join nor a leave.
 fn is_update(presence: &Presence) -> bool {
     presence.kind == PresenceKind::Available && !presence.payloads.iter().any(|payload| payload.is("x", ns::MUC))
 }
@@ -161,7 +167,7 @@ mod tests {
     fn request(id: u64, stanza: &str) -> Request {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id };
         let stanza = Stanza::from_text(stanza.as_bytes()).unwrap();
-        Request { session, generation: 0, number: 1, floor: 1, ask: Ask::Room(BareJid::parse("r@c").unwrap(), stanza) }
+        Request { session, generation: 0, number: 1, floor: 1, ask: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza) }
     }
 
     #[test]

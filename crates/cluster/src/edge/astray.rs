@@ -1,30 +1,27 @@
-//! An edge that has missed frames for good. Its occupants cannot know what they missed, so the home removes them all, and each of
-//! them is told once.
+//! The recovery of an edge that has permanently missed frames (it is *astray*). Its occupants cannot know what they missed, so
+//! the home removes them all. Each of them is notified once.
 
 use std::collections::BTreeMap;
 
 use conclave_muc::{Audience, Seats, removed_untold};
 use conclave_xmpp::{BareJid, Encoded, Nick, Session};
 
-use crate::delivery::{EncodedFrame, Part};
+use crate::delivery::{EncodedFrame, RoomEvent};
 
-/// The notes of the edge from the moment in which it learns of the loss, until it gets the frame of the entry that removes its
-/// occupants.
+/// The edge's state from the moment it learns of the loss until it gets the frame that removes its occupants.
 ///
-/// That frame tells the sessions that still had a seat. The edge tells the sessions that had lost theirs before, in the frames
-/// that it missed.
+/// That frame notifies the sessions that still had a seat. The edge itself notifies those that lost their seats in the missed
+/// frames.
 #[derive(Debug)]
 pub(super) struct Astray<H> {
-    /// The number of the incarnation whose entry the edge waits for. The entries of its earlier incarnations come before that
-    /// one.
+    /// The number of the incarnation whose removal entry the edge waits for. The entries for its earlier incarnations come first.
     life: u32,
-    /// The seats that the edge knew of, by room and session id.
+    /// The seats that the edge had before the loss, by room and session id. A seat is removed here once its session is notified.
     believed: BTreeMap<(BareJid, u64), Believed<H>>,
-    /// The same seats, until the node has heard that they do not count against the limits of their sessions any more.
+    /// Seats that still count against their sessions' limits, until the edge reports them to the node as vacated.
     vacated: Vec<(BareJid, H)>,
 }
 
-/// A seat that the edge knew of.
 #[derive(Debug)]
 struct Believed<H> {
     session: Session,
@@ -37,12 +34,12 @@ impl<H: Clone> Astray<H> {
         Astray { life: 0, believed: BTreeMap::new(), vacated: Vec::new() }
     }
 
-    /// The edge attends the home as this incarnation.
-    pub fn attends(&mut self, life: u32) {
+    /// Records the number of the incarnation with which the edge has subscribed.
+    pub fn note_subscription(&mut self, life: u32) {
         self.life = life;
     }
 
-    /// Takes over the edge's seats, which may be out of date.
+    /// Moves the edge's seats here, because they may be stale.
     pub fn take(&mut self, rooms: &mut BTreeMap<BareJid, Seats<H>>) {
         for (room, seats) in std::mem::take(rooms) {
             for (session, nick, handle) in seats.sitting() {
@@ -53,23 +50,23 @@ impl<H: Clone> Astray<H> {
         }
     }
 
-    /// The seats that were taken over since the last call.
+    /// The seats that `take` has moved here since the last call.
     pub fn take_vacated(&mut self) -> Vec<(BareJid, H)> {
         std::mem::take(&mut self.vacated)
     }
 
-    /// Whether a session has yet to be told that it was removed from a room. Until then, the room sends it nothing but answers to
-    /// earlier requests.
+    /// Whether the notice of a session's removal from a room is pending. Until it is sent, the session gets nothing from the room
+    /// but replies to earlier requests.
     pub fn believes(&self, room: &BareJid, session: &Session) -> bool {
         self.believed.contains_key(&(room.clone(), session.id))
     }
 
-    /// Takes the frame of an entry that removes occupants of this edge. The sessions to which the frame sends a stanza are told
-    /// by it. Returns whether this is the last such entry.
+    /// Handles a frame that removes occupants of this edge's incarnation `life`. Sessions that get a stanza in the frame count as
+    /// notified. Returns whether this is the last such frame.
     pub fn hears(&mut self, frame: &EncodedFrame, life: u32) -> bool {
         for (room, parts) in &frame.sections {
             for part in parts {
-                if let Part::Send { to: Audience::Session(session), .. } = part {
+                if let RoomEvent::Send { to: Audience::Session(session), .. } = part {
                     self.believed.remove(&(room.clone(), session.id));
                 }
             }
@@ -77,7 +74,7 @@ impl<H: Clone> Astray<H> {
         life == self.life
     }
 
-    /// The sessions that no frame has told, and the presence that tells them.
+    /// The sessions that no frame has notified, each with the presence that announces its removal.
     pub fn untold(self) -> impl Iterator<Item = (Session, H, Encoded)> {
         self.believed.into_iter().map(|((room, _), seat)| (seat.session, seat.handle, removed_untold(&room, &seat.nick)))
     }

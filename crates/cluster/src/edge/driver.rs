@@ -1,8 +1,8 @@
-//! How an edge reaches the home of its shard: it finds the home, attends it, and repeats unanswered requests. While there is no
-//! home, it takes frames from other replicas.
+//! Connects an edge to the home of its shard: finds the home, subscribes, and retries unanswered requests. While there is no
+//! home, the edge gets frames from other replicas.
 //!
-//! The driver has no clock and no socket. Its owner tells it what happened and what time it is, carries out its outputs, and
-//! wakes it at its deadline.
+//! The driver has no clock and no socket. Its caller passes in events and the time, executes its outputs, and wakes it at its
+//! deadline.
 
 use std::collections::VecDeque;
 
@@ -11,27 +11,27 @@ use crate::delivery::request::Request;
 use crate::edge::{self, Bounce, Edge, Hole, Sessions};
 use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
-use crate::wire::delivery::{Attend, ToEdge, ToHome};
+use crate::wire::delivery::{Subscribe, ToEdge, ToHome};
 
-/// Milliseconds between two tries to find the home. The pause doubles with each failure.
+/// The base delay between two attempts to find the home, in milliseconds. It doubles with each failure.
 const PAUSE: u64 = 25;
 
-/// The longest of these pauses, in milliseconds.
+/// The maximum delay between two such attempts, in milliseconds.
 const PAUSE_MAX: u64 = 200;
 
-/// Milliseconds in which a replica must say its first word. A new home answers only when its first entry is committed, and a busy
-/// home answers late. After 4.5 s the edge answers its sessions itself. If a node does not even accept the stream, the driver's
-/// owner gives it up earlier.
+/// The timeout for a replica's first message, in milliseconds. It is long because a new home replies only after its first commit,
+/// and a busy home replies late. It is below the 4.5 s after which requests time out. If a node does not even accept the stream,
+/// the caller gives up earlier.
 const ANSWER_MAX: u64 = 4000;
 
-/// Milliseconds in which another replica must hand over the frames that the home lacks.
+/// How long the edge waits for another replica to supply the frames that the home lacks, in milliseconds.
 const PULL_MAX: u64 = 300;
 
 /// After this many milliseconds without a home, the edge takes frames from any replica.
 const AWAY_AFTER: u64 = 1500;
 
-/// After this many milliseconds the edge tries the next replica. A replica that is cut off looks like one without news, and the
-/// fault that cuts off the home may cut off this node's own replica, too.
+/// After this many milliseconds the edge switches to the next replica. A partitioned replica looks like an idle one, and the
+/// fault that isolates the home may isolate the local replica too.
 const AWAY_MAX: u64 = 1500;
 
 /// Deadlines that need not be exact are rounded up to a multiple of this many milliseconds, so that the edges of a node wake
@@ -40,21 +40,21 @@ const GRID: u64 = 250;
 
 /// Tasks for the node or the simulation that runs the driver, in this order.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Output {
-    /// Open a stream to the replica of a node, with this as its first word.
+pub enum EdgeDriverOutput {
+    /// Open a stream to the replica on a node, and subscribe.
     Open {
-        /// The driver's name for the stream.
+        /// The driver's id for the stream.
         link: u64,
         /// The node.
         node: u32,
-        /// The first word.
-        attend: Attend,
+        /// The first message on the stream.
+        subscribe: Subscribe,
     },
-    /// Say something on a stream.
+    /// Send a message on a stream.
     Say {
         /// The stream.
         link: u64,
-        /// The word.
+        /// The message.
         word: ToHome,
     },
     /// Close a stream.
@@ -70,12 +70,12 @@ pub enum Output {
     },
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),
-    /// The edge attends this node as the home, or attends none any more.
+    /// The edge is now subscribed to the home on this node; `None` if it has lost the home.
     Home(Option<u32>),
-    /// Frames are missing, and the edge attends again to get them. This is worth a line in the log.
+    /// Log that frames are missing. The driver subscribes again to get them.
     Hole(Hole),
-    /// Frames are lost for good. Bind the sessions of the shard's accounts again: a lost frame may have said that one of them was
-    /// replaced.
+    /// Frames are permanently lost. Rebind the sessions of the shard's accounts, because a lost frame may have replaced one of
+    /// them.
     Missed,
 }
 
@@ -85,47 +85,47 @@ struct Link {
     id: u64,
     node: u32,
     since: u64,
-    /// Whether the replica has said anything.
+    /// Whether the replica has sent any message yet.
     answers: bool,
 }
 
-/// The edge of a shard, and its way to the home.
+/// The edge of a shard, and its streams to the replicas.
 #[derive(Debug)]
 pub struct EdgeDriver<S: Sessions> {
     /// The sessions that this edge sends to.
     pub sessions: S,
     shard: u16,
     me: Incarnation,
-    /// The numbers of all incarnations that this process has been.
+    /// The numbers of all incarnations of this process.
     lives: Vec<u32>,
     edge: Edge<S::Handle>,
-    /// The home, or the node that is asked whether it is the home.
+    /// The stream to the home, or to a node that may be the home.
     home: Option<Link>,
-    /// Another replica, while no home is in reach.
+    /// The stream to another replica, while no home is reachable.
     away: Option<Link>,
     links: u64,
     /// The node that was last named as the home.
     hint: Option<u32>,
-    /// The leader of the shard's log, if this node has a replica that knows.
+    /// The shard's Raft leader, if this node has a replica that knows it.
     leader: Option<u32>,
-    /// How many tries to find the home have failed in a row.
+    /// The number of consecutive failed attempts to find the home.
     failed: u32,
     retry_at: u64,
     without_home_since: u64,
     /// Whether the home lacks frames that another replica may have.
     lacks: bool,
-    /// How many replicas were asked for these frames.
+    /// How many other replicas were asked for the frames that the home lacks.
     asked_others: usize,
-    /// Counts the replicas that were tried while there was no home.
+    /// A round-robin counter over the replicas that are tried while there is no home.
     away_next: usize,
-    /// When the next of them is tried, at the earliest.
+    /// The earliest time at which the next replica is tried.
     away_at: u64,
-    decided: Vec<edge::Output>,
-    out: VecDeque<Output>,
+    decided: Vec<edge::EdgeOutput>,
+    out: VecDeque<EdgeDriverOutput>,
 }
 
 impl<S: Sessions> EdgeDriver<S> {
-    /// The edge of a shard on a node. Times are milliseconds of one clock that never goes back.
+    /// Creates the driver for one shard. All times are milliseconds of one monotonic clock.
     pub fn new(shard: u16, me: Incarnation, sessions: S, now: u64) -> EdgeDriver<S> {
         EdgeDriver {
             sessions,
@@ -150,12 +150,12 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// The next thing that the owner is to do.
-    pub fn next_output(&mut self) -> Option<Output> {
+    /// The next output for the caller to execute.
+    pub fn next_output(&mut self) -> Option<EdgeDriverOutput> {
         self.out.pop_front()
     }
 
-    /// When the driver is to be woken, if nothing happens before.
+    /// When the caller must call `wake` next; `None` if nothing is due.
     pub fn deadline(&self) -> Option<u64> {
         let finds_home = (self.home.is_none() && self.me.number != 0).then_some(if self.lacks { 0 } else { self.retry_at });
         let unanswered = [self.home, self.away].into_iter().flatten().filter(|link| !link.answers);
@@ -167,9 +167,9 @@ impl<S: Sessions> EdgeDriver<S> {
             .min()
     }
 
-    /// Whether the edge attends the home.
-    pub fn attends(&self) -> bool {
-        self.edge.attends()
+    /// Whether the edge is subscribed to the home.
+    pub fn is_subscribed(&self) -> bool {
+        self.edge.is_subscribed()
     }
 
     /// How many requests have no answer.
@@ -177,34 +177,35 @@ impl<S: Sessions> EdgeDriver<S> {
         self.edge.unanswered()
     }
 
-    /// The incarnation that this edge is now.
+    /// The current incarnation of the edge's node.
     pub fn me(&self) -> Incarnation {
         self.me
     }
 
-    /// Tells all occupants that the service ends.
+    /// Notifies all occupants that the service is shutting down.
     pub fn service_ends(&mut self) {
         self.edge.service_ends(&self.sessions);
     }
 
-    /// Takes a request of a session.
+    /// Queues a request of a session.
     pub fn ask(&mut self, request: Request, now: u64) {
         self.edge.ask(request, now, &mut self.decided);
         self.pass_on();
     }
 
-    /// Drops all requests of a session that has gone to another node.
+    /// Drops all requests of a session that has moved to another node.
     pub fn let_go(&mut self, session: u64) {
         self.edge.let_go(session, &mut self.decided);
         self.pass_on();
     }
 
-    /// The sessions have the stanzas of all entries up to this index; `None` while that is not so for any.
+    /// The index up to which the sessions have received the stanzas of all entries; `None` before the first subscription, and
+    /// while the edge recovers from lost frames.
     pub fn position(&self) -> Option<u64> {
         self.edge.have().filter(|_| !self.edge.is_astray())
     }
 
-    /// Takes a word of a replica.
+    /// Handles a message from a replica.
     pub fn hear(&mut self, link: u64, said: ToEdge, now: u64) {
         for open in [&mut self.home, &mut self.away].into_iter().flatten().filter(|open| open.id == link) {
             open.answers = true;
@@ -217,9 +218,9 @@ impl<S: Sessions> EdgeDriver<S> {
         self.pass_on();
     }
 
-    /// A stream has ended, or could not be opened.
+    /// Handles a stream that has ended or could not be opened.
     pub fn ended(&mut self, link: u64, now: u64) {
-        if planted::is(Bug::HomeClungTo) && self.edge.attends() {
+        if planted::is(Bug::HomeClungTo) && self.edge.is_subscribed() {
             return;
         }
         if self.home.is_some_and(|home| home.id == link) {
@@ -232,7 +233,7 @@ impl<S: Sessions> EdgeDriver<S> {
         self.pass_on();
     }
 
-    /// This node is another incarnation from now on. Its sessions go with it.
+    /// Switches to a new incarnation of this node, which keeps all its sessions.
     pub fn note_me(&mut self, me: Incarnation, now: u64) {
         if self.me != me {
             self.me = me;
@@ -242,7 +243,7 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// The replica on this node knows another leader, or none.
+    /// Records the leader that the local replica reports; `None` if it knows of no leader.
     pub fn note_leader(&mut self, leader: Option<u32>, now: u64) {
         self.leader = leader;
         if leader.is_none() {
@@ -256,7 +257,7 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// The deadline has come. `replicas` are the nodes that have a replica of the shard.
+    /// Does the work that is due at the deadline. `replicas` are the nodes that have a replica of the shard.
     pub fn wake(&mut self, replicas: &[u32], now: u64) {
         self.edge.tick(now, &self.sessions, &mut self.decided);
         let is_mute = |link: &Link| !link.answers && now >= link.since + ANSWER_MAX;
@@ -283,18 +284,18 @@ impl<S: Sessions> EdgeDriver<S> {
             ToEdge::Frame { previous, frame } => {
                 let delivered = self.edge.deliver(previous, &frame.encoded, &self.sessions, &mut self.decided);
                 if let Err(hole) = delivered {
-                    self.out.push_back(Output::Hole(hole));
+                    self.out.push_back(EdgeDriverOutput::Hole(hole));
                     self.lose_home(self.home.map(|home| home.node), now);
                 }
             }
             ToEdge::Joined { epoch, from, reset } => {
                 self.edge.joined(epoch, from, reset, self.me.number, &mut self.decided);
                 if reset {
-                    self.out.push_back(Output::Missed);
+                    self.out.push_back(EdgeDriverOutput::Missed);
                 }
                 (self.failed, self.asked_others) = (0, 0);
                 self.leave_away(now);
-                self.out.push_back(Output::Home(self.home.map(|home| home.node)));
+                self.out.push_back(EdgeDriverOutput::Home(self.home.map(|home| home.node)));
             }
             ToEdge::NotHome { home } => self.lose_home(home, now),
             ToEdge::Position(index) => self.edge.nothing_until(index, &mut self.decided),
@@ -305,7 +306,8 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// Only frames count here. If the home sends them again, the edge recognises them by their index.
+    /// Handles a message from a replica other than the home, which only supplies frames. If the home resends them, the edge
+    /// recognises the duplicates by their index.
     fn hear_away(&mut self, said: ToEdge, now: u64) {
         match said {
             ToEdge::Frame { previous, frame } => {
@@ -315,20 +317,21 @@ impl<S: Sessions> EdgeDriver<S> {
                 }
             }
             ToEdge::Joined { reset: false, .. } => {}
-            // Only the home can tell an edge that frames are lost for good.
+            // Only the home may declare frames permanently lost.
             ToEdge::Joined { .. } | ToEdge::NotHome { .. } | ToEdge::Missing => self.leave_away(now),
             ToEdge::Position(index) => self.edge.nothing_until(index, &mut self.decided),
         }
     }
 
-    /// The home is out of reach, or another node is the home; `hint` may name it.
+    /// Drops the stream to the home, which is unreachable or no longer leads, and schedules a retry. `hint` may name the new
+    /// home.
     fn lose_home(&mut self, hint: Option<u32>, now: u64) {
-        if self.edge.attends() {
+        if self.edge.is_subscribed() {
             self.edge.left(&self.sessions, &mut self.decided);
-            self.out.push_back(Output::Home(None));
+            self.out.push_back(EdgeDriverOutput::Home(None));
             (self.without_home_since, self.failed) = (now, 0);
         }
-        self.out.extend(self.home.take().map(|home| Output::Close(home.id)));
+        self.out.extend(self.home.take().map(|home| EdgeDriverOutput::Close(home.id)));
         self.hint = hint;
         let pause = PAUSE.saturating_mul(2_u64.saturating_pow(self.failed.min(8))).min(PAUSE_MAX);
         self.retry_at = now + if self.failed == 0 { 0 } else { pause };
@@ -337,40 +340,39 @@ impl<S: Sessions> EdgeDriver<S> {
 
     fn leave_away(&mut self, now: u64) {
         self.away_at = now + GRID;
-        self.out.extend(self.away.take().map(|away| Output::Close(away.id)));
+        self.out.extend(self.away.take().map(|away| EdgeDriverOutput::Close(away.id)));
     }
 
     fn find_home(&mut self, replicas: &[u32], now: u64) {
         match self.hint.take().or_else(|| self.leader_here()).or_else(|| self.any_of(replicas)) {
-            Some(node) => self.home = Some(self.attend(node, false, replicas, now)),
+            Some(node) => self.home = Some(self.subscribe(node, false, replicas, now)),
             None => self.lose_home(None, now),
         }
     }
 
-    /// The leader that the replica on this node knows. If that is another node, the edge does not try it after three failures: it
-    /// may have died.
+    /// The leader according to the local replica. A remote leader is skipped after three failures, because it may have crashed.
     fn leader_here(&self) -> Option<u32> {
         self.leader.filter(|leader| *leader == self.me.node || self.failed < 3)
     }
 
-    /// Each replica in turn. A replica that is not the home may know the home.
+    /// Picks the replicas in turn, because one that is not the home may know which is.
     fn any_of(&self, replicas: &[u32]) -> Option<u32> {
         replicas.get((self.failed as usize).checked_rem(replicas.len())?).copied()
     }
 
-    /// A home that has begun from a snapshot lacks the frames before it. The edge asks each other replica for them, and then
-    /// tells the home to go on without them.
+    /// Asks the next replica for frames that the home lacks, as a home does after it has loaded a snapshot. Once the edge has
+    /// asked all replicas, it asks the home to continue without those frames.
     fn ask_others(&mut self, replicas: &[u32], now: u64) {
         self.leave_away(now);
         let other = replicas.iter().copied().filter(|node| Some(*node) != self.hint).nth(self.asked_others);
-        self.away = other.map(|node| self.attend(node, true, replicas, now));
+        self.away = other.map(|node| self.subscribe(node, true, replicas, now));
         self.asked_others += 1;
         self.retry_at = now + if self.away.is_some() { PULL_MAX } else { 0 };
     }
 
-    /// When the edge is to take frames from the next replica, if it finds no home before.
+    /// When the edge should subscribe to the next replica, unless it finds a home first.
     fn next_away_at(&self) -> Option<u64> {
-        let alone = !self.edge.attends() && self.edge.have().is_some() && self.me.number != 0;
+        let alone = !self.edge.is_subscribed() && self.edge.have().is_some() && self.me.number != 0;
         alone.then(|| self.away_at.max(self.without_home_since + AWAY_AFTER))
     }
 
@@ -379,13 +381,13 @@ impl<S: Sessions> EdgeDriver<S> {
         self.away_next += 1;
         self.away_at = now + AWAY_MAX;
         let next = self.away_next.checked_rem(replicas.len()).and_then(|at| replicas.get(at));
-        self.away = next.map(|node| self.attend(*node, true, replicas, now));
+        self.away = next.map(|node| self.subscribe(*node, true, replicas, now));
     }
 
-    fn attend(&mut self, node: u32, away_from_home: bool, replicas: &[u32], now: u64) -> Link {
+    fn subscribe(&mut self, node: u32, away_from_home: bool, replicas: &[u32], now: u64) -> Link {
         self.links += 1;
         let link = Link { id: self.links, node, since: now, answers: false };
-        let attend = Attend {
+        let subscribe = Subscribe {
             shard: self.shard,
             incarnation: self.me.number,
             lives: self.lives.clone(),
@@ -394,20 +396,22 @@ impl<S: Sessions> EdgeDriver<S> {
             asked_others: self.asked_others >= replicas.len(),
             astray: self.edge.is_astray(),
         };
-        self.out.push_back(Output::Open { link: link.id, node, attend });
+        self.out.push_back(EdgeDriverOutput::Open { link: link.id, node, subscribe });
         link
     }
 
-    /// Carries out the edge's outputs. Words to the home are dropped while the edge does not attend it. When the edge attends, it
-    /// repeats its unanswered requests, and its first word says which frames it has.
+    /// Translates the edge's outputs into the driver's. Messages to the home are dropped while the edge is not subscribed. That
+    /// is safe: a new subscription names the edge's last frame, and the edge then retries its unanswered requests.
     fn pass_on(&mut self) {
-        let home = self.home.filter(|_| self.edge.attends()).map(|home| home.id);
-        let say = |word| home.map(|link| Output::Say { link, word });
+        let home = self.home.filter(|_| self.edge.is_subscribed()).map(|home| home.id);
+        let say = |word| home.map(|link| EdgeDriverOutput::Say { link, word });
         self.out.extend(self.decided.drain(..).filter_map(|said| match said {
-            edge::Output::Ask(request) => say(ToHome::Request(Box::new(request))),
-            edge::Output::Acknowledge(index) => say(ToHome::Acknowledge(index)),
-            edge::Output::Answered { session, number, verdict } => Some(Output::Answered { session, number, verdict }),
-            edge::Output::Bounce(bounce) => Some(Output::Bounce(bounce)),
+            edge::EdgeOutput::Ask(request) => say(ToHome::Request(Box::new(request))),
+            edge::EdgeOutput::Acknowledge(index) => say(ToHome::Acknowledge(index)),
+            edge::EdgeOutput::Answered { session, number, verdict } => {
+                Some(EdgeDriverOutput::Answered { session, number, verdict })
+            }
+            edge::EdgeOutput::Bounce(bounce) => Some(EdgeDriverOutput::Bounce(bounce)),
         }));
     }
 }

@@ -1,5 +1,5 @@
-//! I24: a request gets one reply, and gets it whole. A frame has the reply together with the answer that ends the request. So the
-//! edge decides once for the whole reply, before it sends any stanza of the frame.
+//! Invariant I24: a request gets exactly one reply, and gets all of it. One frame carries both the reply and the answer that
+//! completes the request. So the edge accepts or rejects the whole reply before it sends any stanza of the frame.
 
 use conclave_muc::Audience;
 use conclave_xmpp::backlog::Amount;
@@ -8,11 +8,11 @@ use conclave_xmpp::{Encoded, Session, Stanza, StanzaError, StanzaName};
 use super::{Edge, Sessions, Waiting};
 use crate::delivery::answer::Verdict;
 use crate::delivery::frame::Direct;
-use crate::delivery::request::{Ask, Request};
-use crate::delivery::{EncodedFrame, Part};
+use crate::delivery::request::{Request, RequestKind};
+use crate::delivery::{EncodedFrame, RoomEvent};
 use crate::planted::{self, Bug};
 
-/// The error that takes the place of a reply for which the session's queue has no room.
+/// The error sent in place of a reply that does not fit into the session's queue.
 pub fn crowded() -> StanzaError {
     StanzaError::wait("too many stanzas are queued for you; read them, then try again")
 }
@@ -28,14 +28,14 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// The stanza of this part, if it is the result or error of an IQ of the asker.
-    pub fn in_room<'a>(&self, part: &'a Part) -> Option<&'a Encoded> {
-        let Part::Send { to: Audience::Session(session), views, .. } = part else { return None };
+    /// The stanza of a room event, if it is an IQ result or error for the requester.
+    pub fn in_room<'a>(&self, part: &'a RoomEvent) -> Option<&'a Encoded> {
+        let RoomEvent::Send { to: Audience::Session(session), views, .. } = part else { return None };
         views.single().filter(|stanza| session.id == self.asker && stanza.name == StanzaName::Iq)
     }
 
-    /// The asker and the stanza, if this is a part of the reply: of a page of an archive, or an error. In a logged frame, such a
-    /// stanza is one that a user has sent.
+    /// The requester and the stanza, if `direct` belongs to the reply: as part of an archive page, or as an error. In a logged
+    /// frame it never does, because there it is a stanza from a user.
     pub fn outside<'a>(&self, direct: &'a Direct) -> Option<(&'a Session, &'a [u8])> {
         let Direct::Stanza { session, bytes, .. } = direct else { return None };
         let is_torn = planted::is(Bug::PageTorn) && StanzaName::of(bytes) == Some(StanzaName::Message);
@@ -51,18 +51,18 @@ impl Reply {
 }
 
 impl<H: Clone> Edge<H> {
-    /// Decides what becomes of the reply in a frame. If an error takes its place, sends that.
+    /// Decides whether the requester gets the reply in a frame. If an error replaces the reply, sends the error.
     pub(super) fn judge_reply(&self, frame: &EncodedFrame, sessions: &impl Sessions<Handle = H>) -> Option<Reply> {
         let answer = frame.answers.first().filter(|answer| answer.verdict == Verdict::Done)?;
         let reply = Reply { asker: answer.session, is_logged: frame.index.is_some(), is_wanted: true };
         let waiting = self.places.get(&(answer.session, answer.number)).and_then(|place| self.waiting.get(place));
         // The edge has told the session that the outcome is unknown, and RFC 6120 §8.2.3 allows no second reply.
         let Some(Waiting { request, has_missed_frames, .. }) = waiting else { return Some(Reply { is_wanted: false, ..reply }) };
-        // The result of a change is short, and an error in its place would be untrue.
-        let is_query = !reply.is_logged && matches!(&request.ask, Ask::Room(_, Stanza::Iq(iq)) if iq.is_request());
+        // Only replies to queries are replaced. The result of a change is short, and an error would falsely report a failure.
+        let is_query = !reply.is_logged && matches!(&request.ask, RequestKind::Room(_, Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {
-            // The home has found the request in its log, and the result was in a frame that is lost.
+            // The request was a retry that the home found in its log, and the original result was in a lost frame.
             Amount { stanzas: 0, .. } if *has_missed_frames => {
                 StanzaError::wait("the response was lost; it is not known whether the request was carried out")
             }

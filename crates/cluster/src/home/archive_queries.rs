@@ -1,18 +1,18 @@
-//! Questions to the archives of rooms. The home proves that it leads, and then has its owner read the files. Nothing is logged.
+//! Queries to room archives. The home passes a barrier, and then asks its node to read the files. Nothing is logged.
 
 use conclave_muc::archive::Query;
 use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError};
 
-use super::asking::{Asking, direct};
-use super::{Home, Output};
+use super::requests::{Asking, direct};
+use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
-use crate::home::barrier::Soft;
+use crate::home::barrier::Unlogged;
 use crate::shard::Shard;
 
-/// A question that the owner of the home is to answer from the files of the archive.
+/// A query that the home's node must answer from the archive files.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Reading {
-    /// What is asked.
+    /// The query.
     pub query: Box<Query>,
     session: Session,
     number: u64,
@@ -21,13 +21,14 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// The archive may have begun with an entry that was in flight when the room judged the question.
+    /// Takes the archive id from the committed room. The entry that created the archive may have been in flight when the room
+    /// decided the query.
     pub(super) fn of_committed(mut self, shard: &Shard) -> Reading {
         self.query.archive = self.archive_in(shard).unwrap_or(self.query.archive);
         self
     }
 
-    /// Refuses the answer if the room has ended meanwhile. Its messages may have been wiped while they were read.
+    /// Fails if the room was destroyed meanwhile, because its messages may have been wiped during the read.
     pub(crate) fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
         let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
         same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room no longer exists"))
@@ -39,19 +40,19 @@ impl Reading {
 }
 
 impl Home {
-    /// The answer follows everything that was committed before the question.
-    pub(super) fn read(&mut self, query: Box<Query>, Asking { request, at }: Asking<'_>, out: &mut Vec<Output>) {
+    /// Queues a query behind a barrier, so that its result includes everything committed before it.
+    pub(super) fn read(&mut self, query: Box<Query>, Asking { request, at }: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let (session, number) = (request.session.clone(), request.number);
         self.reading.insert((session.id, number));
-        let soft = Soft { reading: Some(Reading { query, session, number, at }), ..Soft::default() };
-        self.barrier.push(soft, self.ahead.proposed());
+        let unlogged = Unlogged { reading: Some(Reading { query, session, number, at }), ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
         self.begin_barrier(out);
     }
 
-    /// What the files say, or why they cannot be read.
-    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<Output>) {
+    /// Answers a query with the stanzas read from the archive, or with the read error.
+    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
         let Reading { query, session, number, at } = reading;
-        // A question to an earlier office. The edge has repeated it.
+        // The query belongs to an earlier activation, and the edge has retried it.
         if !self.reading.remove(&(session.id, number)) {
             return;
         }
@@ -59,13 +60,13 @@ impl Home {
         let stanzas = stanzas.unwrap_or_else(refused);
         let bytes = |stanza: Encoded| (direct(session.clone(), at, stanza.for_receiver(session.jid.as_str())), at);
         let answer = Answer { session: session.id, number, verdict: Verdict::Done };
-        let soft = Soft {
+        let unlogged = Unlogged {
             direct: stanzas.into_iter().map(bytes).collect(),
             answers: vec![(answer, at)],
             asker: Some((session.clone(), at)),
-            ..Soft::default()
+            ..Unlogged::default()
         };
-        self.barrier.push(soft, self.ahead.proposed());
+        self.barrier.push(unlogged, self.ahead.proposed());
         self.begin_barrier(out);
     }
 }

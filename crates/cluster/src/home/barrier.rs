@@ -1,7 +1,7 @@
-//! Refusals, answers and other stanzas that are not logged. They wait for a proof that this is still the home.
+//! Refusals, answers and other stanzas that are not logged. They wait for proof that this replica is still the home.
 //!
-//! The proof is a read barrier (ReadIndex) that began later, or a committed entry that was proposed later. One proof serves all
-//! that came before it.
+//! The proof is a read barrier (ReadIndex) that started later, or the commit of an entry that was proposed later. One proof
+//! covers all items queued before it.
 
 use std::collections::VecDeque;
 
@@ -10,13 +10,13 @@ use conclave_xmpp::{Attachment, BareJid, Session};
 
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::Direct;
+use crate::home::archive_queries::Reading;
 use crate::home::lookups::LookingUp;
-use crate::home::reading::Reading;
 use crate::planted::{self, Bug};
 
-/// Something that is not logged, and leaves when the proof is there.
+/// Output that is not logged. The home releases it once it has proof that it still leads.
 #[derive(Debug, Default)]
-pub struct Soft {
+pub struct Unlogged {
     /// Effects in a room.
     pub room: Option<(BareJid, Vec<Effect>)>,
     /// Stanzas for single sessions, outside of rooms, each with the receiver's attachment.
@@ -27,24 +27,24 @@ pub struct Soft {
     pub asker: Option<(Session, Attachment)>,
     /// Letters of a room.
     pub letters: Vec<Letter>,
-    /// The deleted account that no room knows any more, and the number of its deletion.
+    /// A deleted account that all rooms have forgotten, and the number of its deletion.
     pub cleared: Option<(BareJid, u64)>,
-    /// A question to the archive of a room.
+    /// A query to a room's archive.
     pub reading: Option<Reading>,
     /// A lookup in the archive of a room.
     pub looking_up: Option<LookingUp>,
-    /// The answer is to say what this session was sent after this index, up to the moment in which the answer leaves.
+    /// A resumed session and an index. On release, the answer gets the stanzas sent to that session after the index.
     pub catching_up: Option<(Session, u64)>,
 }
 
-impl Soft {
+impl Unlogged {
     fn shows_presence(&self) -> bool {
         let mut effects = self.room.iter().flat_map(|(_, effects)| effects);
         effects.any(|effect| matches!(effect, Effect::Send { what: What::Presence(_), .. }))
     }
 }
 
-/// The queue of everything that waits for a proof.
+/// The queue of output that waits for proof of leadership.
 #[derive(Debug, Default)]
 pub struct Barrier {
     waiting: VecDeque<Waiting>,
@@ -57,44 +57,45 @@ pub struct Barrier {
 
 #[derive(Debug)]
 struct Waiting {
-    /// The number of proposals that were made before.
+    /// The number of proposals made before this item was queued.
     after: u64,
     barrier: u64,
-    soft: Soft,
+    unlogged: Unlogged,
 }
 
 impl Barrier {
     /// Puts an item at the end of the queue. `proposed` is the number of proposals so far.
-    pub fn push(&mut self, soft: Soft, proposed: u64) {
-        let after = proposed + u64::from(planted::is(Bug::ProbeOvertaken) && soft.shows_presence());
-        self.waiting.push_back(Waiting { after, barrier: self.next.max(1), soft });
+    pub fn push(&mut self, unlogged: Unlogged, proposed: u64) {
+        let after = proposed + u64::from(planted::is(Bug::ProbeOvertaken) && unlogged.shows_presence());
+        self.waiting.push_back(Waiting { after, barrier: self.next.max(1), unlogged });
         self.next = self.next.max(1);
     }
 
-    /// Takes the first item, if it may leave now that this many proposals are committed.
-    pub fn pop(&mut self, committed: u64) -> Option<Soft> {
+    /// Takes the first item, if it can be released now that `committed` proposals are committed.
+    pub fn pop(&mut self, committed: u64) -> Option<Unlogged> {
         let front = self.waiting.front()?;
         let passed = self.passed >= front.barrier || planted::is(Bug::BarrierOff);
         let proved = committed > front.after || (committed >= front.after && passed) || planted::is(Bug::RefusalOvertakes);
         if !proved {
             return None;
         }
-        self.waiting.pop_front().map(|waiting| waiting.soft)
+        self.waiting.pop_front().map(|waiting| waiting.unlogged)
     }
 
-    /// Whether a barrier must begin now: an item waits, no barrier is under way, and no later proposal will serve as the proof.
+    /// Whether a barrier must start now: an item waits, no barrier is running, and no later proposal will serve as proof. If so,
+    /// marks the barrier as running.
     pub fn begin(&mut self, proposed: u64) -> bool {
         let needed = self.waiting.back().is_some_and(|last| last.after == proposed && last.barrier > self.passed);
         let begin = needed && !self.running;
         if begin {
             self.running = true;
-            // This barrier proves nothing for items that come after its beginning.
+            // Items queued from now on need the next barrier.
             self.next += 1;
         }
         begin
     }
 
-    /// The barrier has passed; or it has failed, and another one is needed.
+    /// Records the result of the running barrier. After a failure, another one is needed.
     pub fn ended(&mut self, passed: bool) {
         self.running = false;
         if passed {
@@ -102,14 +103,13 @@ impl Barrier {
         }
     }
 
-    /// Whether the answer to a node's request waits here. If so, a repeat of the request must not be judged again, because this answer
-    /// leaves in any case.
+    /// Whether the answer to a node's request is queued here. If so, a retry must not be decided again, because the queued answer
+    /// will be sent anyway.
     pub fn answers(&self, node: u32, session: u64, number: u64) -> bool {
-        let mut answers = self.waiting.iter().flat_map(|waiting| &waiting.soft.answers);
+        let mut answers = self.waiting.iter().flat_map(|waiting| &waiting.unlogged.answers);
         answers.any(|(answer, at)| at.node() == node && answer.session == session && answer.number == number)
     }
 
-    /// The number of items that wait.
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
@@ -119,18 +119,18 @@ impl Barrier {
 mod tests {
     use super::*;
 
-    fn soft() -> Soft {
-        Soft::default()
+    fn unlogged() -> Unlogged {
+        Unlogged::default()
     }
 
     #[test]
     fn one_barrier_serves_all_who_came_before_it_began() {
         let mut barrier = Barrier::default();
         assert!(!barrier.begin(0));
-        barrier.push(soft(), 0);
-        barrier.push(soft(), 0);
+        barrier.push(unlogged(), 0);
+        barrier.push(unlogged(), 0);
         assert!(barrier.begin(0));
-        barrier.push(soft(), 0);
+        barrier.push(unlogged(), 0);
         assert!(!barrier.begin(0), "one at a time");
         assert!(barrier.pop(0).is_none());
         barrier.ended(true);
@@ -148,11 +148,11 @@ mod tests {
     #[test]
     fn a_later_entry_proves_as_much() {
         let mut barrier = Barrier::default();
-        barrier.push(soft(), 5);
+        barrier.push(unlogged(), 5);
         assert!(!barrier.begin(6), "the sixth entry will serve");
         assert!(barrier.pop(5).is_none());
         assert!(barrier.pop(6).is_some());
-        barrier.push(soft(), 8);
+        barrier.push(unlogged(), 8);
         assert!(barrier.begin(8));
         barrier.ended(true);
         assert!(barrier.pop(7).is_none(), "what was proposed before comes first");

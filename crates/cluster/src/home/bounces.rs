@@ -1,28 +1,28 @@
-//! Stanzas to a session whose node has died. Messages to a room are in its history when the session comes back. Stanzas to one
-//! person are in no history, so they go back to their senders.
+//! Bounces stanzas to sessions whose node has died. A returning client finds groupchat messages in the room's history. Stanzas to
+//! one user are in no history, so the home returns them to their senders.
 
 use conclave_muc::{Audience, Effect, Room, What, private_undelivered};
 use conclave_xmpp::{Attachment, Nick, Session};
 
-use super::{Home, Output};
+use super::{Home, HomeOutput};
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// Since this feature level, edges acknowledge each of these stanzas at once. At lower levels they do so after 64 entries, which
-/// may take days.
+/// From this feature level on, edges acknowledge each stanza to one user at once. At lower levels they acknowledge only every 64
+/// entries, which may take days.
 const SINCE_LEVEL: u32 = 2;
 
-/// Milliseconds before the beginning of an office in which the former home may have been dead already: twice the time that it
-/// takes to replace a silent home. A new home does not know what a dead edge had acknowledged to the former one.
+/// How long before this activation the former home may already have been dead, in milliseconds: twice the failover time. A new
+/// home does not know what a dead edge acknowledged to the former one, so it treats frames of this period as undelivered.
 pub(super) const UNCERTAIN_MS: u64 = 3_000;
 
 impl Home {
-    /// Sends back the stanzas that a dead edge may not have delivered. `ended` is the entry that ended its incarnation. The edge
-    /// may have delivered the last of them before it died, so their senders are told that the outcome is unknown.
-    pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<Output>) {
-        // There is nothing to give back if the node ended on purpose: it has delivered everything first.
+    /// Bounces the stanzas that a dead edge may not have delivered. `ended` is the index of the entry that ended its incarnation.
+    /// The edge may have delivered some of them before it died, so the error says that the outcome is unknown.
+    pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<HomeOutput>) {
+        // After an orderly shutdown there is nothing to bounce: the node delivered everything first.
         let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.feature_level >= SINCE_LEVEL) else {
             return;
         };
@@ -31,14 +31,14 @@ impl Home {
             if frame.index >= Some(ended) || self.has_arrived(&frame, had) {
                 continue;
             }
-            // The stanza arrives if another session of the receiver gets it, or if this one is resumed.
+            // No bounce is needed if another session of the receiver gets the stanza, or if this session is resumed.
             let goes_on = |session: &Session| shard.sessions.get(session).is_some() || has_moved(shard, session, node);
             let to_others =
                 |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));
             if let (Some(Direct::Stanza { session, bytes, .. }), false) =
                 (frame.direct.first(), frame.direct.iter().any(to_others))
             {
-                out.push(Output::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+                out.push(HomeOutput::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
             }
             let is_over = |at: &Attachment| *at == attachment || self.living.has_ended(Incarnation::of(*at));
             if frame.whispered.contains(&attachment) && frame.whispered.iter().all(is_over) {
@@ -73,7 +73,7 @@ impl Home {
     }
 }
 
-/// Whether another node than this one has resumed a session.
+/// Whether a node other than `from` has resumed the session.
 fn has_moved(shard: &Shard, session: &Session, from: u32) -> bool {
     shard.repeats.holder(session.id).is_some_and(|holder| holder.node != from)
 }

@@ -1,5 +1,5 @@
-//! Deleted accounts lose their sessions and vCards, and their rights, nicks and seats in the rooms of this shard. When no room knows an account
-//! any more, the home tells meta. When all homes have done so, a new account may get the name.
+//! Removes the sessions and vCard of a deleted account, and its affiliations, nicks and seats in this shard's rooms. The home
+//! then reports to meta. Once all homes have reported, a new account may take the name.
 
 use std::collections::BTreeMap;
 
@@ -7,20 +7,20 @@ use conclave_accounts::{SessionChange, SessionRequest};
 use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
-use super::asking::Asking;
-use super::{Home, Output};
+use super::requests::Asking;
+use super::{Home, HomeOutput};
 use crate::delivery::answer::Verdict;
-use crate::delivery::request::{Ask, Request};
-use crate::home::barrier::Soft;
+use crate::delivery::request::{Request, RequestKind};
+use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// Milliseconds after which the home tells meta again that an account is cleared, because the first word may be lost.
+/// The home repeats its report to meta after this many milliseconds, because a report may be lost.
 const TELL_AGAIN_MS: u64 = 2_000;
 
-/// The deleted accounts that rooms may still know, as meta says.
+/// The deleted accounts that some shard has yet to clear, according to meta.
 #[derive(Debug, Default)]
 pub(super) struct DeletedAccounts(BTreeMap<BareJid, State>);
 
@@ -34,12 +34,12 @@ impl DeletedAccounts {
 struct State {
     number: u64,
     here: bool,
-    /// When this home last told meta that no room here knows the account.
+    /// When this home last reported the account to meta as cleared.
     told: Option<u64>,
 }
 
 impl Home {
-    /// Meta says which deleted accounts rooms may still know.
+    /// Takes meta's current list of deleted accounts that some shard has yet to clear.
     pub fn note_deleted_accounts(&mut self, deleted: &[DeletedAccount]) {
         let known = std::mem::take(&mut self.deleted_accounts.0);
         let state = |one: &DeletedAccount| {
@@ -49,15 +49,15 @@ impl Home {
         self.deleted_accounts.0 = deleted.iter().map(state).collect();
     }
 
-    /// Declines a request in the name of a deleted account, and returns whether it did. The request may come from a connection
-    /// that has not heard of the deletion. Below feature level 6 it may also come from the next account of that name, if the word that
-    /// the rooms are clear is late here. Errors pass, so that they still go back to their senders.
+    /// Declines a request from a deleted account, and returns whether it did. The request may come from a connection that has not
+    /// learned of the deletion. Below feature level 6 it may also come from a new account of the same name, if this home's view
+    /// of meta is stale. Error stanzas pass, so that bounces still reach their senders.
     pub(super) fn declines_deleted(
         &mut self,
         shard: &Shard,
         from: Incarnation,
         request: &Request,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) -> bool {
         let account = request.session.jid.to_bare();
         let is_over = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| request.generation < *next);
@@ -66,25 +66,25 @@ impl Home {
         }
         let asking = Asking { request, at: from.attachment() };
         match &request.ask {
-            Ask::Session(SessionRequest::Rebind { .. }) => self.tell(asking, Verdict::Replaced, out),
+            RequestKind::Session(SessionRequest::Rebind { .. }) => self.tell(asking, Verdict::Replaced, out),
             ask if ask.is_repeated_until_answered() => return false,
-            Ask::User(_, stanza) if !is_over || is_error(stanza) => return false,
-            Ask::User(to, stanza) => self.refuse(&to.to_bare(), stanza, asking, &deleted(), out),
-            Ask::Room(room, stanza) if is_over => self.refuse(room, stanza, asking, &deleted(), out),
-            Ask::Room(room, stanza) => {
+            RequestKind::User(_, stanza) if !is_over || is_error(stanza) => return false,
+            RequestKind::User(to, stanza) => self.refuse(&to.to_bare(), stanza, asking, &deleted(), out),
+            RequestKind::Room(room, stanza) if is_over => self.refuse(room, stanza, asking, &deleted(), out),
+            RequestKind::Room(room, stanza) => {
                 let error = StanzaError::wait(
                     "a deleted account with your name is still being removed from the rooms; try again in a moment",
                 );
                 self.refuse(room, stanza, asking, &error, out);
             }
-            Ask::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
+            RequestKind::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
             _ => self.done(asking, out),
         }
         true
     }
 
-    /// Takes the next steps for all deleted accounts. `now` is in milliseconds of the home's own clock.
-    pub(super) fn clear_deleted_accounts(&mut self, shard: &Shard, now: u64, out: &mut Vec<Output>) {
+    /// Continues to clear all deleted accounts. `now` is the home's monotonic time in milliseconds.
+    pub(super) fn clear_deleted_accounts(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_none() {
             return;
         }
@@ -92,14 +92,14 @@ impl Home {
         let accounts: Vec<(BareJid, State)> =
             self.deleted_accounts.0.iter().filter(|(_, state)| due(state)).map(|(jid, state)| (jid.clone(), *state)).collect();
         for (account, state) in accounts {
-            // Once the account was cleared, all that others have given to the name since is for the next account.
+            // Clear an account only once. Whatever is granted to the name afterwards belongs to its next account.
             let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
             let is_cleared = is_logged || state.told.is_some();
             if !is_cleared && !self.has_room() {
                 continue;
             }
             if !is_cleared && self.vcard_of(shard, &account).is_some() {
-                // The word to meta waits until this entry is committed.
+                // The report to meta waits until this entry is committed.
                 self.change_vcard(shard, account.clone(), None, None, out);
             }
             let knows = |room: &&Room| room.forgetting(&account).is_some();
@@ -110,15 +110,15 @@ impl Home {
                     self.end_generation(shard, &account, state.number, out);
                 }
                 self.deleted_accounts.0.insert(account.clone(), State { told: Some(now), ..state });
-                // This waits for a barrier. A home that was deposed and does not know it may lack rooms.
-                let soft = Soft { cleared: Some((account, state.number)), ..Soft::default() };
-                self.barrier.push(soft, self.ahead.proposed());
+                // The report waits for a barrier: a home that was deposed without noticing may not know all rooms.
+                let unlogged = Unlogged { cleared: Some((account, state.number)), ..Unlogged::default() };
+                self.barrier.push(unlogged, self.ahead.proposed());
                 self.begin_barrier(out);
                 continue;
             }
             for room in known {
-                // There is no change if it is in flight already.
-                let change = self.judged(shard, &room).forgetting(&account).filter(|_| self.has_room());
+                // `None` if an entry in flight already makes the change.
+                let change = self.speculative_room(shard, &room).forgetting(&account).filter(|_| self.has_room());
                 if let Some(change) = change {
                     self.change_room(shard, &room, None, change, out);
                 }
@@ -126,8 +126,9 @@ impl Home {
         }
     }
 
-    /// Unbinds the sessions of a deleted account, whose nodes may be stalled, and refuses its requests from here on.
-    fn end_generation(&mut self, shard: &Shard, account: &BareJid, next: u64, out: &mut Vec<Output>) {
+    /// Unbinds the sessions of a deleted account without waiting for their nodes, which may be stalled. Logs the deletion, so
+    /// that the shard refuses the account's later requests.
+    fn end_generation(&mut self, shard: &Shard, account: &BareJid, next: u64, out: &mut Vec<HomeOutput>) {
         let sessions = self.ahead.sessions(shard).of(account);
         let mut changes: Vec<_> = sessions.map(|bound| SessionChange::Unbound { session: bound.session.clone() }).collect();
         if self.settings.feature_level >= GENERATIONS_SINCE_LEVEL {

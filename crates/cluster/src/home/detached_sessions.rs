@@ -1,28 +1,28 @@
-//! Bound sessions whose node has ended, and whose clients may resume them (XEP-0198). Their stanzas wait in the ring for the grace,
-//! and then go back to their senders.
+//! Bound sessions whose node has ended, and whose clients may resume them (XEP-0198). Their stanzas wait in the ring for the
+//! grace period, and then bounce.
 
 use conclave_accounts::{BoundSession, SessionChange};
 
-use super::undelivered::UNCERTAIN_MS;
-use super::{Home, Output};
+use super::bounces::UNCERTAIN_MS;
+use super::{Home, HomeOutput};
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// A session in its grace.
+/// A session in its grace period.
 #[derive(Debug)]
 pub(super) struct DetachedSession {
     bound: BoundSession,
-    /// When its grace is over, in milliseconds of the home's own clock.
+    /// When the grace period ends, in the home's monotonic milliseconds.
     until: u64,
-    /// The last entry that its node had, if this home knows.
+    /// The last index that its node acknowledged; `None` if this home does not know it.
     had: Option<u64>,
 }
 
 impl Home {
-    /// Begins the grace of those sessions that are detached.
+    /// Starts the grace period of each detached session in `sessions`.
     pub(super) fn await_clients<'a>(&mut self, sessions: impl Iterator<Item = &'a BoundSession>, had: Option<u64>, now: u64) {
         for bound in sessions.filter(|bound| bound.is_detached()) {
             self.absent.gone(bound.attachment.node());
@@ -30,8 +30,8 @@ impl Home {
         }
     }
 
-    /// Ends the sessions whose grace is over.
-    pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<Output>) {
+    /// Ends the sessions whose grace period has expired, and bounces their stanzas.
+    pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         while self.has_room() && self.detached_sessions.front().is_some_and(|first| first.until <= now) {
             let Some(DetachedSession { bound, had, .. }) = self.detached_sessions.pop_front() else { return };
             let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
@@ -52,7 +52,7 @@ impl Home {
                 if let [Direct::Stanza { session: to, bytes, .. }] = &frame.direct[..]
                     && to == session
                 {
-                    out.push(Output::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+                    out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
                 }
             }
         }

@@ -1,14 +1,14 @@
-//! Bans and losses of voice that end by themselves: the home ends them when their time comes.
+//! Temporary bans and mutes. The home lifts them when they expire.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_muc::{ClockTime, Room};
 use conclave_xmpp::BareJid;
 
-use super::{Home, Output};
+use super::{Home, HomeOutput};
 use crate::shard::Shard;
 
-/// The rooms in which something ends by itself, by the time of the next such end. Each room is here once.
+/// The rooms with temporary bans or mutes, ordered by their next expiry. Each room appears once.
 #[derive(Debug, Default)]
 pub(super) struct Endings {
     by_time: BTreeSet<(ClockTime, BareJid)>,
@@ -16,7 +16,7 @@ pub(super) struct Endings {
 }
 
 impl Endings {
-    /// Notes when the next ban or loss of voice of a room ends.
+    /// Records when the next ban or mute of a room expires.
     pub fn note(&mut self, room: &Room) {
         self.set(room.jid(), room.next_end());
     }
@@ -31,12 +31,12 @@ impl Endings {
         }
     }
 
-    /// When the next ban or loss of voice ends.
+    /// The earliest expiry in any room.
     pub fn next(&self) -> Option<ClockTime> {
         self.by_time.first().map(|(end, _)| *end)
     }
 
-    /// Takes the next room in which something is over.
+    /// Takes the next room in which a ban or mute has expired.
     fn over(&mut self, now: ClockTime) -> Option<BareJid> {
         let (_, room) = self.by_time.first().filter(|(end, _)| *end <= now)?.clone();
         self.set(&room, None);
@@ -45,17 +45,17 @@ impl Endings {
 }
 
 impl Home {
-    /// Ends all bans and losses of voice whose time is over. The rooms say which, since a moderator may have had another word.
-    pub(super) fn end_what_is_over(&mut self, shard: &Shard, out: &mut Vec<Output>) {
+    /// Lifts all expired bans and mutes. It asks each room which ones, because a moderator may have changed them meanwhile.
+    pub(super) fn end_what_is_over(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         while self.has_room()
             && let Some(jid) = self.endings.over(self.clock)
         {
-            let room = self.judged(shard, &jid);
+            let room = self.speculative_room(shard, &jid);
             if let Some(change) = room.ended(self.clock) {
                 self.change_room(shard, &jid, None, change, out);
             }
-            // This is also the next one that is over already.
-            self.endings.note(&self.judged(shard, &jid));
+            // If the room's next expiry is also due, the loop comes back to this room.
+            self.endings.note(&self.speculative_room(shard, &jid));
         }
     }
 }

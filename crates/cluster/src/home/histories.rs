@@ -1,19 +1,20 @@
-//! Rooms keep their history no longer than the service keeps archives.
+//! Expires room histories after the same retention time as the archives.
 
 use conclave_muc::Service;
 
-use super::{Home, Output};
+use super::{Home, HomeOutput};
 use crate::shard::Shard;
 
-/// The feature level since which the log can trim a history.
+/// The feature level that introduced the entry which trims a history.
 const SINCE_LEVEL: u32 = 6;
 
-/// Milliseconds between two searches through all rooms. The limit is in days, and newcomers never see a message beyond it.
+/// Milliseconds between two scans of all rooms. Hourly is enough: retention is set in days, and a join never shows an expired
+/// message anyway.
 const SEARCH_EVERY_MS: u64 = 3_600_000;
 
 impl Home {
-    /// Deletes expired messages from the histories. `now` is in milliseconds of the home's own clock.
-    pub fn trim_histories(&mut self, shard: &Shard, service: &Service, now: u64, out: &mut Vec<Output>) {
+    /// Deletes expired messages from the histories. `now` is the home's monotonic time in milliseconds.
+    pub fn trim_histories(&mut self, shard: &Shard, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
         let is_due = self.epoch.is_some() && self.settings.feature_level >= SINCE_LEVEL && now >= self.next_trim;
         let Some(before) = service.archives_since(self.time).filter(|_| is_due) else { return };
         for (jid, room) in &shard.rooms {

@@ -1,31 +1,31 @@
-//! Letters of rooms to accounts. The accounts may have other homes, so the node takes the letters there.
+//! Letters: stanzas from rooms to accounts. An account may belong to another shard, so a node carries the letter to that home.
 //!
-//! A letter leaves when the change that it belongs to is committed. It is not in the log, and neither is the request for it: if the
-//! home dies first, the edge repeats the request, and the next home writes the letter again. The change is not logged again, because
-//! the room finds that it has been made.
+//! A letter is sent once its change is committed. Neither the letter nor its request is logged. If the home crashes first, the
+//! edge retries the request, and the next home creates the letter again. The room sees that the change is already made, so it is
+//! not logged twice.
 
 use conclave_muc::{Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Stanza};
 
-use super::asking::Asking;
-use super::{Home, Output};
+use super::requests::Asking;
+use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
-use crate::home::barrier::Soft;
-use crate::shard::{Folded, Shard};
+use crate::home::barrier::Unlogged;
+use crate::shard::{AppliedEntry, Shard};
 
-/// Since this feature level, letters travel in the answer, and the node of the sender carries them. An edge takes one answer, so the
-/// death of the home neither loses nor doubles them. At lower levels, the node of the home carries them.
+/// From this feature level on, letters travel in the answer, and the sender's node delivers them. An edge accepts only one
+/// answer, so a crash of the home neither loses nor duplicates them. At lower levels, the home's node delivers them.
 const IN_ANSWERS_SINCE_LEVEL: u32 = 4;
 
 impl Home {
-    /// Proposes the change that has to come first, if there is one, and lets the letters wait for it.
+    /// Proposes the change `first`, if any, and queues the letters until it is committed.
     pub(super) fn send_letters(
         &mut self,
         shard: &Shard,
         (room, stanza): (&BareJid, &Stanza),
         (first, letters): (Option<Change>, Vec<Letter>),
         asking: Asking<'_>,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         if let Some(change) = first
             && !self.change_room(shard, room, None, change, out)
@@ -39,15 +39,15 @@ impl Home {
             (Verdict::Done, letters)
         };
         let answer = Answer { session: request.session.id, number: request.number, verdict };
-        let soft = Soft { letters, answers: vec![(answer, at)], ..Soft::default() };
-        self.barrier.push(soft, self.ahead.proposed());
+        let unlogged = Unlogged { letters, answers: vec![(answer, at)], ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
     }
 }
 
-/// The copies of committed messages for absent members whom they mention (XEP-0452). If the home dies now, they are lost; the
-/// messages themselves are in the history.
-pub(super) fn to_mentioned(shard: &Shard, folded: &Folded) -> Vec<Output> {
-    let sections = folded.frame.iter().flat_map(|frame| &frame.sections);
+/// Letters that forward committed messages to the absent members whom they mention (XEP-0452). They are lost if the home crashes
+/// now, but the messages stay in the history.
+pub(super) fn to_mentioned(shard: &Shard, applied: &AppliedEntry) -> Vec<HomeOutput> {
+    let sections = applied.frame.iter().flat_map(|frame| &frame.sections);
     let copies = sections.flat_map(|section| {
         let room = shard.rooms.get(&section.room);
         let messages = section.effects.iter().filter_map(|routed| match &routed.effect {
@@ -56,5 +56,5 @@ pub(super) fn to_mentioned(shard: &Shard, folded: &Folded) -> Vec<Output> {
         });
         messages.flat_map(move |message| room.map(|room| room.copies_for_mentioned(message)).unwrap_or_default())
     });
-    copies.map(Box::new).map(Output::Letter).collect()
+    copies.map(Box::new).map(HomeOutput::Letter).collect()
 }

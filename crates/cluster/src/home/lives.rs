@@ -1,13 +1,13 @@
-//! Incarnations of edges that have ended, that go on as another one, or that have missed frames for good. Seats in flight count,
-//! too.
+//! Handles edges whose incarnation has ended or was replaced, or that have permanently missed frames. This covers seats that
+//! entries in flight create, too.
 
 use std::collections::BTreeSet;
 
 use conclave_muc::Room;
 use conclave_xmpp::Attachment;
 
-use super::asking::Asking;
-use super::{Home, Output};
+use super::requests::Asking;
+use super::{Home, HomeOutput};
 use crate::incarnation::Incarnation;
 use crate::journal;
 use crate::meta::lives::Lives;
@@ -16,10 +16,10 @@ use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
 impl Home {
-    /// Meta says which incarnations live. The home detaches the sessions of those that have ended.
-    pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<Output>) {
+    /// Takes meta's list of live incarnations, and detaches the sessions of those that have ended.
+    pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<HomeOutput>) {
         if self.settings.feature_level >= journal::SINCE_LEVEL {
-            // A session that resumes asks all shards that it has ever used, also those where it has no seat.
+            // Keep frames even for a node without seats here: a resuming session catches up from every shard that it has used.
             living.ended_since(&self.living).for_each(|ended| self.absent.gone(ended.node));
         }
         self.living = living;
@@ -28,7 +28,7 @@ impl Home {
 
     /// Detaches the sessions of all incarnations that have ended. This does nothing before the home serves, so [`Home::living`]
     /// has to be called again then.
-    pub fn end_the_dead(&mut self, shard: &Shard, out: &mut Vec<Output>) {
+    pub fn end_the_dead(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_none() || planted::is(Bug::GhostSweepOff) {
             return;
         }
@@ -44,10 +44,10 @@ impl Home {
         self.acknowledged.retain(|node, _| kept.contains(node));
     }
 
-    /// An edge is about to end its streams on purpose. The home detaches its seats before the clients are told. Otherwise a
-    /// client that comes back through another node before meta has ended this incarnation would enter the room beside its own
-    /// former seat. If sessions still enter through this edge, they are detached when meta ends the incarnation.
-    pub(super) fn edge_ends(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<Output>) {
+    /// Handles the orderly shutdown of an edge: detaches its seats before it closes its client streams. Otherwise a client could
+    /// rejoin through another node before meta ends this incarnation, and would appear beside its own old seat. Sessions that
+    /// join through this edge later are detached when meta ends the incarnation.
+    pub(super) fn edge_ends(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let edge = asking.at;
         if self.attachments(shard).contains(&edge) {
             self.change_all(shard, ShardChange::Ended(edge), edge, out);
@@ -55,8 +55,8 @@ impl Home {
         self.done(asking, out);
     }
 
-    /// An edge that was taken for dead lives on. Its seats and bound sessions move from the former incarnation to the new one.
-    pub fn moved(&mut self, shard: &Shard, from: Incarnation, to: Incarnation, out: &mut Vec<Output>) {
+    /// Moves the seats and bound sessions of an edge that was wrongly declared dead to its new incarnation.
+    pub fn moved(&mut self, shard: &Shard, from: Incarnation, to: Incarnation, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_some() && self.has_any_of(shard, from.attachment()) {
             self.ending.insert(from.attachment());
             let change = ShardChange::Moved { from: from.attachment(), to: to.attachment() };
@@ -64,9 +64,15 @@ impl Home {
         }
     }
 
-    /// An edge has missed frames that no replica has any more. The home removes its occupants, also those of its former
-    /// incarnations. While that is in flight, it is not proposed again.
-    pub fn lost(&mut self, shard: &Shard, former: impl Iterator<Item = Incarnation>, edge: Incarnation, out: &mut Vec<Output>) {
+    /// Removes the occupants of an edge that has missed frames which no replica has any more, including those of its `former`
+    /// incarnations. Does nothing while such a removal is in flight.
+    pub fn lost(
+        &mut self,
+        shard: &Shard,
+        former: impl Iterator<Item = Incarnation>,
+        edge: Incarnation,
+        out: &mut Vec<HomeOutput>,
+    ) {
         if self.epoch.is_none() || !self.losing.insert(edge) {
             return;
         }
@@ -76,7 +82,7 @@ impl Home {
         self.change_all(shard, ShardChange::Lost(edge.attachment()), edge.attachment(), out);
     }
 
-    /// All attachments by way of which a session sits or is bound, or will when everything in flight is committed.
+    /// The attachments of all seated or bound sessions, including those that entries in flight add.
     fn attachments(&self, shard: &Shard) -> BTreeSet<Attachment> {
         let ahead = self.ahead.rooms().flat_map(Room::seats).filter(|(_, seat)| seat.detached.is_none());
         let seated = ahead.map(|(_, seat)| seat.attachment);
@@ -92,10 +98,11 @@ impl Home {
         !shard.rooms_of(attachment).is_empty() || ahead()
     }
 
-    /// The last entry that all nodes have acknowledged, also those that are taken for dead and may live. A node that has not
-    /// attended this home yet may lack any frame.
+    /// The highest index that all nodes have acknowledged, including nodes that were declared dead but may be alive. A node that
+    /// has not subscribed to this home yet counts as 0.
     pub(super) fn acknowledged_by_all(&self) -> u64 {
-        // The next process of a node does not speak for the sessions of the last one, which may be resumed from any frame.
+        // Keep all frames while a node is absent. Its sessions may be resumed from any frame, whatever its restarted process has
+        // acknowledged.
         if self.settings.feature_level >= journal::SINCE_LEVEL && self.absent.nodes().next().is_some() {
             return 0;
         }

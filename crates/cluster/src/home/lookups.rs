@@ -1,32 +1,32 @@
-//! Retractions wait while the home's owner finds the revisions of their message in the archive. The later requests of the same
-//! session are queued, to keep their order. Other sessions go on.
+//! A retraction waits while the home's node looks up the message's revisions in the archive. Later requests of the same session
+//! queue behind it, to keep their order. Other sessions are not delayed.
 
 use std::collections::BTreeMap;
 
 use conclave_muc::Context;
 use conclave_muc::archive::{Lookup, Revision};
 
-use super::asking::Asking;
-use super::{Home, Output};
-use crate::delivery::request::{Ask, Request};
-use crate::home::barrier::Soft;
+use super::requests::Asking;
+use super::{Home, HomeOutput};
+use crate::delivery::request::{Request, RequestKind};
+use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// Milliseconds after which a retraction goes by the room's history alone, because the disk is too slow. The edge waits longer, so
-/// the sender gets no timeout.
+/// The timeout of a lookup, in milliseconds. After it, the retraction uses only the room's history. The edge's timeout is longer,
+/// so the sender gets no error.
 const LOOKUP_MS_MAX: u64 = 3_000;
 
-/// A lookup that the owner of the home is to make in the files of the archive.
+/// A lookup that the home's node must run on the archive files.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LookingUp {
-    /// What is asked.
+    /// What to look up.
     pub lookup: Box<Lookup>,
     session: u64,
     number: u64,
 }
 
-/// The requests that wait, by session. The first of each needs the lookup.
+/// The queued requests, by session id. The first in each queue waits for the lookup.
 #[derive(Debug, Default)]
 pub(super) struct Lookups(BTreeMap<u64, Vec<Held>>);
 
@@ -35,7 +35,7 @@ struct Held {
     from: Incarnation,
     request: Request,
     context: Context,
-    /// The first tick that found the request here, by the home's own clock.
+    /// The monotonic time of the first tick that saw the request; the timeout counts from there.
     since: Option<u64>,
 }
 
@@ -46,22 +46,23 @@ impl Lookups {
 }
 
 impl Home {
-    /// The lookup follows everything that was proposed before, so it finds a correction that is still in flight.
+    /// Queues the lookup behind all earlier proposals, so that it also finds a correction that is still in flight.
     pub(super) fn look_up(&mut self, lookup: Box<Lookup>, Asking { request, at }: Asking<'_>, context: &Context) {
         let (session, number) = (request.session.id, request.number);
         self.lookups.0.insert(
             session,
             vec![Held { from: Incarnation::of(at), request: request.clone(), context: context.clone(), since: None }],
         );
-        let soft = Soft { looking_up: Some(LookingUp { lookup, session, number }), ..Soft::default() };
-        self.barrier.push(soft, self.ahead.proposed());
+        let unlogged = Unlogged { looking_up: Some(LookingUp { lookup, session, number }), ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Holds a request back if it has to follow a lookup, and returns whether it did. The end of an edge follows all its requests.
+    /// Queues a request if its session waits for a lookup, and returns whether it did. `EdgeEnds` waits for all queued requests
+    /// of its edge.
     pub(super) fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
         let mut all = self.lookups.0.iter_mut();
         let follows = |(session, held): &(&u64, &mut Vec<Held>)| match request.ask {
-            Ask::EdgeEnds => held.iter().any(|held| held.from == from),
+            RequestKind::EdgeEnds => held.iter().any(|held| held.from == from),
             _ => **session == request.session.id,
         };
         let Some((_, held)) = all.find(follows) else { return false };
@@ -73,30 +74,30 @@ impl Home {
         true
     }
 
-    /// Times out slow lookups. The queued retractions then skip the archive. `now` is in milliseconds of the home's own clock.
-    pub(super) fn give_up_lookups(&mut self, shard: &Shard, now: u64, out: &mut Vec<Output>) {
+    /// Times out slow lookups. The queued retractions then skip the archive. `now` is the home's monotonic time in milliseconds.
+    pub(super) fn give_up_lookups(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         let is_late = |(session, held): (&u64, &mut Vec<Held>)| {
             (now >= *held.first_mut()?.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)
         };
         for session in self.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
             for Held { from, request, context, .. } in self.lookups.0.remove(&session).unwrap_or_default() {
-                // The end of an edge may have to follow another lookup, too.
-                if request.ask != Ask::EdgeEnds || !self.holds_back(from, &request, &context) {
+                // `EdgeEnds` may have to wait for the lookup of another session too.
+                if request.ask != RequestKind::EdgeEnds || !self.holds_back(from, &request, &context) {
                     self.judge(shard, from, (&request, Some(Vec::new())), &context, out);
                 }
             }
         }
     }
 
-    /// The revisions that the files have; none if they cannot be read.
-    pub fn looked_up(&mut self, shard: &Shard, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<Output>) {
+    /// Continues with the result of a lookup. `revisions` is empty if the archive could not be read.
+    pub fn looked_up(&mut self, shard: &Shard, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         let first = self.lookups.0.get(&asked.session).and_then(|held| held.first());
         if first.is_some_and(|first| first.request.number == asked.number) {
             self.go_on(shard, asked.session, revisions, out);
         }
     }
 
-    fn go_on(&mut self, shard: &Shard, session: u64, revisions: Vec<Revision>, out: &mut Vec<Output>) {
+    fn go_on(&mut self, shard: &Shard, session: u64, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         let mut held = self.lookups.0.remove(&session).into_iter().flatten();
         if let Some(Held { from, request, context, .. }) = held.next() {
             self.judge(shard, from, (&request, Some(revisions)), &context, out);
@@ -106,7 +107,8 @@ impl Home {
 }
 
 impl LookingUp {
-    /// The archive may have begun with an entry that was in flight when the room asked.
+    /// Takes the archive id from the committed room. The entry that created the archive may have been in flight when the room
+    /// requested the lookup.
     pub(super) fn of_committed(mut self, shard: &Shard) -> LookingUp {
         self.lookup.archive = shard.room(&self.lookup.room).and_then(|room| room.archive()).unwrap_or(self.lookup.archive);
         self

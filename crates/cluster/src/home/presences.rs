@@ -1,29 +1,31 @@
-//! The sessions of an account learn of each other's availability, also when no client says so (RFC 6121 §4.2.2, §4.5.2).
+//! Announces each session's availability to the other sessions of its account, even when the client sends no presence (RFC 6121
+//! §4.2.2, §4.5.2).
 //!
-//! Sessions end in many ways, and each is an entry. So the home derives these presences from committed entries, in one place. If
-//! it crashes before it has logged such a presence, the presence is lost.
+//! A session can end in many ways, but each is a log entry. So the home derives these presences from committed entries, in one
+//! place. A presence is lost if the home crashes before logging it.
 
 use std::collections::VecDeque;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange, Unannounced};
 use conclave_muc::Origin;
 
-use super::asking::direct;
-use super::barrier::Soft;
-use super::{Home, Output, soft_frame};
+use super::barrier::Unlogged;
+use super::requests::direct;
+use super::{Home, HomeOutput, soft_frame};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// The request number of an entry that no request has led to. Sessions count from 1, so it answers and overtakes nothing.
+/// The request number of an entry that no request caused. Real numbers start at 1, so the entry neither answers nor overtakes a
+/// request.
 const UNASKED: u64 = 0;
 
 /// The changes of availability that the home has yet to announce.
 #[derive(Debug)]
 pub(super) struct Presences {
-    /// The bound sessions as they were before the entry that is committed next.
+    /// The bound sessions before the next entry is applied, for comparison.
     before: BoundSessions,
-    /// They wait for room in the log, because the end of a node ends thousands of sessions. The home admits no request
-    /// meanwhile, so there is at most one for each bound session.
+    /// Announcements that wait for capacity in the log; the end of one node can end thousands of sessions. The home admits no
+    /// request meanwhile, so the queue has at most one item for each bound session.
     waiting: VecDeque<Unannounced>,
 }
 
@@ -38,8 +40,8 @@ impl Presences {
 }
 
 impl Home {
-    /// Notes what a committed entry means for the other sessions of an account.
-    pub(super) fn note_availability(&mut self, shard: &Shard, change: &ShardChange, out: &mut Vec<Output>) {
+    /// Derives the presences that a committed entry causes for the other sessions of an account.
+    pub(super) fn note_availability(&mut self, shard: &Shard, change: &ShardChange, out: &mut Vec<HomeOutput>) {
         let change = match change {
             ShardChange::Session { change, .. } => change,
             ShardChange::Ended(attachment) => &SessionChange::Ended { attachment: *attachment },
@@ -55,15 +57,15 @@ impl Home {
         else {
             return;
         };
-        // These follow from the committed state alone, so they need no barrier. Behind one, a newer presence could overtake them.
-        // They are not logged, because one stanza would cost an entry for each session of the account.
+        // These presences follow from committed state alone, so they need no barrier. If they waited for one, a newer presence
+        // could overtake them. They are not logged, because one stanza would then cost an entry for each session of the account.
         let (session, at) = (&newcomer.session, newcomer.attachment);
         let direct = others.iter().map(|other| (direct(session.clone(), at, other.for_receiver(session.jid.as_str())), at));
-        out.push(Output::Frame(soft_frame(shard, Soft { direct: direct.collect(), ..Soft::default() }).into()));
+        out.push(HomeOutput::Frame(soft_frame(shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));
     }
 
-    /// Logs the presences that wait, as stanzas between users. So they also reach a session that is resumed at another node.
-    pub(super) fn announce_availability(&mut self, shard: &Shard, out: &mut Vec<Output>) {
+    /// Logs the queued presences as stanzas between users, so that they also reach a session that is resumed on another node.
+    pub(super) fn announce_availability(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         while self.epoch.is_some()
             && self.has_room()
             && let Some(unannounced) = self.presences.waiting.pop_front()

@@ -1,4 +1,4 @@
-//! How the home changes the shard: it proposes an entry, and folds the change into the state that the rules judge.
+//! The home changes the shard by proposing an entry. It also applies the change to the state against which it decides requests.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use conclave_muc::{Change, Origin, Room};
 use conclave_xmpp::{Attachment, BareJid};
 
 use super::lives::sits_in;
-use super::{ENTRY_BYTES_MAX, Home, Output};
+use super::{ENTRY_BYTES_MAX, Home, HomeOutput};
 use crate::shard::Shard;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::wire::log;
@@ -20,7 +20,7 @@ impl Home {
         room: &BareJid,
         origin: Option<Origin>,
         change: Change,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) -> bool {
         let request = origin.as_ref().map(|origin| (origin.session.id, origin.number));
         let change = log::as_logged(change, self.settings.feature_level);
@@ -33,12 +33,12 @@ impl Home {
     }
 
     /// Proposes a change of everything that belongs to an attachment: seats in rooms, and bound sessions.
-    pub(super) fn change_all(&mut self, shard: &Shard, change: ShardChange, attachment: Attachment, out: &mut Vec<Output>) {
+    pub(super) fn change_all(&mut self, shard: &Shard, change: ShardChange, attachment: Attachment, out: &mut Vec<HomeOutput>) {
         self.propose(change.clone(), None, out);
         let mut rooms: BTreeSet<BareJid> = shard.rooms_of(attachment).into_iter().collect();
         rooms.extend(self.ahead.rooms().filter(|room| sits_in(room, attachment)).map(|room| room.jid().clone()));
         for jid in rooms {
-            let room = self.judged(shard, &jid);
+            let room = self.speculative_room(shard, &jid);
             for change in changes_of(&change, &room) {
                 self.ahead.change_room(shard, &jid, &change, self.time);
             }
@@ -56,9 +56,9 @@ impl Home {
         }
     }
 
-    pub(super) fn propose(&mut self, change: ShardChange, request: Option<(u64, u64)>, out: &mut Vec<Output>) -> bool {
+    pub(super) fn propose(&mut self, change: ShardChange, request: Option<(u64, u64)>, out: &mut Vec<HomeOutput>) -> bool {
         let acknowledged = self.acknowledged_by_all();
-        // The `Activate` is the first proposal of an office, so it has number 0 and the next entry has number 1.
+        // Entries are numbered within their activation. `Activate` has number 0, and the next entry has number 1.
         let number = self.ahead.proposed();
         let epoch = self.epoch.unwrap_or(0);
         let (time, clock) = (self.time, self.clock);
@@ -69,7 +69,7 @@ impl Home {
             return false;
         }
         self.ahead.push(bytes.len(), request);
-        out.push(Output::Propose(bytes));
+        out.push(HomeOutput::Propose(bytes));
         true
     }
 }

@@ -1,22 +1,22 @@
-//! How the home deals with requests of sessions: it judges them, and then logs them, answers them, or passes them on.
+//! The home decides each request of a session, and then logs it, answers it or relays it.
 
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
 use conclave_muc::archive::Revision;
-use conclave_muc::{Asked, Change, Context, Effect, Origin, Outcome, Room};
+use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
-use super::{ENTRY_BYTES_MAX, Home, Output, budgets, full_disk};
+use super::{ENTRY_BYTES_MAX, Home, HomeOutput, budgets, full_disk};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
-use crate::home::barrier::Soft;
+use crate::home::barrier::Unlogged;
 use crate::home::questions::Settled;
 use crate::incarnation::Incarnation;
 use crate::journal;
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// A request, and the way to the session that asks.
+/// A request, and the attachment of its session.
 #[derive(Clone, Copy)]
 pub(super) struct Asking<'a> {
     pub request: &'a Request,
@@ -31,19 +31,19 @@ impl Home {
         revisions: Option<Vec<Revision>>,
         asking: Asking<'_>,
         context: &Context,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let Asking { request, at } = asking;
-        // The times of entries never go back, even if the clock does. The pace counts by the clock.
+        // Entry times never decrease, even if the wall clock does. The rate limit uses the wall clock itself.
         self.time = self.time.max(context.now);
         let at_entry = Context { now: self.time, clock: self.clock, ..context.clone() };
-        let judged = self.judged(shard, room);
+        let judged = self.speculative_room(shard, room);
 
         let is_delivered = self.shared_whispers.bounces_in_vain(room, stanza, request);
-        match judged.decide(&conclave_muc::Request { revisions, ..request.as_room_request(at, stanza.clone()) }, &at_entry) {
+        match judged.decide(&conclave_muc::RoomRequest { revisions, ..request.as_room_request(at, stanza.clone()) }, &at_entry) {
             Ok(Outcome::Send(_)) if is_delivered => self.done(asking, out),
 
-            // A repeat that comes too late.
+            // A late retry: a later request of the session is already logged.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
             }
@@ -71,7 +71,7 @@ impl Home {
         outcome: Outcome,
         asking: Asking<'_>,
         context: &Context,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let (room, proposed) = (judged.jid(), self.ahead.proposed());
         match budgets::reserve(shard, judged, &outcome, &asking.request.session.jid.to_bare(), &context.service) {
@@ -92,7 +92,7 @@ impl Home {
         outcome: Outcome,
         asking: Asking<'_>,
         context: &Context,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let Asking { request, at } = asking;
         match outcome {
@@ -130,23 +130,23 @@ impl Home {
         change: Change,
         stanza: &Stanza,
         asking: Asking<'_>,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         if !self.change_room(shard, room, Some(origin(asking)), change, out) {
             self.refuse_size(room, stanza, asking, out);
         }
     }
 
-    /// A session has ended, or leaves all rooms at once. That may take many entries, so they have no origin, and the log does not
-    /// recognise a repeat. Instead the home ignores the request if a later one of the session is in the log. So a repeat undoes
-    /// nothing that the session did later.
+    /// Removes a session from all rooms of the shard. That may take many entries, so they carry no origin, and the log cannot
+    /// detect a retry. Instead the home ignores the request if a later one of the session is logged. A retry therefore never
+    /// undoes a later join.
     pub(super) fn leave_all(
         &mut self,
         shard: &Shard,
         presence: &[Element],
         asking: Asking<'_>,
         context: &Context,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let Asking { request, at } = asking;
         let context = &Context { now: context.now.max(self.time), clock: self.clock, ..context.clone() };
@@ -158,17 +158,17 @@ impl Home {
         rooms.extend(self.ahead.rooms().map(|room| room.jid().clone()));
         for room in rooms {
             let Request { session, number, floor, .. } = request.clone();
-            let what = Asked::Gone { presence: presence.to_vec() };
-            let asked = conclave_muc::Request { session, attachment: at, number, floor, what, revisions: None };
-            if let Ok(Outcome::Log(change)) = self.judged(shard, &room).decide(&asked, context) {
+            let what = RequestBody::Gone { presence: presence.to_vec() };
+            let asked = conclave_muc::RoomRequest { session, attachment: at, number, floor, what, revisions: None };
+            if let Ok(Outcome::Log(change)) = self.speculative_room(shard, &room).decide(&asked, context) {
                 self.change_room(shard, &room, None, change, out);
             }
         }
         self.done(asking, out);
     }
 
-    /// Sends a stanza to those of the receiver's sessions that are bound now. It is logged, so it arrives exactly once even if
-    /// connections break. A message that only tells a chat state (such as "typing") is passed on without the log.
+    /// Sends a stanza to the receiver's currently bound sessions. It is logged, so it arrives exactly once even if connections
+    /// break. A bare chat state (such as "typing") is relayed without the log.
     pub(super) fn ask_user(
         &mut self,
         shard: &Shard,
@@ -176,7 +176,7 @@ impl Home {
         stanza: &Stanza,
         asking: Asking<'_>,
         now: Timestamp,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let request = asking.request;
         self.time = self.time.max(now);
@@ -204,19 +204,19 @@ impl Home {
         }
     }
 
-    pub(super) fn answer_user(&mut self, reply: Option<Encoded>, asking: Asking<'_>, out: &mut Vec<Output>) {
+    pub(super) fn answer_user(&mut self, reply: Option<Encoded>, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let Asking { request, at } = asking;
         let bytes = |reply: Encoded| reply.for_receiver(request.session.jid.as_str());
         let direct = reply.map(|reply| (direct(request.session.clone(), at, bytes(reply)), at));
         self.tell_directly(direct.into_iter().collect(), asking, out);
     }
 
-    fn tell_directly(&mut self, direct: Vec<(Direct, Attachment)>, asking: Asking<'_>, out: &mut Vec<Output>) {
+    fn tell_directly(&mut self, direct: Vec<(Direct, Attachment)>, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let Asking { request, at } = asking;
         let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Done };
         let asker = Some((request.session.clone(), at));
-        let soft = Soft { direct, answers: vec![(answer, at)], asker, ..Soft::default() };
-        self.barrier.push(soft, self.ahead.proposed());
+        let unlogged = Unlogged { direct, answers: vec![(answer, at)], asker, ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
         self.begin_barrier(out);
     }
 
@@ -226,7 +226,7 @@ impl Home {
         asked: &SessionRequest,
         asking: Asking<'_>,
         now: Timestamp,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let Asking { request, at } = asking;
         self.time = self.time.max(now);
@@ -255,10 +255,10 @@ impl Home {
         }
     }
 
-    /// Tells the nodes of these sessions to end them. The sessions leave their rooms and give up their full JIDs as they always do.
-    pub(super) fn end_sessions(&mut self, shard: &Shard, sessions: &[Session], asking: Asking<'_>, out: &mut Vec<Output>) {
+    /// Asks the nodes of these sessions to end them. The sessions then leave their rooms and unbind in the usual way.
+    pub(super) fn end_sessions(&mut self, shard: &Shard, sessions: &[Session], asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let bound = sessions.iter().filter_map(|session| shard.sessions.get(session));
-        // A session that waits for its client has no node that could be told.
+        // A detached session has no node to ask, so the home unbinds it here.
         for waiting in bound.clone().filter(|bound| bound.is_detached()) {
             let change = SessionChange::Unbound { session: waiting.session.clone() };
             self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
@@ -268,7 +268,7 @@ impl Home {
         self.tell_directly(told, asking, out);
     }
 
-    /// Counts a stanza against the pace of its room.
+    /// Counts a stanza against the rate limit of its room.
     fn check_pace(
         &mut self,
         room: &Room,
@@ -281,12 +281,19 @@ impl Home {
         costs.try_for_each(|cost| self.pace.count(room.jid(), cost, context.service.room_messages_per_second, context.now))
     }
 
-    fn refuse_pace(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, error: &StanzaError, out: &mut Vec<Output>) {
+    fn refuse_pace(
+        &mut self,
+        room: &BareJid,
+        stanza: &Stanza,
+        asking: Asking<'_>,
+        error: &StanzaError,
+        out: &mut Vec<HomeOutput>,
+    ) {
         self.refused.pace += 1;
         self.refuse(room, stanza, asking, error, out);
     }
 
-    pub(super) fn refuse_size(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, out: &mut Vec<Output>) {
+    pub(super) fn refuse_size(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         self.refused.size += 1;
         let text = format!("the resulting change exceeds the maximum of {ENTRY_BYTES_MAX} bytes");
         let error = StanzaError::new(Condition::PolicyViolation).text(text);
@@ -299,29 +306,29 @@ impl Home {
         stanza: &Stanza,
         asking: Asking<'_>,
         error: &StanzaError,
-        out: &mut Vec<Output>,
+        out: &mut Vec<HomeOutput>,
     ) {
         let request = asking.request;
         let reply = stanza.error_reply(error).map(|reply| Effect::answer(&request.session, reply));
         self.answer(room, reply.into_iter().collect(), asking, out);
     }
 
-    pub(super) fn answer(&mut self, room: &BareJid, effects: Vec<Effect>, asking: Asking<'_>, out: &mut Vec<Output>) {
+    pub(super) fn answer(&mut self, room: &BareJid, effects: Vec<Effect>, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let Asking { request, at } = asking;
         let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Done };
         self.push_soft(room.clone(), effects, vec![(answer, at)], Some((request.session.clone(), at)));
         self.begin_barrier(out);
     }
 
-    pub(super) fn done(&mut self, asking: Asking<'_>, out: &mut Vec<Output>) {
+    pub(super) fn done(&mut self, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         self.tell(asking, Verdict::Done, out);
     }
 
-    pub(super) fn tell(&mut self, asking: Asking<'_>, verdict: Verdict, out: &mut Vec<Output>) {
+    pub(super) fn tell(&mut self, asking: Asking<'_>, verdict: Verdict, out: &mut Vec<HomeOutput>) {
         let Asking { request, at } = asking;
         let answer = Answer { session: request.session.id, number: request.number, verdict };
-        let soft = Soft { answers: vec![(answer, at)], ..Soft::default() };
-        self.barrier.push(soft, self.ahead.proposed());
+        let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
         self.begin_barrier(out);
     }
 }

@@ -1,15 +1,15 @@
-//! How nodes with empty directories become one cluster, and never two.
+//! How nodes with empty data directories form exactly one cluster.
 //!
-//! A new node asks all seeds. If one of them is a member of a cluster, it enters there. If all of them are new, and name the same
-//! seeds, the first seed in the order of text founds the cluster. A silent seed may be a member, so the node waits for it. No node
-//! founds a cluster because time has passed.
+//! A new node asks all seeds. If one of them belongs to a cluster, the node joins that cluster. If all are new and list the same
+//! seeds, the lexicographically first seed creates the cluster. A seed that does not reply may be a member, so the node waits for
+//! it. No timeout ever makes a node create a cluster.
 
 use std::collections::BTreeMap;
 
 /// What a new node tells others about itself.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Newcomer {
-    /// Random bytes of this life of the process, by which it knows itself among the seeds.
+    /// A random id of this process, by which the node recognises itself among the seeds.
     pub id: Vec<u8>,
     /// Where others will reach the node, `host:port`.
     pub peer: String,
@@ -21,14 +21,14 @@ pub struct Newcomer {
     pub service_domain: String,
 }
 
-/// What a seed has said.
+/// A seed's reply to a new node.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Answered {
-    /// Nothing that counts. The text says why.
+pub enum SeedReply {
+    /// No usable reply. The string says why.
     Nothing(String),
-    /// It is new, too.
+    /// The seed is a new node too.
     New(Newcomer),
-    /// It is a member of this cluster.
+    /// The seed belongs to a cluster.
     Member {
         /// The name of the cluster.
         cluster: String,
@@ -41,12 +41,12 @@ pub enum Answered {
 
 /// What a new node does next.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Step {
-    /// It asks this seed to let it enter.
+pub enum FormationStep {
+    /// Join the cluster through this seed.
     Enter(String),
-    /// It founds the cluster.
+    /// Create the cluster.
     Found,
-    /// It waits, and asks again. The text says for what.
+    /// Wait, and ask again. The string gives the reason.
     Wait(String),
 }
 
@@ -55,63 +55,64 @@ pub enum Step {
 pub struct Forming {
     /// The node itself.
     pub me: Newcomer,
-    /// The only cluster that it may enter; then it founds none.
+    /// If set, the node joins only the cluster of this name, and never creates one.
     pub cluster: Option<String>,
 }
 
 impl Forming {
-    /// Judges the answers of all seeds, each by the text with which the settings name it.
-    pub fn next(&self, answers: &BTreeMap<String, Answered>) -> Step {
+    /// Decides the next step. `answers` has the reply of each seed, by its configured address.
+    pub fn next(&self, answers: &BTreeMap<String, SeedReply>) -> FormationStep {
         match self.enter(answers) {
             Some(step) => step,
-            None => self.found(answers).map_or_else(Step::Wait, |()| Step::Found),
+            None => self.found(answers).map_or_else(FormationStep::Wait, |()| FormationStep::Found),
         }
     }
 
-    /// A member counts, however many seeds are silent.
-    fn enter(&self, answers: &BTreeMap<String, Answered>) -> Option<Step> {
+    /// The step if any seed belongs to a cluster. One such seed is enough, even if the others do not reply.
+    fn enter(&self, answers: &BTreeMap<String, SeedReply>) -> Option<FormationStep> {
         let members = answers.iter().filter_map(|(seed, answer)| match answer {
-            Answered::Member { cluster, domain, service_domain } => Some((seed, cluster, domain, service_domain)),
-            Answered::Nothing(_) | Answered::New(_) => None,
+            SeedReply::Member { cluster, domain, service_domain } => Some((seed, cluster, domain, service_domain)),
+            SeedReply::Nothing(_) | SeedReply::New(_) => None,
         });
         let wanted = |cluster: &String| self.cluster.as_ref().is_none_or(|wanted| wanted == cluster);
         let (ours, others): (Vec<_>, Vec<_>) = members.partition(|(_, cluster, ..)| wanted(cluster));
         let Some((seed, cluster, domain, service_domain)) = ours.first().copied() else {
             let (seed, cluster, ..) = others.first()?;
             let wanted = self.cluster.as_deref().unwrap_or_default();
-            return Some(Step::Wait(format!(
+            return Some(FormationStep::Wait(format!(
                 "because {seed} belongs to the cluster {cluster}, but `cluster` is set to {wanted}: correct one of them"
             )));
         };
         if let Some((other_seed, other, ..)) = ours.iter().find(|(_, other, ..)| *other != cluster) {
-            return Some(Step::Wait(format!(
+            return Some(FormationStep::Wait(format!(
                 "because the seeds belong to two clusters: {seed} to {cluster}, and {other_seed} to {other}; set `cluster` to the right one"
             )));
         }
         if (domain, service_domain) != (&self.me.domain, &self.me.service_domain) {
-            return Some(Step::Wait(format!(
+            return Some(FormationStep::Wait(format!(
                 "because {seed} serves {domain} with rooms at {service_domain}, but this node serves {} with rooms at {}: \
                  correct `domain`, `service_domain` or `seeds`",
                 self.me.domain, self.me.service_domain
             )));
         }
-        Some(Step::Enter(seed.clone()))
+        Some(FormationStep::Enter(seed.clone()))
     }
 
-    /// Every seed must have said that it is new. An error says what stands in the way.
-    fn found(&self, answers: &BTreeMap<String, Answered>) -> Result<(), String> {
+    /// Checks that this node may create the cluster, which requires every seed to be new. An error gives the reason to wait.
+    fn found(&self, answers: &BTreeMap<String, SeedReply>) -> Result<(), String> {
         if let Some(cluster) = &self.cluster {
             return Err(format!("for a member of the cluster {cluster}, which `cluster` names; no seed is a member"));
         }
-        let missing = |seed: &&String| !matches!(answers.get(*seed), Some(Answered::New(_)));
+        let missing = |seed: &&String| !matches!(answers.get(*seed), Some(SeedReply::New(_)));
         let silent: Vec<String> = self.me.seeds.iter().filter(missing).map(|seed| self.silent(seed, answers)).collect();
         if !silent.is_empty() {
             return Err(format!("for all seeds, because any of them may already belong to a cluster: {}", silent.join("; ")));
         }
-        let new =
-            || answers.iter().filter_map(|(seed, answer)| if let Answered::New(new) = answer { Some((seed, new)) } else { None });
+        let new = || {
+            answers.iter().filter_map(|(seed, answer)| if let SeedReply::New(new) = answer { Some((seed, new)) } else { None })
+        };
         new().try_for_each(|(seed, new)| self.check(seed, new))?;
-        // Seeds that lead to one node hide another, which may know a cluster.
+        // If two seed addresses resolve to one node, a real seed was not asked, and it may belong to a cluster.
         if let Some((one, other)) = new().find_map(|(seed, new_one)| {
             new().find(|(other, new)| *other > seed && new.id == new_one.id).map(|(other, _)| (seed, other))
         }) {
@@ -124,14 +125,14 @@ impl Forming {
         }
     }
 
-    fn silent(&self, seed: &str, answers: &BTreeMap<String, Answered>) -> String {
+    fn silent(&self, seed: &str, answers: &BTreeMap<String, SeedReply>) -> String {
         match answers.get(seed) {
-            Some(Answered::Nothing(why)) => format!("{seed} ({why})"),
+            Some(SeedReply::Nothing(why)) => format!("{seed} ({why})"),
             _ => seed.to_owned(),
         }
     }
 
-    /// Whether a new node is the one that the seed names, and means the same cluster.
+    /// Checks that a new node advertises the seed's host, and has the same seeds and domains as this node.
     fn check(&self, seed: &str, new: &Newcomer) -> Result<(), String> {
         let sorted = |seeds: &[String]| {
             let mut seeds = seeds.to_vec();

@@ -1,31 +1,31 @@
-//! Which incarnations are over. The leader of meta hears signs of life, and ends the incarnations of silent nodes.
+//! The failure detector. The meta leader receives heartbeats, and ends the incarnations of silent nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::incarnation::Incarnation;
 
-/// A leader that has not looked for longer than this was stopped or starved. If it heard nothing in that time, that says nothing
-/// about the nodes.
+/// If two checks are further apart than this, the leader itself was paused or starved. Missing heartbeats from that time prove
+/// nothing about the nodes.
 const LOOK_MAX: Duration = Duration::from_secs(1);
 
-/// When the leader of meta last heard of each node. A new leader begins to count again, because it cannot know what the last one
-/// heard. Times are of the leader's own clock.
+/// When the meta leader last heard from each node. A new leader restarts the timers, because it cannot know what the previous one
+/// heard. Times are the leader's monotonic time.
 #[derive(Debug, Default)]
 pub struct Liveness {
     term: Option<u64>,
     looked: Option<Duration>,
-    /// The limits by which `nodes` was counted.
-    limits: Limits,
+    /// The limits that applied at the last check.
+    limits: LivenessLimits,
     nodes: BTreeMap<u32, Heard>,
 }
 
 /// How long the leader waits before it ends an incarnation.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// While nothing is heard of the node.
+pub struct LivenessLimits {
+    /// The timeout for a node that sends no heartbeat.
     pub silent: Duration,
-    /// While the node's process is proven to be gone. The process may be restarting, which ends the incarnation by itself.
+    /// The timeout for a node whose process is proven dead. It allows for a restart, which ends the incarnation anyway.
     pub dead: Duration,
 }
 
@@ -33,58 +33,59 @@ pub struct Limits {
 struct Heard {
     incarnation: u32,
     last: Duration,
-    /// Since when it is proven that the process is gone.
+    /// Since when the process is proven dead.
     dead: Option<Duration>,
 }
 
 /// Why an incarnation is over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Silence {
+pub enum DeathCause {
     /// Its process is gone.
     Dead,
     /// Nothing was heard of the node for this long.
-    For(Duration),
+    Silent(Duration),
 }
 
 impl Liveness {
-    /// Notes a sign of life.
+    /// Records a heartbeat.
     pub fn heard(&mut self, from: Incarnation, now: Duration) {
         if let Some(heard) = self.nodes.get_mut(&from.node).filter(|heard| heard.incarnation == from.number) {
             heard.last = now;
         }
     }
 
-    /// The incarnations that are over, and why, as the leader of this term sees it. `living` are all incarnations that count as
-    /// living, and `dead` are the nodes whose process is gone.
+    /// The incarnations that the leader of this term should end, each with the cause. `living` are the incarnations that meta
+    /// lists as live. `dead` are the nodes whose process is proven dead.
     pub fn look(
         &mut self,
         term: u64,
         now: Duration,
         living: &[Incarnation],
         dead: &[u32],
-        limits: Limits,
-    ) -> Vec<(Incarnation, Silence)> {
+        limits: LivenessLimits,
+    ) -> Vec<(Incarnation, DeathCause)> {
         let slept = self.looked.is_none_or(|looked| now.saturating_sub(looked) > LOOK_MAX);
-        // All counts begin again if the leader is new, or has slept. They also do so after a change of the limit, because nodes
-        // need time to hear of the new one.
+        // Restart all timers if the leader is new or was paused. Also restart them if the timeout has changed, because the nodes
+        // need time to learn the new one.
         if self.term != Some(term) || slept || self.limits.silent != limits.silent {
             self.nodes.clear();
         }
         (self.term, self.looked, self.limits) = (Some(term), Some(now), limits);
         self.nodes.retain(|node, heard| living.contains(&Incarnation { node: *node, number: heard.incarnation }));
-        let over =
-            |incarnation: &Incarnation| Some((*incarnation, self.silence(*incarnation, now, dead.contains(&incarnation.node))?));
+        let over = |incarnation: &Incarnation| {
+            Some((*incarnation, self.death_cause(*incarnation, now, dead.contains(&incarnation.node))?))
+        };
         living.iter().filter_map(over).collect()
     }
 
-    fn silence(&mut self, of: Incarnation, now: Duration, dead: bool) -> Option<Silence> {
+    fn death_cause(&mut self, of: Incarnation, now: Duration, dead: bool) -> Option<DeathCause> {
         let heard = self.nodes.entry(of.node).or_insert(Heard { incarnation: of.number, last: now, dead: None });
         heard.dead = dead.then(|| heard.dead.unwrap_or(now));
         let silent = now.saturating_sub(heard.last);
         if heard.dead.is_some_and(|dead| now.saturating_sub(dead) >= self.limits.dead) {
-            return Some(Silence::Dead);
+            return Some(DeathCause::Dead);
         }
-        (silent >= self.limits.silent).then_some(Silence::For(silent))
+        (silent >= self.limits.silent).then_some(DeathCause::Silent(silent))
     }
 }
 
@@ -92,11 +93,11 @@ impl Liveness {
 mod tests {
     use super::*;
 
-    const LIMITS: Limits = Limits { silent: Duration::from_secs(5), dead: Duration::from_secs(1) };
+    const LIMITS: LivenessLimits = LivenessLimits { silent: Duration::from_secs(5), dead: Duration::from_secs(1) };
 
     const TWO: Incarnation = Incarnation { node: 2, number: 7 };
 
-    /// A leader that looks every half second, at nodes 2 and 3.
+    /// A leader that checks nodes 2 and 3 every half second.
     #[derive(Default)]
     struct Leader {
         liveness: Liveness,
@@ -104,11 +105,11 @@ mod tests {
         /// Milliseconds.
         now: u64,
         dead: Vec<u32>,
-        limits: Option<Limits>,
+        limits: Option<LivenessLimits>,
     }
 
     impl Leader {
-        fn look(&mut self) -> Vec<(u32, Silence)> {
+        fn look(&mut self) -> Vec<(u32, DeathCause)> {
             let living = [TWO, Incarnation { node: 3, number: 1 }];
             let now = Duration::from_millis(self.now);
             self.liveness.heard(living[1], now);
@@ -116,9 +117,9 @@ mod tests {
             over.into_iter().map(|(incarnation, why)| (incarnation.node, why)).collect()
         }
 
-        /// Looks until this many milliseconds have passed. No incarnation may be over before.
+        /// Runs checks for `ms` milliseconds, and returns the last result. Asserts that all earlier results are empty.
         #[track_caller]
-        fn look_for(&mut self, ms: u64) -> Vec<(u32, Silence)> {
+        fn look_for(&mut self, ms: u64) -> Vec<(u32, DeathCause)> {
             for _ in 0..ms / 500 {
                 assert_eq!(self.look(), [], "at {} ms", self.now);
                 self.now += 500;
@@ -127,15 +128,15 @@ mod tests {
         }
     }
 
-    fn over(seconds: u64) -> Vec<(u32, Silence)> {
-        vec![(2, Silence::For(Duration::from_secs(seconds)))]
+    fn over(seconds: u64) -> Vec<(u32, DeathCause)> {
+        vec![(2, DeathCause::Silent(Duration::from_secs(seconds)))]
     }
 
     #[test]
     fn the_silent_are_over_and_nobody_else() {
         let mut leader = Leader::default();
         assert_eq!(leader.look_for(5000), over(5));
-        // It is named until its end is committed.
+        // The incarnation is reported until its end is committed.
         assert_eq!(leader.look(), over(5));
     }
 
@@ -152,12 +153,12 @@ mod tests {
     #[test]
     fn a_process_that_is_gone_is_waited_for_only_for_a_moment() {
         let mut leader = Leader { dead: vec![2], ..Leader::default() };
-        assert_eq!(leader.look_for(1000), [(2, Silence::Dead)]);
+        assert_eq!(leader.look_for(1000), [(2, DeathCause::Dead)]);
         // The process is back.
         leader.dead.clear();
         assert_eq!(leader.look_for(500), []);
         leader.dead.push(2);
-        assert_eq!(leader.look_for(1000), [(2, Silence::Dead)]);
+        assert_eq!(leader.look_for(1000), [(2, DeathCause::Dead)]);
     }
 
     #[test]
@@ -173,7 +174,7 @@ mod tests {
         let mut slept = almost();
         slept.now += 1001;
         assert_eq!(slept.look_for(5000), over(5));
-        let mut told = Leader { limits: Some(Limits { silent: Duration::from_secs(2), ..LIMITS }), ..almost() };
+        let mut told = Leader { limits: Some(LivenessLimits { silent: Duration::from_secs(2), ..LIMITS }), ..almost() };
         told.now += 500;
         assert_eq!(told.look_for(2000), over(2));
     }

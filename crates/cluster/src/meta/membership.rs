@@ -1,20 +1,20 @@
-//! The next step towards the members that a group should have. Only one step is taken at a time.
+//! Plans the membership changes that bring a Raft group to its target members, one step at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A group and its nodes, as the group's leader sees them.
 #[derive(Debug, Clone, Default)]
-pub struct View {
+pub struct GroupView {
     /// The leader.
     pub me: u32,
     /// The nodes that vote.
     pub voters: BTreeSet<u32>,
-    /// The nodes that learn without a vote.
+    /// The learners, which replicate the log without a vote.
     pub learners: BTreeSet<u32>,
     /// The nodes that should vote.
     pub wanted_voters: BTreeSet<u32>,
-    /// The nodes that should learn without a vote.
+    /// The nodes that should be learners.
     pub wanted_learners: BTreeSet<u32>,
     /// The nodes that the leader reaches at the moment.
     pub reached: BTreeSet<u32>,
@@ -24,7 +24,7 @@ pub struct View {
 
 /// One change of the membership.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
+pub enum MembershipStep {
     /// A node joins the group as a learner.
     AddLearner(u32),
     /// A learner gets a vote.
@@ -40,61 +40,63 @@ pub enum Step {
     Remove(u32),
 }
 
-impl View {
-    /// The next step; `None` if all is well, or if the leader has to wait for a node. A node leaves only when the one that
-    /// replaces it has the log, and only if the leader still reaches a majority without it.
-    pub fn next_step(&self) -> Option<Step> {
+impl GroupView {
+    /// The next step; `None` if the membership is right, or if the leader must wait for a node. A node is removed only once its
+    /// replacement has caught up, and only if the leader still reaches a majority without it.
+    pub fn next_step(&self) -> Option<MembershipStep> {
         self.wanted_step().filter(|step| self.majority_is_reached(*step))
     }
 
     /// Whether the leader reaches a majority of the nodes that vote after a step.
-    fn majority_is_reached(&self, step: Step) -> bool {
+    fn majority_is_reached(&self, step: MembershipStep) -> bool {
         let mut voters = self.voters.clone();
         match step {
-            Step::AddLearner(_) => {}
-            Step::Promote(new) => drop(voters.insert(new)),
-            Step::Replace { old, new } => {
+            MembershipStep::AddLearner(_) => {}
+            MembershipStep::Promote(new) => drop(voters.insert(new)),
+            MembershipStep::Replace { old, new } => {
                 voters.remove(&old);
                 voters.insert(new);
             }
-            Step::Remove(old) => drop(voters.remove(&old)),
+            MembershipStep::Remove(old) => drop(voters.remove(&old)),
         }
         voters.intersection(&self.reached).count() * 2 > voters.len()
     }
 
-    fn wanted_step(&self) -> Option<Step> {
+    fn wanted_step(&self) -> Option<MembershipStep> {
         let belongs = |node: &u32| self.voters.contains(node) || self.learners.contains(node);
         let wanted = || self.wanted_voters.iter().chain(&self.wanted_learners);
         if let Some(new) = wanted().find(|node| !belongs(node) && self.reached.contains(node)) {
-            return Some(Step::AddLearner(*new));
+            return Some(MembershipStep::AddLearner(*new));
         }
         let ready = |node: &&u32| self.learners.contains(node) && self.reached.contains(node) && self.caught_up.contains(node);
         let incoming = self.wanted_voters.difference(&self.voters).find(ready).copied();
         match (incoming, self.outgoing()) {
-            (Some(new), Some(old)) if old != self.me => Some(Step::Replace { old, new }),
-            (Some(new), _) => Some(Step::Promote(new)),
+            (Some(new), Some(old)) if old != self.me => Some(MembershipStep::Replace { old, new }),
+            (Some(new), _) => Some(MembershipStep::Promote(new)),
             (None, Some(old)) if self.wanted_voters.is_subset(&self.voters) && !self.wanted_voters.is_empty() => {
-                Some(Step::Remove(old))
+                Some(MembershipStep::Remove(old))
             }
-            (None, _) => self.learners.iter().find(|node| !wanted().any(|wanted| wanted == *node)).copied().map(Step::Remove),
+            (None, _) => {
+                self.learners.iter().find(|node| !wanted().any(|wanted| wanted == *node)).copied().map(MembershipStep::Remove)
+            }
         }
     }
 
-    /// A voter that should not vote any more. Nodes that are out of reach go first, and the leader goes last.
+    /// The next voter to remove. Unreachable nodes come first, and the leader last.
     fn outgoing(&self) -> Option<u32> {
         let out = self.voters.difference(&self.wanted_voters).copied();
         out.min_by_key(|node| (*node == self.me, self.reached.contains(node)))
     }
 }
 
-/// Learners that should leave the group, and since when. They go on learning for a while, so that they hear of it. Times are of
-/// the leader's own clock.
+/// The learners that should leave the group, and since when. They keep replicating for a while, so that they learn of their
+/// removal. Times are the leader's monotonic time.
 #[derive(Debug, Default)]
 pub struct Leaving(BTreeMap<u32, Duration>);
 
 impl Leaving {
-    /// Keeps learners wanted for the time `linger` after they were first seen to be unwanted, if the leader reaches them.
-    pub fn linger(&mut self, view: &mut View, now: Duration, linger: Duration) {
+    /// Keeps each unwanted learner in `wanted_learners` for the duration `linger`, as long as the leader reaches it.
+    pub fn linger(&mut self, view: &mut GroupView, now: Duration, linger: Duration) {
         let unwanted = |node: &u32| {
             view.learners.contains(node) && !view.wanted_learners.contains(node) && !view.wanted_voters.contains(node)
         };
@@ -116,18 +118,18 @@ mod tests {
     }
 
     /// Takes all steps. Every node is reached and has the whole log, and every step succeeds.
-    fn steps(mut view: View, all: &[u32]) -> Vec<Step> {
+    fn steps(mut view: GroupView, all: &[u32]) -> Vec<MembershipStep> {
         (view.reached, view.caught_up) = (set(all), set(all));
         let mut steps = Vec::new();
         while let Some(step) = view.next_step() {
             let (came, went) = match step {
-                Step::AddLearner(node) => {
+                MembershipStep::AddLearner(node) => {
                     view.learners.insert(node);
                     (None, None)
                 }
-                Step::Promote(node) => (Some(node), None),
-                Step::Replace { old, new } => (Some(new), Some(old)),
-                Step::Remove(node) => (None, Some(node)),
+                MembershipStep::Promote(node) => (Some(node), None),
+                MembershipStep::Replace { old, new } => (Some(new), Some(old)),
+                MembershipStep::Remove(node) => (None, Some(node)),
             };
             view.learners.retain(|node| Some(*node) != came && Some(*node) != went);
             view.voters.retain(|node| Some(*node) != went);
@@ -144,52 +146,53 @@ mod tests {
         steps
     }
 
-    fn view(voters: &[u32], wanted: &[u32]) -> View {
-        View { me: voters[0], voters: set(voters), wanted_voters: set(wanted), ..View::default() }
+    fn view(voters: &[u32], wanted: &[u32]) -> GroupView {
+        GroupView { me: voters[0], voters: set(voters), wanted_voters: set(wanted), ..GroupView::default() }
     }
 
     #[test]
     fn every_way_ends_where_it_should_and_every_group_keeps_voters() {
-        use Step::{AddLearner, Promote, Remove, Replace};
+        use MembershipStep::{AddLearner, Promote, Remove, Replace};
         assert_eq!(steps(view(&[1], &[1, 2, 3]), &[1, 2, 3]), [AddLearner(2), AddLearner(3), Promote(2), Promote(3)]);
         assert_eq!(steps(view(&[1, 2, 3], &[1, 2, 4]), &[1, 2, 3, 4]), [AddLearner(4), Replace { old: 3, new: 4 }]);
         assert_eq!(steps(view(&[1, 2, 3], &[1, 2]), &[1, 2, 3]), [Remove(3)]);
-        // The leader goes last, and only when there is another voter.
+        // The leader is removed last, and only once there is another voter.
         assert_eq!(steps(view(&[1], &[2]), &[1, 2]), [AddLearner(2), Promote(2), Remove(1)]);
-        let learners = View { wanted_learners: set(&[4]), learners: set(&[5]), ..view(&[1, 2], &[1, 2]) };
+        let learners = GroupView { wanted_learners: set(&[4]), learners: set(&[5]), ..view(&[1, 2], &[1, 2]) };
         assert_eq!(steps(learners, &[1, 2, 4, 5]), [AddLearner(4), Remove(5)]);
     }
 
     #[test]
     fn who_is_not_there_is_waited_for() {
-        let absent = View { reached: set(&[1, 2]), ..view(&[1, 2], &[1, 3]) };
+        let absent = GroupView { reached: set(&[1, 2]), ..view(&[1, 2], &[1, 3]) };
         assert_eq!(absent.next_step(), None);
-        let behind = View { learners: set(&[3]), reached: set(&[1, 2, 3]), caught_up: set(&[1, 2]), ..absent };
+        let behind = GroupView { learners: set(&[3]), reached: set(&[1, 2, 3]), caught_up: set(&[1, 2]), ..absent };
         assert_eq!(behind.next_step(), None);
-        let there = View { caught_up: set(&[1, 2, 3]), ..behind };
-        assert_eq!(there.next_step(), Some(Step::Replace { old: 2, new: 3 }));
+        let there = GroupView { caught_up: set(&[1, 2, 3]), ..behind };
+        assert_eq!(there.next_step(), Some(MembershipStep::Replace { old: 2, new: 3 }));
     }
 
     #[test]
     fn of_two_that_should_go_the_one_that_is_gone_goes_first() {
-        let view = View { reached: set(&[1, 2, 4]), ..view(&[1, 2, 3], &[1]) };
-        assert_eq!(view.next_step(), Some(Step::Remove(3)));
+        let view = GroupView { reached: set(&[1, 2, 4]), ..view(&[1, 2, 3], &[1]) };
+        assert_eq!(view.next_step(), Some(MembershipStep::Remove(3)));
     }
 
     #[test]
     fn nobody_goes_without_whom_no_majority_is_reached() {
-        let one_is_away = View { me: 3, reached: set(&[2, 3]), ..view(&[1, 2, 3], &[1, 3]) };
+        let one_is_away = GroupView { me: 3, reached: set(&[2, 3]), ..view(&[1, 2, 3], &[1, 3]) };
         assert_eq!(one_is_away.next_step(), None);
-        let back = View { reached: set(&[1, 2, 3]), ..one_is_away };
-        assert_eq!(back.next_step(), Some(Step::Remove(2)));
+        let back = GroupView { reached: set(&[1, 2, 3]), ..one_is_away };
+        assert_eq!(back.next_step(), Some(MembershipStep::Remove(2)));
     }
 
     #[test]
     fn who_leaves_and_is_reached_hears_of_it_for_a_while() {
         let linger = Duration::from_secs(2);
-        let seen = View { learners: set(&[3, 4, 5]), wanted_learners: set(&[5]), reached: set(&[1, 3, 5]), ..view(&[1], &[1]) };
+        let seen =
+            GroupView { learners: set(&[3, 4, 5]), wanted_learners: set(&[5]), reached: set(&[1, 3, 5]), ..view(&[1], &[1]) };
         let mut leaving = Leaving::default();
-        let mut wanted = |seen: &View, at: u64| {
+        let mut wanted = |seen: &GroupView, at: u64| {
             let mut view = seen.clone();
             leaving.linger(&mut view, Duration::from_secs(at), linger);
             view.wanted_learners
@@ -197,8 +200,8 @@ mod tests {
         assert_eq!(wanted(&seen, 10), set(&[3, 5]));
         assert_eq!(wanted(&seen, 11), set(&[3, 5]));
         assert_eq!(wanted(&seen, 12), set(&[5]));
-        // A learner that was wanted meanwhile gets the whole time again.
-        let again = View { wanted_learners: set(&[3, 5]), ..seen.clone() };
+        // A learner that was wanted again in between gets the full linger time again.
+        let again = GroupView { wanted_learners: set(&[3, 5]), ..seen.clone() };
         assert_eq!(wanted(&again, 13), set(&[3, 5]));
         assert_eq!(wanted(&seen, 14), set(&[3, 5]));
     }

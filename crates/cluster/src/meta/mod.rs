@@ -1,17 +1,16 @@
-//! What the cluster knows of itself: its nodes and their lives, where the shards are, the accounts, and the settings of the
-//! service.
+//! The cluster's metadata: its nodes and their incarnations, the placement of shards, the accounts, and the service settings.
 //!
-//! `decide` has the rules. It runs on the leader of the meta group, for one request at a time. `apply` folds the decisions on
-//! every node alike. [`Liveness`] and [`OpenInvitations`] are notes that a leader keeps for itself. They are in no log, and the
-//! next leader begins them again.
+//! `decide` has the rules. It runs on the leader of the meta group, for one request at a time. `apply` applies the decisions
+//! identically on every node. [`Liveness`] and [`OpenInvitations`] are the leader's local state. They are not logged, so each new
+//! leader starts them afresh.
 
 mod api_tokens;
 mod balance;
 pub mod decide;
 mod deleted_accounts;
-mod draining;
+mod drain;
 mod feature_level;
-mod forming;
+mod formation;
 mod introductions;
 mod invitations;
 mod liveness;
@@ -20,7 +19,7 @@ pub mod membership;
 mod placement;
 mod register;
 mod request;
-mod restored;
+mod restore;
 mod service_settings;
 mod stored;
 mod succession;
@@ -40,16 +39,16 @@ use crate::meta::lives::Lives;
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub(crate) use deleted_accounts::GENERATIONS_SINCE_LEVEL;
 pub use deleted_accounts::{DeletedAccount, Deletion};
-pub use draining::StopWishes;
+pub use drain::StopWishes;
 pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
-pub use forming::{Answered, Forming, Newcomer, Step as FormingStep};
+pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
 pub use introductions::Acquaintance;
 pub use invitations::OpenInvitations;
-pub use liveness::{Limits, Liveness, Silence};
+pub use liveness::{DeathCause, Liveness, LivenessLimits};
 pub use placement::REPLICAS;
 pub use register::{NodeEntry, NodeState};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
-pub use restored::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
+pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
 
@@ -59,10 +58,10 @@ pub struct Meta {
     pub(crate) cluster: String,
     pub(crate) shards: u16,
     pub(crate) wait_for: u32,
-    /// 0 if it was never raised.
+    /// 0 if the level was never raised.
     pub(crate) feature_level: u32,
     pub(crate) authority: Option<Authority>,
-    /// The highest number that a node ever had.
+    /// The highest node id ever assigned.
     pub(crate) last_node: u32,
     pub(crate) nodes: BTreeMap<u32, NodeEntry>,
     /// The nodes that should vote in the meta group, ascending; empty before the first node is registered.
@@ -71,58 +70,58 @@ pub struct Meta {
     pub(crate) accounts: Accounts,
     /// How many accounts were deleted, counted since feature level 2.
     pub(crate) deletions: u64,
-    /// Deleted accounts that rooms may still know.
+    /// Deleted accounts that some shard has yet to clear.
     pub(crate) deleted_accounts: BTreeMap<BareJid, Deletion>,
     pub(crate) service: ServiceSettings,
-    /// The tokens of programs that use the HTTP API, by name.
+    /// The tokens for the HTTP API, by name.
     pub(crate) api_tokens: BTreeMap<String, ApiToken>,
     /// When the last backup was made, in seconds since 1970; 0 if there was none.
     pub(crate) last_backup: u64,
 }
 
-/// Signs the certificates of nodes. Anybody who has its key can make any node.
+/// The cluster's CA, which signs the certificates of nodes. Whoever has its key can impersonate any node.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Authority {
-    /// In PEM.
+    /// The CA certificate, in PEM.
     pub certificate: String,
-    /// In PEM; a secret.
+    /// The CA's private key, in PEM.
     pub key: String,
 }
 
-/// Where a shard is.
+/// The nodes on which a shard is placed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Placement {
     /// The nodes that should have its replicas, ascending.
     pub target: Vec<u32>,
-    /// The nodes that vote in its group, as the group's leader said last, ascending; empty before the group is made.
+    /// The voters of its group, ascending, as last reported by the group's leader; empty until the group is created.
     pub voters: Vec<u32>,
-    /// The node that makes the group, until it is made.
+    /// The node that must create the group; `None` once it is created.
     pub maker: Option<u32>,
 }
 
 /// A decision, as the log holds it.
 #[derive(Clone, PartialEq, Debug)]
 pub enum MetaChange {
-    /// The cluster begins. This change comes first, and once.
+    /// Creates the cluster. This is the first change, and occurs once.
     Begin {
         /// Its name.
         cluster: String,
-        /// How many shards it has, for ever.
+        /// The number of shards, which never changes.
         shards: u16,
         /// Shards are placed when this many nodes are registered.
         wait_for: u32,
-        /// Signs the certificates of nodes.
+        /// The cluster's CA.
         authority: Authority,
     },
-    /// A node has this entry from now on.
+    /// Sets the register entry of a node.
     Node(u32, NodeEntry),
-    /// A node is gone. Its number is not used again.
+    /// Removes a node. Its id is never reused.
     Forget(u32),
     /// These nodes should vote in the meta group from now on, ascending.
     MetaVoters(Vec<u32>),
     /// A shard has this placement from now on.
     Place(u16, Placement),
-    /// Nodes may write records of this feature level from now on, because all nodes speak it.
+    /// Raises the feature level. All nodes support it, and may now write its records.
     FeatureLevel(u32),
     /// A change of the accounts.
     Account(AccountChange),
@@ -130,19 +129,19 @@ pub enum MetaChange {
     Service(ServiceSettings),
     /// An account was deleted, or shards have cleared a deleted account. Since feature level 2.
     Deletion(BareJid, Deletion),
-    /// A token of the HTTP API is this from now on, or is gone. Since feature level 3.
+    /// Sets the API token of this name; `None` deletes it. Since feature level 3.
     ApiToken(String, Option<ApiToken>),
     /// A backup was made at this time, in seconds since 1970. Since feature level 3.
     BackedUp(u64),
 }
 
 impl Meta {
-    /// Whether the cluster has begun.
+    /// Whether the cluster has been created.
     pub fn has_begun(&self) -> bool {
         !self.cluster.is_empty()
     }
 
-    /// The cluster's name: a DNS label. Node 3 is `node-3.` and this.
+    /// The cluster's name, a DNS label. Certificates name node 3 as `node-3.<cluster>`.
     pub fn cluster(&self) -> &str {
         &self.cluster
     }
@@ -152,7 +151,7 @@ impl Meta {
         self.shards
     }
 
-    /// The authority that signs the certificates of nodes; `None` before the cluster begins.
+    /// The cluster's CA; `None` before the cluster is created.
     pub fn authority(&self) -> Option<&Authority> {
         self.authority.as_ref()
     }
@@ -162,7 +161,7 @@ impl Meta {
         &self.nodes
     }
 
-    /// The highest number that a node ever had. Numbers are never given twice.
+    /// The highest node id ever assigned. Ids are never reused.
     pub fn last_node(&self) -> u32 {
         self.last_node
     }
@@ -178,18 +177,18 @@ impl Meta {
         incarnation.number != 0 && entry.is_some_and(|entry| entry.incarnation == incarnation.number && entry.lives)
     }
 
-    /// The incarnations that live, for homes.
+    /// The liveness of all incarnations, in the form that homes use.
     pub fn incarnations(&self) -> Lives {
         let newest = self.nodes.iter().map(|(node, entry)| Incarnation { node: *node, number: entry.incarnation });
         Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.last_node)
     }
 
-    /// Whether another state has the same living incarnations and the same deleted accounts. Replicas go by nothing else of meta.
+    /// Whether `other` has the same live incarnations and deleted accounts. Replicas depend on nothing else in meta.
     pub fn has_lives_of(&self, other: &Meta) -> bool {
         self.incarnations() == other.incarnations() && self.deleted_accounts == other.deleted_accounts
     }
 
-    /// Whether another state has the same nodes and the same placements. Leaders of groups go by nothing else of meta.
+    /// Whether `other` has the same nodes, meta voters and placements. Group leaders depend on nothing else in meta.
     pub fn has_places_of(&self, other: &Meta) -> bool {
         (&self.nodes, &self.meta_voters, &self.placements) == (&other.nodes, &other.meta_voters, &other.placements)
     }
@@ -199,12 +198,12 @@ impl Meta {
         Some(self.last_backup).filter(|seconds| *seconds != 0)
     }
 
-    /// Where a shard is.
+    /// The placement of a shard; `None` until it is placed.
     pub fn placement(&self, shard: u16) -> Option<&Placement> {
         self.placements.get(&shard)
     }
 
-    /// Folds a change. There are no rules here.
+    /// Applies a change. All rules are in `decide`.
     pub fn apply(&mut self, change: &MetaChange) {
         match change {
             MetaChange::Begin { cluster, shards, wait_for, authority } => {
@@ -245,7 +244,7 @@ impl fmt::Debug for Authority {
 }
 
 impl MetaChange {
-    /// The change with which the accounts of a service begin.
+    /// The change that initialises the accounts with the service's secret.
     pub(crate) fn secret(secret: Secret) -> MetaChange {
         MetaChange::Account(AccountChange::Begin(secret))
     }

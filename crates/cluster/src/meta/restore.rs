@@ -1,4 +1,4 @@
-//! The state of a cluster that begins with a backup of another one.
+//! Prepares the state of a new cluster from the backup of another one.
 
 use std::collections::BTreeSet;
 
@@ -10,40 +10,40 @@ use crate::shard::Shard;
 use crate::shard::stored_sessions::GENERATION_PREFIX;
 use crate::wire::{self, Undecodable, room, sessions};
 
-/// The record of meta that has the authority.
+/// The key of the header record of meta or of a shard. Meta's header contains the CA.
 const HEAD: &[u8] = b"head";
 
-/// What a restored cluster does not have from the old one.
+/// The values that a restored cluster does not inherit from the old one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewCluster {
     /// Its name, a DNS label.
     pub name: String,
-    /// Signs the certificates of its nodes.
+    /// Its CA.
     pub authority: Authority,
-    /// Where other nodes will reach its first node, `host:port`; empty if it does not know yet.
+    /// The peer address of its first node, `host:port`; empty if not yet known.
     pub peer: String,
     /// The shards whose states were restored. The others begin empty.
     pub shards: BTreeSet<u16>,
-    /// The highest node that any restored record names. Meta may not have known it yet.
+    /// The highest node id in any restored record. The backup of meta may be older than that node.
     pub last_node: u32,
-    /// The highest generation that any restored record names. Meta may not have known that deletion yet.
+    /// The highest generation in any restored record. The backup of meta may be older than that deletion.
     pub last_generation: u64,
     /// When the backup was made, in seconds since 1970.
     pub backed_up: u64,
 }
 
 impl Meta {
-    /// Gives this state to a new cluster, which has one node. Accounts, settings, tokens, the feature level and the deletions that
-    /// rooms have yet to hear of stay. Returns the state and the number of the node.
+    /// Turns this state into that of a new cluster with one node. It keeps the accounts, settings, tokens, feature level and
+    /// pending account deletions. Returns the state and the node's id.
     ///
-    /// The number is above all that were ever given, so all incarnations of the old nodes have ended: the homes detach their seats.
+    /// The id is higher than all earlier ones. So all old incarnations count as ended, and the homes detach their seats.
     ///
     /// # Errors
-    /// There is no number left.
+    /// The node ids are exhausted.
     pub fn restored(self, new: NewCluster) -> Result<(Meta, u32), MetaRefusal> {
         let node = self.last_node.max(new.last_node).checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
         let here = Placement { target: vec![node], voters: vec![node], maker: None };
-        // Programs of earlier levels cannot read the time of a backup.
+        // Nodes of earlier feature levels cannot read the time of a backup.
         let backed_up = if self.feature_level() >= api_tokens::SINCE_LEVEL { new.backed_up } else { 0 };
         let mut meta = Meta {
             cluster: new.name,
@@ -57,7 +57,8 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
-        // An account that was deleted while the backup ran is back, and the shards must not refuse it.
+        // An account that was deleted during the backup may exist again. Raise the generations, so that the shards do not refuse
+        // it.
         if new.last_generation > meta.deletions {
             meta.deletions = new.last_generation;
             meta.accounts.raise_generations(new.last_generation);
@@ -66,7 +67,7 @@ impl Meta {
     }
 }
 
-/// The value of a record of meta's state as a backup has it: without the authority, whose key could make nodes of the old cluster.
+/// The value to back up for a record of meta. The CA is blanked, because its key could issue certificates for the old cluster.
 pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     if key != HEAD {
         return Ok(value.to_vec());
@@ -76,8 +77,8 @@ pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     Ok(wire::meta::encode_head(&meta))
 }
 
-/// The value of a record of a shard's state for a new cluster, whose archive of the shard ends with this entry. Without an archive, those of the rooms begin again
-/// with what they keep for newcomers.
+/// Adapts a shard's record for a new cluster whose archive of that shard ends at index `upto`. `None` means that the backup has
+/// no archive: each room then starts a new one from its history.
 pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u8>, Undecodable> {
     if is_room(key) && upto.is_none() {
         return room::without_archive(value);
@@ -86,17 +87,21 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
         return Ok(value.to_vec());
     }
     let head = wire::shard::decode_head(value)?;
-    // A replica would look for more in vain.
+    // Otherwise a replica would try forever to fetch entries that the restored archive lacks.
     let archived = head.archived.min(upto.unwrap_or(0));
-    Ok(wire::shard::encode_head(&wire::shard::Head { archived, has_archives: head.has_archives && upto.is_some(), ..head }))
+    Ok(wire::shard::encode_head(&wire::shard::ShardHeader {
+        archived,
+        has_archives: head.has_archives && upto.is_some(),
+        ..head
+    }))
 }
 
-/// The last entry that changed the archive of a shard, if this record of the shard's state has it.
+/// The index of the last entry that changed a shard's archive; `None` unless this record is the shard's header.
 pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
     wire::shard::decode_head(value).ok().filter(|_| key == HEAD).map(|head| head.archived)
 }
 
-/// The highest node that a record of a shard's state names; 0 if it names none.
+/// The highest node id in a shard's record; 0 if it contains no node id.
 pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     let attachments: Vec<Attachment> = if key.starts_with(b"session/") {
         vec![sessions::decode_bound(value)?.attachment]
@@ -108,12 +113,12 @@ pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     Ok(attachments.into_iter().map(|attachment| Incarnation::of(attachment).node).max().unwrap_or_default())
 }
 
-/// The generation that a record of a shard's state names; 0 if it names none.
+/// The generation in a shard's record; 0 if it contains no generation.
 pub fn generation_in(key: &[u8], value: &[u8]) -> Result<u64, Undecodable> {
     Ok(if key.starts_with(GENERATION_PREFIX) { sessions::decode_generation(value)?.1 } else { 0 })
 }
 
-/// Whether a record of a shard's state is the one that each room has once.
+/// Whether a key is that of a room's header record, of which each room has exactly one.
 pub fn is_room(key: &[u8]) -> bool {
     key.starts_with(b"room/") && key.ends_with(b"\0head")
 }
@@ -128,7 +133,8 @@ pub fn last_change(shard: &Shard) -> Timestamp {
     shard.time
 }
 
-/// Names in keys have no zero byte, or a zero byte and a hash in digits, so the part is found only at its place.
+/// Whether a key is that of the given part of a room. A name cannot cause a false match: it has no zero byte, except before the
+/// hex digits of a hash.
 fn is_room_part(key: &[u8], part: &[u8]) -> bool {
     key.starts_with(b"room/") && key.windows(part.len()).any(|piece| piece == part)
 }
@@ -221,7 +227,7 @@ mod tests {
         let bind = conclave_accounts::SessionRequest::Bind { session: session(1), attachment: at(7) };
         let bound = shard.sessions.decide(&bind, 9).unwrap().unwrap();
         let changes = [
-            ShardChange::Activate { home, office: 1, rewinds: false },
+            ShardChange::Activate { home, activation: 1, rewinds: false },
             ShardChange::Session { origin: None::<Origin>, change: bound },
         ];
         for (index, change) in (0_u64..).zip(changes) {
@@ -236,7 +242,7 @@ mod tests {
                 resumes: true,
                 change,
             };
-            assert!(!shard.fold(index, &entry).void);
+            assert!(!shard.apply(index, &entry).void);
         }
         let named: Vec<u32> = shard.freeze().map(|(key, value)| node_in(&key, &value).unwrap()).collect();
         assert_eq!(named.into_iter().max(), Some(7));

@@ -6,7 +6,7 @@ use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
 use super::{ApiToken, Deletion, Meta, MetaChange};
-use crate::shard::stored::{Record, RecordChange};
+use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::{self, Undecodable, accounts};
 
 const HEAD: &[u8] = b"head";
@@ -18,15 +18,15 @@ const DEPARTED: &[u8] = b"departed/";
 const API_TOKEN: &[u8] = b"token/";
 
 impl Meta {
-    /// All records.
-    pub fn records(&self) -> Vec<Record> {
+    /// The whole state, as the pairs of a checkpoint.
+    pub fn records(&self) -> Vec<StoredPair> {
         let mut records = self.records_but_accounts();
         let of_accounts = self.accounts.changes().filter(|change| !matches!(change, AccountChange::Begin(_)));
         records.extend(of_accounts.map(|change| account_record(&change)));
         records
     }
 
-    fn records_but_accounts(&self) -> Vec<Record> {
+    fn records_but_accounts(&self) -> Vec<StoredPair> {
         let mut records = vec![(HEAD.to_vec(), wire::meta::encode_head(self))];
         records.extend(
             self.nodes.iter().map(|(node, entry)| (key(NODE, &node.to_be_bytes()), wire::meta::encode_node_record(*node, entry))),
@@ -82,12 +82,12 @@ impl Meta {
 pub struct StoredMeta {
     meta: Meta,
     stored: Meta,
-    /// A checkpoint looks at these accounts only, however many there are.
+    /// The accounts changed since the last checkpoint, so that a checkpoint need not scan all accounts.
     accounts: BTreeSet<BareJid>,
 }
 
 impl StoredMeta {
-    /// A state that the store has.
+    /// Wraps a state that is already in the store.
     pub fn of(meta: Meta) -> StoredMeta {
         StoredMeta { stored: meta.clone(), meta, accounts: BTreeSet::new() }
     }
@@ -97,7 +97,7 @@ impl StoredMeta {
         &self.meta
     }
 
-    /// Folds a change.
+    /// Applies a change.
     pub fn apply(&mut self, change: &MetaChange) {
         if let MetaChange::Account(AccountChange::Put(account, _) | AccountChange::Delete(account)) = change {
             self.accounts.insert(account.clone());
@@ -119,7 +119,7 @@ impl StoredMeta {
     }
 }
 
-fn account_record(change: &AccountChange) -> Record {
+fn account_record(change: &AccountChange) -> StoredPair {
     let key = match change {
         AccountChange::Begin(_) => SECRET.to_vec(),
         AccountChange::Put(jid, _) | AccountChange::Delete(jid) => key(ACCOUNT, jid.as_str().as_bytes()),

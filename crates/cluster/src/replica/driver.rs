@@ -1,11 +1,11 @@
-//! How a replica serves the edges of its shard: it takes office when this node leads the log, proposes what the home decides, and
-//! sends edges the frames of committed entries.
+//! Serves the edges of a shard: activates the home when this node is the Raft leader, proposes the home's decisions, and sends
+//! the frames of committed entries to the edges.
 //!
-//! The driver has no clock, no log and no socket. Its owner tells it what happened and what time it is, carries out its outputs,
-//! and ticks it every [`TICK`] unless it can rest.
+//! The driver has no clock, log or socket. Its caller passes in events and the time, executes its outputs, and ticks it every
+//! [`TICK`] unless it is idle.
 
-mod attending;
 mod requests;
+mod subscriptions;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,99 +23,100 @@ use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::wire::Undecodable;
-use crate::wire::delivery::{Attend, ToEdge, ToHome};
-use attending::Subscriber;
+use crate::wire::delivery::{Subscribe, ToEdge, ToHome};
+use subscriptions::Subscriber;
 
 /// Milliseconds between two ticks.
 pub const TICK: u64 = 100;
 
-/// Milliseconds between two ticks of a replica that rests.
+/// Milliseconds between two ticks of an idle replica.
 pub const REST: u64 = 10_000;
 
-/// If the log commits nothing for this many milliseconds while entries are in flight, the home begins another office. Edges then
-/// repeat their unanswered requests.
+/// If entries are in flight and nothing commits for this many milliseconds, the home begins a new activation. Edges then retry
+/// their unanswered requests.
 const STUCK_MAX: u64 = 6000;
 
-/// Tasks for the node or the simulation that runs the driver, in this order. `O` names one leader's time at the head of the log.
+/// Tasks for the node or the simulation that runs the driver, in this order. `O` identifies one period of Raft leadership.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Output<O> {
-    /// Put an entry at the end of the log, if this node still leads as it did.
+pub enum ReplicaDriverOutput<O> {
+    /// Append an entry to the log, if this node still holds the given leadership.
     Propose {
         /// The leadership in which the entry was decided.
         leadership: O,
         /// The entry.
         entry: Vec<u8>,
     },
-    /// Find out whether this node still leads, and say so with the number of this round.
+    /// Confirm that this node still leads, and report the result with this round number.
     Barrier(u64),
-    /// Say something on an edge's stream. If the stream cannot take it, the edge has left.
+    /// Send a message on an edge's stream. If the stream does not accept it, treat the edge as disconnected.
     Say {
         /// The stream.
         stream_id: u64,
-        /// The word.
+        /// The message.
         said: ToEdge,
     },
-    /// Close an edge's stream, after what was said on it.
+    /// Close an edge's stream, after the messages already sent on it.
     Close(u64),
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),
-    /// Take a letter of a room to its receiver, whose account may belong to any shard.
+    /// Deliver a room's letter to its receiver, whose account may belong to any shard.
     Letter(Box<Letter>),
-    /// No room of this shard knows a deleted account any more: the account, and the number of its end.
+    /// Report to meta that all rooms of this shard have forgotten a deleted account. The number identifies the deletion.
     Cleared(BareJid, u64),
-    /// Answer a question from the files of an archive, and say so by [`ReplicaDriver::was_read`].
+    /// Run a query on the archive files, and pass the result to [`ReplicaDriver::was_read`].
     Read(Reading),
-    /// Find the revisions of a message in the files of an archive, and say so by [`ReplicaDriver::looked_up`].
+    /// Find the revisions of a message in the archive files, and pass them to [`ReplicaDriver::looked_up`].
     LookUp(LookingUp),
 }
 
 /// The leader of the log, as this replica knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Leader<O> {
+pub enum KnownLeader<O> {
     /// This node.
     Us(O),
     /// Another node.
     Other(u32),
-    /// Nobody is known to lead.
+    /// No leader is known.
     Nobody,
 }
 
-/// The moment at which something happens.
+/// The time of an event, and the node's condition at that time.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
-    /// Milliseconds of this node's own clock, which never goes back.
+    /// This node's monotonic time, in milliseconds.
     pub now: u64,
-    /// The time of the calendar. It dates entries, paces the talk in rooms, and opens rooms that nobody configures.
+    /// The wall-clock time. It is used for entry timestamps, for rate limits in rooms, and to unlock rooms that were never
+    /// configured.
     pub time: Timestamp,
-    /// Whether the service has all the rooms that it may have.
+    /// Whether the service has reached its room limit.
     pub rooms_full: bool,
     /// Whether the disk of a replica is full.
     pub disk_full: bool,
 }
 
-/// A replica, and the edges that attend it.
+/// A replica, and the edges that subscribe to it.
 #[derive(Debug)]
 pub struct ReplicaDriver<O> {
     replica: Replica,
     service: Arc<Service>,
     me: Incarnation,
-    leader: Leader<O>,
+    leader: KnownLeader<O>,
     /// This node's leadership, while its replica is the home or is about to be.
     leadership: Option<O>,
     subscribers: Vec<Subscriber>,
-    /// Edges that came before this home serves, each with its first word and its stream. They wait for milliseconds only.
-    early: Vec<(Incarnation, Attend, u64)>,
-    /// Requests that wait for room in the log, each with the edge and the stream that brought it.
+    /// Subscriptions that arrived before this home serves, each with its edge and stream id. They wait only for milliseconds.
+    early: Vec<(Incarnation, Subscribe, u64)>,
+    /// Requests that wait for capacity in the log, each with its edge and stream id.
     requests: VecDeque<(Incarnation, u64, Box<Request>)>,
-    /// The number of the barrier that is under way.
+    /// The round number of the running barrier.
     barrier: Option<u64>,
     barriers: u64,
     /// When the log last committed an entry.
     progress: u64,
     /// Since when entries are in flight.
     waits_since: Option<u64>,
-    decided: Vec<home::Output>,
-    out: VecDeque<Output<O>>,
+    decided: Vec<home::HomeOutput>,
+    out: VecDeque<ReplicaDriverOutput<O>>,
 }
 
 impl<O: Copy + PartialEq> ReplicaDriver<O> {
@@ -125,7 +126,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             replica: Replica::new(settings),
             service,
             me,
-            leader: Leader::Nobody,
+            leader: KnownLeader::Nobody,
             leadership: None,
             subscribers: Vec::new(),
             early: Vec::new(),
@@ -144,8 +145,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.count_in(ledger);
     }
 
-    /// The next thing that the owner is to do.
-    pub fn next_output(&mut self) -> Option<Output<O>> {
+    /// The next output for the caller to execute.
+    pub fn next_output(&mut self) -> Option<ReplicaDriverOutput<O>> {
         self.out.pop_front()
     }
 
@@ -159,8 +160,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         &self.replica
     }
 
-    /// What the home has refused since the last call.
-    pub fn take_refused(&mut self) -> home::Refused {
+    /// Returns and resets the home's counts of refused requests.
+    pub fn take_refused(&mut self) -> home::RefusalCounts {
         self.replica.take_refused()
     }
 
@@ -169,32 +170,32 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.changes()
     }
 
-    /// Replaces the state by records from disk or from another replica. The log goes on from there.
+    /// Replaces the state with records from disk or from another replica. The log continues after `index`.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
         self.replica.restore(index, records)?;
         self.resign();
-        self.out.extend(self.subscribers.drain(..).map(|subscriber| Output::Close(subscriber.stream_id)));
+        self.out.extend(self.subscribers.drain(..).map(|subscriber| ReplicaDriverOutput::Close(subscriber.stream_id)));
         Ok(())
     }
 
-    /// The changes of archives by all entries since the last call. They come again when the log is read again.
+    /// Takes the archive changes of all entries since the last call. Replaying the log produces them again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         self.replica.take_archived()
     }
 
-    /// A question to an archive was answered from its files, or they cannot be read.
+    /// Handles the result of an archive query, or its read error.
     pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, at: Moment) {
         self.replica.was_read(reading, stanzas, &mut self.decided);
         self.work(at);
     }
 
-    /// The revisions of a message that the files of its archive have; none if they cannot be read.
+    /// Handles the result of a lookup. `revisions` is empty if the archive could not be read.
     pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, at: Moment) {
         self.replica.looked_up(asked, revisions, &mut self.decided);
         self.work(at);
     }
 
-    /// The log has committed its next entry; `None` if the entry is the log's own.
+    /// Applies the next committed entry. `entry` is `None` for an internal Raft entry.
     pub fn committed(&mut self, index: u64, entry: Option<&[u8]>, at: Moment) -> Result<(), Undecodable> {
         self.progress = at.now;
         match entry {
@@ -209,28 +210,28 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         Ok(())
     }
 
-    /// The log has another leader, or the same node leads it again.
-    pub fn note_leader(&mut self, leader: Leader<O>, at: Moment) {
+    /// Handles a change of the Raft leader, including the re-election of the same node.
+    pub fn note_leader(&mut self, leader: KnownLeader<O>, at: Moment) {
         self.leader = leader;
         match leader {
-            Leader::Us(leadership) if self.leadership == Some(leadership) => {}
-            Leader::Us(leadership) => {
+            KnownLeader::Us(leadership) if self.leadership == Some(leadership) => {}
+            KnownLeader::Us(leadership) => {
                 self.resign();
                 if self.me.number != 0 {
                     (self.leadership, self.progress) = (Some(leadership), at.now);
                     self.replica.begin(self.me, at.time, &mut self.decided);
                 }
             }
-            Leader::Other(_) => self.resign(),
-            // No other leader is known, so the office goes on. If it is over, it does no harm: the home says nothing without the
-            // log or a barrier.
-            Leader::Nobody => {}
+            KnownLeader::Other(_) => self.resign(),
+            // Keep the activation while no other leader is known. That is safe even if it is stale, because all the home's output
+            // waits for a commit or a barrier.
+            KnownLeader::Nobody => {}
         }
         self.work(at);
     }
 
-    /// The log refuses a proposal. Later decisions count on that entry, so the office is over. If this node still
-    /// leads, the next tick begins another office. Trying at once would be refused for the same reason.
+    /// Ends the activation after the log has refused a proposal, because later decisions depend on that entry. If this node still
+    /// leads, the next tick begins a new activation. An immediate retry would be refused for the same reason.
     pub fn refused(&mut self, leadership: O, at: Moment) {
         if self.leadership == Some(leadership) {
             self.resign();
@@ -238,7 +239,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Takes the time of the shard back to the present, if this is its home and the time is ahead.
+    /// Sets the shard's time back to the present, if this replica is the home and that time is ahead.
     pub fn rewind_time(&mut self, at: Moment) {
         if let Some(leadership) = self.leadership.filter(|_| self.replica.serves().is_some() && self.replica.may_rewind(at.time))
         {
@@ -249,7 +250,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// A barrier has passed or failed.
+    /// Handles the result of a barrier.
     pub fn barrier_ended(&mut self, round: u64, passed: bool, at: Moment) {
         if self.barrier == Some(round) {
             self.barrier = None;
@@ -258,7 +259,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// This node is another incarnation from now on.
+    /// Switches to a new incarnation of this node.
     pub fn note_me(&mut self, me: Incarnation, at: Moment) {
         if self.me != me {
             self.me = me;
@@ -267,15 +268,15 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Meta says which incarnations live, and which deleted accounts rooms may still know.
+    /// Takes meta's lists of live incarnations, and of deleted accounts that some shard has yet to clear.
     pub fn note_meta(&mut self, living: Lives, deleted_accounts: Vec<DeletedAccount>, at: Moment) {
         self.replica.living(living, &mut self.decided);
         self.replica.note_deleted_accounts(deleted_accounts);
         self.work(at);
     }
 
-    /// Uses these settings from now on. What a higher feature level brings to rooms that are there begins with an office, so the home
-    /// begins another one.
+    /// Uses these settings from now on. A higher feature level ends the activation, because the next `Activate` entry upgrades
+    /// the existing rooms.
     pub fn set(&mut self, settings: HomeSettings, service: Arc<Service>) {
         if settings.feature_level > self.replica.feature_level() && self.leadership.is_some() {
             self.resign();
@@ -284,13 +285,13 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.service = service;
     }
 
-    /// Takes a word of an edge, from one of its streams.
+    /// Handles a message from an edge.
     pub fn hear(&mut self, stream_id: u64, edge: Incarnation, word: ToHome, at: Moment) {
         match word {
-            ToHome::Attend(attend) if self.is_about_to_serve() && !attend.away_from_home => {
-                self.early.push((edge, attend, stream_id));
+            ToHome::Subscribe(subscribe) if self.is_about_to_serve() && !subscribe.away_from_home => {
+                self.early.push((edge, subscribe, stream_id));
             }
-            ToHome::Attend(attend) => self.attend(edge, &attend, stream_id),
+            ToHome::Subscribe(subscribe) => self.subscribe(edge, &subscribe, stream_id),
             ToHome::Request(request) => {
                 if self.subscribers.iter().any(|subscriber| subscriber.stream_id == stream_id && subscriber.at_home) {
                     self.requests.push_back((edge, stream_id, request));
@@ -301,13 +302,13 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
-    /// The stream of an edge has ended, or does not take any more words.
+    /// Forgets an edge's stream that has ended or accepts no more messages.
     pub fn left(&mut self, stream_id: u64) {
         self.subscribers.retain(|subscriber| subscriber.stream_id != stream_id);
         self.early.retain(|(_, _, early)| *early != stream_id);
     }
 
-    /// Time passes.
+    /// Runs the timers.
     pub fn tick(&mut self, at: Moment) {
         self.replica.tick(at.now, at.time, &mut self.decided);
         self.replica.trim_histories(&self.service, at.now, &mut self.decided);
@@ -315,38 +316,39 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         if self.is_stuck(at.now) {
             self.resign();
         }
-        if self.leadership.is_none() && matches!(self.leader, Leader::Us(_)) {
+        if self.leadership.is_none() && matches!(self.leader, KnownLeader::Us(_)) {
             self.note_leader(self.leader, at);
         }
         self.work(at);
     }
 
-    /// After a tick: whether the next one can wait for [`REST`]. If something happens earlier, the owner ticks the driver first.
+    /// Whether the next tick can wait for [`REST`]; call this after a tick. If an event arrives earlier, the caller must tick
+    /// first.
     pub fn can_rest(&self) -> bool {
         self.replica.can_rest(REST + TICK)
     }
 
-    /// Whether the log has committed nothing of this office for too long.
+    /// Whether entries of this activation have been in flight for too long without any commit.
     pub fn is_stuck(&self, now: u64) -> bool {
         let since = self.waits_since.map(|since| since.max(self.progress));
         self.leadership.is_some() && since.is_some_and(|since| now - since > STUCK_MAX)
     }
 
-    /// Ends the office: this node is no longer the home, or begins another office. Edges look for the home, and repeat their
-    /// unanswered requests.
+    /// Ends the activation, because this node is no longer the home or will begin a new one. Edges then look for the home, and
+    /// retry their unanswered requests.
     fn resign(&mut self) {
         self.leadership = None;
         self.replica.end();
-        // Frames are committed, so they still go out, and letters with them. The next office does nothing else that the former one
-        // wanted.
-        self.decided.retain(|output| matches!(output, home::Output::Frame(_) | home::Output::Letter(_)));
+        // Frames and letters have already passed a commit or a barrier, so they are still sent. All other pending outputs are
+        // dropped.
+        self.decided.retain(|output| matches!(output, home::HomeOutput::Frame(_) | home::HomeOutput::Letter(_)));
         (self.barrier, self.waits_since) = (None, None);
         self.requests.clear();
         self.let_in_the_early();
         self.send_away();
     }
 
-    /// Passes on the home's outputs, and decides requests while there is room in the log.
+    /// Forwards the home's outputs, and decides requests while the log has capacity.
     fn work(&mut self, at: Moment) {
         loop {
             self.pass_on(at.now);
@@ -359,25 +361,29 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     fn pass_on(&mut self, now: u64) {
         if self.leadership.is_some() && !self.replica.is_home() {
-            // Another home has begun its office.
+            // Another home has activated.
             self.resign();
         }
         let mut decided = std::mem::take(&mut self.decided);
         for output in decided.drain(..) {
             match (output, self.leadership) {
-                (home::Output::Propose(entry), Some(leadership)) => self.out.push_back(Output::Propose { leadership, entry }),
-                (home::Output::Barrier, Some(_)) => {
+                (home::HomeOutput::Propose(entry), Some(leadership)) => {
+                    self.out.push_back(ReplicaDriverOutput::Propose { leadership, entry })
+                }
+                (home::HomeOutput::Barrier, Some(_)) => {
                     self.barriers += 1;
                     self.barrier = Some(self.barriers);
-                    self.out.push_back(Output::Barrier(self.barriers));
+                    self.out.push_back(ReplicaDriverOutput::Barrier(self.barriers));
                 }
-                (home::Output::Propose(_) | home::Output::Barrier, None) => {}
-                (home::Output::Frame(frame), _) => self.send(&frame),
-                (home::Output::Bounce(bounce), _) => self.out.push_back(Output::Bounce(bounce)),
-                (home::Output::Letter(letter), _) => self.out.push_back(Output::Letter(letter)),
-                (home::Output::Cleared(account, number), _) => self.out.push_back(Output::Cleared(account, number)),
-                (home::Output::LookUp(asked), _) => self.out.push_back(Output::LookUp(asked)),
-                (home::Output::Read(reading), _) => self.out.push_back(Output::Read(reading)),
+                (home::HomeOutput::Propose(_) | home::HomeOutput::Barrier, None) => {}
+                (home::HomeOutput::Frame(frame), _) => self.send(&frame),
+                (home::HomeOutput::Bounce(bounce), _) => self.out.push_back(ReplicaDriverOutput::Bounce(bounce)),
+                (home::HomeOutput::Letter(letter), _) => self.out.push_back(ReplicaDriverOutput::Letter(letter)),
+                (home::HomeOutput::Cleared(account, number), _) => {
+                    self.out.push_back(ReplicaDriverOutput::Cleared(account, number))
+                }
+                (home::HomeOutput::LookUp(asked), _) => self.out.push_back(ReplicaDriverOutput::LookUp(asked)),
+                (home::HomeOutput::Read(reading), _) => self.out.push_back(ReplicaDriverOutput::Read(reading)),
             }
         }
         self.decided = decided;

@@ -11,22 +11,20 @@ use crate::incarnation::Incarnation;
 pub struct ShardEntry {
     /// When the home decided it. This is never earlier than the time of the entry before, unless an `Activate` rewinds it.
     pub time: Timestamp,
-    /// The same moment by the clock that goes on from one home to the next. Since feature level 4.
+    /// The shard clock at that time, which is monotonic across homes. Since feature level 4.
     pub clock: ClockTime,
-    /// The epoch in which the home decided it. If another one is in force, the entry is void. This means nothing in an
-    /// `Activate`.
+    /// The epoch in which the home decided it. If another epoch is in force, the entry is void. Unused in an `Activate`.
     pub epoch: u64,
-    /// Its place among the entries of its epoch, from 1. If the entry before it is missing, this one is void, because the home
-    /// decided it as if that one were there. This means nothing in an `Activate`.
+    /// Its sequence number within the epoch, from 1. If its predecessor is missing, the entry is void, because the decision
+    /// depended on that predecessor. Unused in an `Activate`.
     pub number: u64,
     /// All edges have the frames of entries up to this index.
     pub acknowledged: u64,
-    /// Whether rooms note the time as that of their last use. Since feature level 3.
+    /// Whether rooms record the entry's time as their time of last use. Since feature level 3.
     pub notes_use: bool,
     /// Whether messages go into the archives of rooms. Since feature level 4.
     pub archives: bool,
-    /// Whether clients may resume their sessions at other nodes, so that requests and frames are needed for longer. Since
-    /// feature level 5.
+    /// Whether sessions are resumable on other nodes. If so, replicas keep requests and frames for longer. Since feature level 5.
     pub resumes: bool,
     /// The change.
     pub change: ShardChange,
@@ -35,13 +33,13 @@ pub struct ShardEntry {
 /// The changes that can happen in a shard.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ShardChange {
-    /// A home begins its office. The index of this entry is the epoch from here on.
+    /// A home begins its activation. The index of this entry becomes the epoch.
     Activate {
         /// The home.
         home: Incarnation,
-        /// Tells this office from the others of the same incarnation.
-        office: u64,
-        /// Whether the time of the shard goes back to that of this entry. Since feature level 7.
+        /// Distinguishes this activation from others of the same incarnation.
+        activation: u64,
+        /// Whether the shard's time is set back to this entry's time. Since feature level 7.
         rewinds: bool,
     },
     /// One change of one room.
@@ -56,22 +54,22 @@ pub enum ShardChange {
     /// An incarnation has ended, or is about to end. Its seats in rooms are detached, and its bound sessions are gone
     /// unless they can be resumed.
     Ended(Attachment),
-    /// An edge has missed frames that no replica has any more. Its occupants are removed, and told.
+    /// An edge has missed frames that no replica has any more. Its occupants are removed and notified.
     Lost(Attachment),
-    /// A node that was taken for dead lives on as another incarnation, with all its sessions.
+    /// A node that was wrongly declared dead continues as a new incarnation, with all its sessions.
     Moved {
         /// The incarnation that ended.
         from: Attachment,
-        /// The incarnation that the node is now.
+        /// The node's new incarnation.
         to: Attachment,
     },
-    /// A session goes on at another node, with its seats and its resource. Since feature level 5.
+    /// A session moves to another node, with its seats and its resource. Since feature level 5.
     Resumed {
         /// The session.
         session: Session,
-        /// The way to its connection from now on.
+        /// Its new attachment.
         attachment: Attachment,
-        /// How often it has gone to another node, this time included.
+        /// How often it has moved between nodes, including this move.
         moves: u32,
     },
     /// A stanza between users. It changes nothing. It is logged so that it arrives exactly once.
@@ -80,7 +78,7 @@ pub enum ShardChange {
         origin: Origin,
         /// The sessions that receive it.
         to: Vec<Session>,
-        /// The finished stanza.
+        /// The complete stanza, as XML.
         stanza: Vec<u8>,
     },
     /// A change of the bound sessions of an account.

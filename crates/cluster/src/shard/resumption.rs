@@ -1,4 +1,5 @@
-//! A session goes on at another node (XEP-0198): its seats and its resource move, and the ring says what it was sent meanwhile.
+//! Resumes a session on another node (XEP-0198): its seats and its resource move, and the ring supplies the stanzas that it
+//! missed.
 
 use std::collections::BTreeMap;
 
@@ -8,46 +9,46 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Session};
 
 use super::repeats::Holder;
-use super::{Folded, Shard};
+use super::{AppliedEntry, Shard};
 use crate::delivery::frame::{Direct, Frame, Routed};
 
 impl Shard {
-    pub(super) fn fold_resumed(
+    pub(super) fn apply_resumed(
         &mut self,
         session: &Session,
         (attachment, moves): (Attachment, u32),
         index: u64,
         frame: &mut Frame,
-        folded: &mut Folded,
+        applied: &mut AppliedEntry,
     ) {
         self.repeats.note_holder(session.id, Holder { node: attachment.node(), moves }, index, self.time);
         self.dirty.repeats.insert(session.id);
         for room in self.rooms_by_session.get(&session.jid).cloned().unwrap_or_default() {
             let change = Change::Reattach { session: session.clone(), attachment };
             let entry = Entry { index, time: self.time, origin: None, notes_use: true, archives: false, change };
-            self.fold_room(&room, &entry, frame, folded);
+            self.apply_room(&room, &entry, frame, applied);
         }
         if let Some(former) = self.sessions.get(session) {
             frame.concern(former.attachment);
             frame.direct.push(Direct::Moved { session: session.clone(), moves });
         }
         for change in resumed(session, attachment, moves) {
-            self.fold_session(&change, frame);
+            self.apply_session(&change, frame);
         }
     }
 
-    /// The node by way of which a session is bound here, or sits in a room.
+    /// The node through which a session is seated or bound in this shard.
     pub(crate) fn node_of(&self, session: &Session) -> Option<u32> {
         let mut rooms = self.rooms_by_session.get(&session.jid).into_iter().flatten();
         let seat = rooms.find_map(|room| self.seating.get(room)?.get(session).copied());
         seat.or_else(|| Some(self.sessions.get(session)?.attachment)).map(Attachment::node)
     }
 
-    /// The stanzas that all entries after an index have sent to a session, at whichever node; `None` if the ring does not reach
-    /// back so far. They have waited for the session, so each has the time of its entry as a delay.
+    /// The stanzas that entries after index `after` have sent to a session, on any node; `None` if the ring does not reach back
+    /// that far. Each is marked as delayed, with the time of its entry.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
-        // A room had its first seating until the first frame that changes it.
+        // Find each room's seats at index `after`: the first frame that changes them has the earlier state.
         let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
         for section in frames.clone().flat_map(|frame| &frame.sections) {
             if let Some(before) = &section.before {
@@ -87,21 +88,21 @@ pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> 
     ]
 }
 
-/// A seating that has one session alone.
+/// The seats of a room, reduced to one session.
 fn seat_of(session: &Session, seated: &Seated) -> Seats<()> {
     let mut seats = Seats::default();
     for effect in seated.seat_of(session) {
         if let Effect::Seat(change) = effect {
-            seats.fold(&change, |_| Some(()));
+            seats.apply(&change, |_| Some(()));
         }
     }
     seats
 }
 
-/// Does for one session what an edge does for all of its own.
+/// Replays an effect for one session, as an edge would: tracks its seat, and collects its stanzas.
 fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut Vec<Outgoing>) {
     match &routed.effect {
-        Effect::Seat(change) => seats.fold(change, |taken| (taken == session).then_some(())),
+        Effect::Seat(change) => seats.apply(change, |taken| (taken == session).then_some(())),
         Effect::Send { to: Audience::Session(to), what } if to == session && seats.get(session).is_none() => {
             said.extend(routed.only.map(|_| Outgoing::Stanza(what.encode(View::Plain))));
         }

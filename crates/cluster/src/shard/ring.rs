@@ -6,18 +6,18 @@ use std::sync::Arc;
 use crate::delivery::frame::Frame;
 use crate::planted::{self, Bug};
 
-/// Frames that are kept, at most. At 200 messages a second, they cover almost a minute and a half.
+/// The maximum number of frames. At 200 messages a second, they cover almost a minute and a half.
 const FRAMES_MAX: usize = 16_384;
 
-/// The weight of all frames together, at most, in bytes.
+/// The maximum total memory of the frames, in bytes.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
-/// Frames that are kept even if all edges have acknowledged them. An acknowledgement may belong to a connection that has broken
-/// without the home's knowledge.
+/// The ring keeps this many frames even if all edges have acknowledged them. An acknowledgement may come from a connection that
+/// has since broken without the home noticing.
 const FRAMES_MIN: usize = 256;
 
-/// Milliseconds for which frames before the last acknowledged one are kept, if clients resume. The journal of a node names its
-/// position once a second, so it may be behind the node's acknowledgement.
+/// How long acknowledged frames are kept if sessions are resumable, in milliseconds. A node's journal records its position only
+/// once a second, so it may lag behind the node's acknowledgement.
 pub const JOURNAL_LAG_MS: u64 = 5_000;
 
 /// Frames in the order of their entries, without gaps after `floor`.
@@ -25,13 +25,13 @@ pub const JOURNAL_LAG_MS: u64 = 5_000;
 pub struct Ring {
     frames: VecDeque<Arc<Frame>>,
     weight: usize,
-    /// All frames of later entries are here.
+    /// The ring has the frames of all entries after this index.
     floor: u64,
 }
 
 impl Ring {
     /// An empty ring, for the frames of entries after this index.
-    pub fn behind(floor: u64) -> Ring {
+    pub fn starting_after(floor: u64) -> Ring {
         Ring { floor, ..Ring::default() }
     }
 
@@ -45,7 +45,7 @@ impl Ring {
         }
     }
 
-    /// All edges have their frames up to this index, so these frames can go, but for those of the last `kept_ms` before it.
+    /// Drops the frames up to `acknowledged`, which all edges have. Keeps those within `kept_ms` of the last acknowledged frame.
     pub fn trim(&mut self, acknowledged: u64, kept_ms: u64) {
         let known = self.frames.partition_point(|frame| frame.index <= Some(acknowledged));
         let Some(last) = known.checked_sub(1).and_then(|last| self.frames.get(last)).map(|frame| frame.time) else { return };
@@ -68,7 +68,7 @@ impl Ring {
         Some(self.after(index)?.filter(move |frame| frame.concerns(node)))
     }
 
-    /// All frames that concern a node, and the index after which none is missing.
+    /// The ring's `floor`, and all its frames that concern a node.
     pub fn all_of(&self, node: u32) -> (u64, Vec<Arc<Frame>>) {
         (self.floor, self.frames.iter().filter(|frame| frame.concerns(node)).cloned().collect())
     }
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn an_edge_gets_its_frames_or_is_told_that_some_are_gone() {
-        let mut ring = Ring::behind(9);
+        let mut ring = Ring::starting_after(9);
         (10..20).for_each(|index| ring.push(frame(index)));
         assert_eq!(indexes(&ring, 9, 1).unwrap(), [10, 12, 14, 16, 18]);
         assert_eq!(indexes(&ring, 13, 2).unwrap(), [15, 17, 19]);
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn it_is_bounded_and_what_all_have_goes_first() {
-        let mut ring = Ring::behind(0);
+        let mut ring = Ring::starting_after(0);
         (1..=FRAMES_MAX as u64 + 10).for_each(|index| ring.push(frame(index)));
         assert_eq!(indexes(&ring, 9, 1), None);
         assert!(indexes(&ring, 10, 1).is_some());
@@ -123,7 +123,7 @@ mod tests {
             let direct = vec![crate::delivery::frame::Direct::Stanza { session, node: 1, bytes: vec![0; WEIGHT_MAX / 4] }];
             Arc::new(Frame { direct, ..Frame::of_entry(index, Default::default()) })
         };
-        let mut ring = Ring::behind(0);
+        let mut ring = Ring::starting_after(0);
         (1..=10).for_each(|index| ring.push(heavy(index)));
         assert_eq!(ring.frames.len(), 3);
     }

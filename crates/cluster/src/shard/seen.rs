@@ -24,7 +24,7 @@ impl Shard {
         self.room_lines_at(one, self.time)
     }
 
-    /// The same at the present time. A room opens by itself without an entry.
+    /// Like `room_lines`, at the time `now`. The time matters because a locked room unlocks after a timeout, without an entry.
     pub fn room_lines_at(&self, one: Option<&BareJid>, now: Timestamp) -> Vec<RoomLine> {
         let line = |room| room_line(room, now.max(self.time));
         match one {
@@ -37,7 +37,7 @@ impl Shard {
     pub fn found(&self, search: &Search, now: Timestamp) -> Vec<FoundRoom> {
         let found = |room: &Room| match search {
             Search::Of(account) => {
-                let standing = room.standing_of(account)?;
+                let standing = room.account_in_room(account)?;
                 let nicks = standing.nicks.iter().map(Nick::to_string).collect();
                 let affiliation = standing.affiliation.as_str().to_owned();
                 Some(FoundRoom { affiliation, nicks, ..FoundRoom::new(room.jid()) })
@@ -48,17 +48,17 @@ impl Shard {
         self.rooms.values().filter_map(found).collect()
     }
 
-    /// The bound sessions that a question is about, by account and resource: at most as many as it wants.
+    /// One page of the bound sessions that match `which`, ordered by account and resource.
     pub fn bound(&self, which: &WhichSessions) -> Vec<BoundAt> {
-        let WhichSessions { of, behind, max } = which;
+        let WhichSessions { of, after, max } = which;
         let order = |jid: &FullJid| (jid.to_bare(), jid.clone());
-        let (account, behind) = (of.as_ref().map(Jid::to_bare), behind.as_ref().map(order));
+        let (account, after) = (of.as_ref().map(Jid::to_bare), after.as_ref().map(order));
         let of_account = account.iter().flat_map(|account| self.sessions.of(account));
         let all = self.sessions.iter().filter(|_| of.is_none());
         let is_meant = |bound: &&BoundSession| {
             let jid = &bound.session.jid;
             of.as_ref().is_none_or(|of| of.resource().is_none() || of.as_str() == jid.as_str())
-                && behind.as_ref().is_none_or(|behind| order(jid) > *behind)
+                && after.as_ref().is_none_or(|after| order(jid) > *after)
         };
         let at = |bound: &BoundSession| BoundAt {
             session: bound.session.clone(),

@@ -12,9 +12,9 @@ use crate::shard::{Shard, stored_room, stored_sessions};
 use crate::wire::{self, Undecodable};
 
 /// A record of the store: its key and its value.
-pub type Record = (Vec<u8>, Vec<u8>);
+pub type StoredPair = (Vec<u8>, Vec<u8>);
 
-/// A changed record; `None` means that it is gone.
+/// A changed record: its key, and its new value or `None` if it was deleted.
 pub type RecordChange = (Vec<u8>, Option<Vec<u8>>);
 
 /// The key of the shard's epoch, number and time.
@@ -23,14 +23,14 @@ const HEAD: &[u8] = b"head";
 /// The keys of remembered requests begin with this. The id of their session follows.
 const REPEATS: &[u8] = b"repeat/";
 
-/// The state at the last checkpoint, as far as it has changed since.
+/// Tracks what has changed since the last checkpoint.
 #[derive(Debug, Default)]
 pub struct Dirty {
-    /// The changed rooms, as they were then.
+    /// The changed rooms, as they were at the checkpoint; `None` for a room that was not stored.
     rooms: BTreeMap<BareJid, Option<Room>>,
-    /// The changed affiliates of those rooms that have existed all the time since.
+    /// The changed affiliates of each changed room that has existed continuously since the checkpoint.
     affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
-    /// All bound sessions, as they were then.
+    /// All bound sessions, as they were at the checkpoint.
     sessions: BoundSessions,
     /// Sessions with new requests in the log.
     pub(crate) repeats: BTreeSet<u64>,
@@ -39,7 +39,7 @@ pub struct Dirty {
 impl Dirty {
     /// Notes that a room is about to change.
     pub(crate) fn room(&mut self, jid: &BareJid, room: &Room) {
-        let is_stored = !room.is_absent() || room.grave().is_some();
+        let is_stored = !room.is_absent() || room.tombstone().is_some();
         if !self.rooms.contains_key(jid) {
             self.rooms.insert(jid.clone(), is_stored.then(|| room.clone()));
             self.affiliates.extend((!room.is_absent()).then(|| (jid.clone(), BTreeSet::new())));
@@ -59,7 +59,7 @@ impl Dirty {
 impl Shard {
     fn head(&self) -> Vec<u8> {
         let Shard { epoch, number, time, clock, archived, has_archives, .. } = *self;
-        wire::shard::encode_head(&wire::shard::Head { epoch, number, time, clock, archived, has_archives })
+        wire::shard::encode_head(&wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives })
     }
 
     /// The records that have changed since the last call. The log's checkpoints ask for them.
@@ -79,9 +79,9 @@ impl Shard {
     }
 
     /// All records of the present state. This is cheap: each record is encoded when the caller takes it.
-    pub fn freeze(&self) -> impl Iterator<Item = Record> + Send + 'static {
+    pub fn freeze(&self) -> impl Iterator<Item = StoredPair> + Send + 'static {
         let head = (HEAD.to_vec(), self.head());
-        let rooms: Vec<Room> = self.rooms.values().chain(self.graves.values()).cloned().collect();
+        let rooms: Vec<Room> = self.rooms.values().chain(self.tombstones.values()).cloned().collect();
         let (sessions, repeats) = (self.sessions.clone(), self.repeats.frozen());
         let repeats = if planted::is(Bug::SnapshotWithoutRepeats) { Vec::new() } else { repeats };
         let repeats = repeats.into_iter().map(|(session, logged)| (repeat_key(session), wire::shard::encode_repeats(&logged)));
@@ -94,10 +94,10 @@ impl Shard {
     /// Reads a shard from its records. `index` is the newest entry that they contain.
     pub fn read(index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<Shard, Undecodable> {
         let records = || records.iter().map(|(key, value)| (key.as_ref(), value.as_ref()));
-        let mut shard = Shard { applied: index.unwrap_or(0), ring: Ring::behind(index.unwrap_or(0)), ..Shard::default() };
+        let mut shard = Shard { applied: index.unwrap_or(0), ring: Ring::starting_after(index.unwrap_or(0)), ..Shard::default() };
         for (jid, room) in stored_room::read(records())? {
             if room.is_absent() {
-                shard.graves.keep(room);
+                shard.tombstones.keep(room);
             } else {
                 shard.rooms.insert(jid, room);
             }
@@ -106,7 +106,8 @@ impl Shard {
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {
-                let wire::shard::Head { epoch, number, time, clock, archived, has_archives } = wire::shard::decode_head(value)?;
+                let wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives } =
+                    wire::shard::decode_head(value)?;
                 (shard.epoch, shard.number, shard.archived) = (epoch, number, archived);
                 (shard.time, shard.clock, shard.has_archives) = (time, clock, has_archives);
             } else if let Some(session) = key.strip_prefix(REPEATS) {

@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_muc::effect::Message;
+use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
-use conclave_muc::{Affiliate, Grave, Hat, Moderated, Occupant, Remembered, Room, RoomState, Subject, VCard};
+use conclave_muc::{Affiliate, Hat, Moderated, Occupant, Remembered, Room, RoomState, RoomTombstone, Subject, VCard};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
 
@@ -16,7 +16,7 @@ use crate::wire::{Undecodable, room};
 
 const ROOM: &[u8] = b"room/";
 const HEAD: &str = "head";
-const GRAVE: &str = "grave";
+const TOMBSTONE: &str = "grave";
 const SUBJECT: &str = "subject";
 const AFFILIATE: &str = "affiliate/";
 const OCCUPANT: &str = "occupant/";
@@ -27,16 +27,17 @@ const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
 const INVITED: &str = "invited/";
 
-/// Bytes of a JID, a nick or a URI in a key, at most. A key names up to two of them, and the store takes keys of 1024 bytes.
+/// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two, and the store allows keys of 1024
+/// bytes.
 const NAME_BYTES_MAX: usize = 480;
 
-/// The records that differ between two versions of one room. `None` stands for a room that does not exist, or for a record that
-/// is gone. Parts that both versions share in memory are passed over.
+/// The records that differ between two versions of a room. A `None` argument is a room that does not exist, and a `None` value is
+/// a deleted record. Parts that both versions share in memory are skipped.
 pub fn changes(before: Option<&Room>, after: Option<&Room>) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     changes_among(before, after, None)
 }
 
-/// The same, if it is known that only these `affiliates` can differ.
+/// Like `changes`. If `affiliates` is given, only those affiliates are compared.
 pub(crate) fn changes_among(
     before: Option<&Room>,
     after: Option<&Room>,
@@ -44,7 +45,7 @@ pub(crate) fn changes_among(
 ) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let Some(jid) = before.or(after).map(Room::jid) else { return Vec::new() };
     let mut difference = Difference { jid, prefix: prefix(jid), changes: Vec::new() };
-    difference.of_graves(before.and_then(Room::grave), after.and_then(Room::grave));
+    difference.of_tombstones(before.and_then(Room::tombstone), after.and_then(Room::tombstone));
     let (before, after) = (before.and_then(Room::state), after.and_then(Room::state));
     difference.of_heads(before.as_ref(), after.as_ref());
     difference.of_subjects(before.as_ref(), after.as_ref());
@@ -66,7 +67,7 @@ pub fn records(room: &Room) -> Vec<(Vec<u8>, Vec<u8>)> {
     records
 }
 
-/// Reads all rooms of a shard from its records, in any order. Records that belong to no room are passed over.
+/// Reads all rooms of a shard from its records, in any order. Other records are skipped.
 pub fn read<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<BTreeMap<BareJid, Room>, Undecodable> {
     let mut rooms: BTreeMap<&[u8], Parts> = BTreeMap::new();
     for (key, value) in records {
@@ -89,10 +90,10 @@ impl Difference<'_> {
         self.changes.push((key, value));
     }
 
-    fn of_graves(&mut self, before: Option<&Arc<Grave>>, after: Option<&Arc<Grave>>) {
+    fn of_tombstones(&mut self, before: Option<&Arc<RoomTombstone>>, after: Option<&Arc<RoomTombstone>>) {
         if before.map(Arc::as_ptr) != after.map(Arc::as_ptr) {
             let jid = self.jid;
-            self.put(GRAVE, "", after.map(|grave| room::encode_grave(jid, grave)));
+            self.put(TOMBSTONE, "", after.map(|tombstone| room::encode_room_tombstone(jid, tombstone)));
         }
     }
 
@@ -153,18 +154,18 @@ impl Difference<'_> {
         }
     }
 
-    /// A stanza id begins with the place in the log, in a fixed number of digits. So later messages have greater ids.
+    /// The history is sorted by stanza id, as `differing` requires: an id starts with the log index in a fixed number of digits.
     fn of_histories(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = |state: Option<&RoomState>| state.map(|state| state.history.clone()).unwrap_or_default();
         let (before, after) = (all(before), all(after));
-        let id = |message: &Arc<Message>| message.stanza_id.clone();
+        let id = |message: &Arc<GroupchatMessage>| message.stanza_id.clone();
         let before = before.iter().map(|message| (id(message), message));
         for (id, message) in differing(before, after.iter().map(|message| (id(message), message))) {
             self.put(HISTORY, &id, message.map(|message| room::encode_message(message)));
         }
     }
 
-    /// A part that a room has at most once.
+    /// Compares a part that a room has at most once.
     fn of_part<T>(&mut self, part: &str, [before, after]: [Option<&Arc<T>>; 2], encode: fn(&T) -> Vec<u8>) {
         if before.map(Arc::as_ptr) != after.map(Arc::as_ptr) {
             self.put(part, "", after.map(|after| encode(after)));
@@ -191,7 +192,7 @@ impl Difference<'_> {
         }
     }
 
-    /// The ids are in the order of the numbers.
+    /// The ids sort like the moderations' numbers, so they are in the order that `differing` requires.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = |state: Option<&RoomState>| state.map(|state| state.moderated.clone()).unwrap_or_default();
         let (before, after) = (all(before), all(after));
@@ -203,8 +204,7 @@ impl Difference<'_> {
     }
 }
 
-/// The items of `after` that are not the same in `before`, and `None` for each key that only `before` has. Both must be in the
-/// order of their keys.
+/// The items of `after` that are new or changed, and `None` for each key that only `before` has. Both must be sorted by key.
 fn differing<'a, K: Ord, V: 'a>(
     before: impl Iterator<Item = (K, &'a Arc<V>)>,
     after: impl Iterator<Item = (K, &'a Arc<V>)>,
@@ -233,8 +233,8 @@ fn prefix(room: &BareJid) -> Vec<u8> {
     [ROOM, named(room.as_str()).as_bytes(), b"\0"].concat()
 }
 
-/// A JID, a nick or a URI, in the form that keys have. A zero byte and a hash stand for a long one. None of them has a zero byte
-/// (RFC 3920, appendices A.5 and B.5), so these forms never collide.
+/// A JID, nick or URI as it appears in a key. A long one is replaced by a zero byte and its hash. No name contains a zero byte
+/// (RFC 3920, appendices A.5 and B.5), so the two forms never collide.
 fn named(name: &str) -> Cow<'_, str> {
     if name.len() <= NAME_BYTES_MAX {
         return Cow::Borrowed(name);
@@ -250,7 +250,7 @@ fn is_of_occupant(key: &[u8]) -> bool {
 
 /// The room and the part that a key names.
 fn split(rest: &[u8]) -> Option<(&[u8], &[u8])> {
-    // A zero byte at the beginning belongs to the name of the room.
+    // Skip the first byte: a zero there starts a hashed room name, and is not the separator.
     let end = rest.iter().skip(1).position(|byte| *byte == 0)? + 1;
     Some((&rest[..end], &rest[end + 1..]))
 }
@@ -259,7 +259,7 @@ fn split(rest: &[u8]) -> Option<(&[u8], &[u8])> {
 #[derive(Default)]
 struct Parts<'a> {
     head: Option<&'a [u8]>,
-    grave: Option<&'a [u8]>,
+    tombstone: Option<&'a [u8]>,
     subject: Option<&'a [u8]>,
     affiliates: Vec<(BareJid, Arc<Affiliate>)>,
     occupants: Vec<(Nick, Arc<Occupant>)>,
@@ -277,8 +277,8 @@ impl<'a> Parts<'a> {
     fn take(&mut self, part: &'a [u8], value: &'a [u8]) -> Result<(), Undecodable> {
         if part == HEAD.as_bytes() {
             self.head = Some(value);
-        } else if part == GRAVE.as_bytes() {
-            self.grave = Some(value);
+        } else if part == TOMBSTONE.as_bytes() {
+            self.tombstone = Some(value);
         } else if part == SUBJECT.as_bytes() {
             self.subject = Some(value);
         } else if part.starts_with(AFFILIATE.as_bytes()) {
@@ -308,9 +308,9 @@ impl<'a> Parts<'a> {
     }
 
     fn room(self) -> Result<(BareJid, Room), Undecodable> {
-        if let (None, Some(grave)) = (self.head, self.grave) {
-            let (jid, grave) = room::decode_grave(grave)?;
-            return Ok((jid.clone(), Room::buried(jid, grave.into())));
+        if let (None, Some(tombstone)) = (self.head, self.tombstone) {
+            let (jid, tombstone) = room::decode_room_tombstone(tombstone)?;
+            return Ok((jid.clone(), Room::with_tombstone(jid, tombstone.into())));
         }
         let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
         let jid = head.jid;

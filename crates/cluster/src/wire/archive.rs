@@ -1,6 +1,6 @@
 //! Messages in the archives of rooms as bytes (`proto/archive.proto`).
 
-use conclave_muc::archive::{Kept, Sender};
+use conclave_muc::archive::{ArchivedMessage, Sender};
 use conclave_muc::{Affiliation, Role};
 use conclave_xmpp::{BareJid, FullJid};
 use prost::Message;
@@ -12,8 +12,8 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.archive.v1.rs"));
 }
 
-/// The body of a message's record. Its archive and its place are in the head of the record.
-pub fn encode(kept: &Kept) -> Vec<u8> {
+/// Encodes the body of a message's archive record. The archive id and the log index are in the record's header.
+pub fn encode(kept: &ArchivedMessage) -> Vec<u8> {
     let sender = kept.sender.as_ref().map(|sender| proto::Sender {
         jid: sender.jid.to_string(),
         session: sender.session.as_ref().map(ToString::to_string),
@@ -36,8 +36,8 @@ pub fn encode(kept: &Kept) -> Vec<u8> {
     proto::Kept { message: room::encode_message(&kept.message), sender }.encode_to_vec()
 }
 
-/// Reads the body of a record of this room, archive and place.
-pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded<Kept> {
+/// Decodes the body of an archive record. `archive` and `index` come from the record's header.
+pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded<ArchivedMessage> {
     let kept = proto::Kept::decode(bytes).map_err(Undecodable::garbled)?;
     if kept.message.is_empty() {
         return Err(Undecodable::lacks("the message of an archive record"));
@@ -59,5 +59,5 @@ pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded
         },
         shown: sender.shown,
     });
-    Ok(Kept { archive, index, message: room::decode_message(&kept.message, room)?.into(), sender })
+    Ok(ArchivedMessage { archive, index, message: room::decode_message(&kept.message, room)?.into(), sender })
 }

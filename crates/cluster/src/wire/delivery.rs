@@ -1,4 +1,4 @@
-//! The words between edges and homes as bytes (`proto/delivery.proto`). The generated types never leave this module.
+//! The encoding of messages between edges and homes (`proto/delivery.proto`). The generated types never leave this module.
 
 mod answers;
 mod letters;
@@ -15,12 +15,12 @@ use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
 use crate::delivery::frame::Direct;
-use crate::delivery::request::{Ask, Request, Resume, Search, WhichSessions};
-use crate::delivery::{EncodedFrame, Part, SharedFrame};
+use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
+use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::Undecodable;
 use answers::{decode_answer, encode_answer};
-use parts::{decode_part, encode_part};
+use parts::{decode_event, encode_event};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
@@ -29,53 +29,53 @@ mod proto {
 
 type Decoded<T> = Result<T, Undecodable>;
 
-/// A word of an edge.
+/// A message from an edge to a replica.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ToHome {
-    /// The edge wants to attend.
-    Attend(Attend),
+    /// The edge subscribes to the shard's frames.
+    Subscribe(Subscribe),
     /// A request of a session.
     Request(Box<Request>),
     /// The edge has all its frames up to this index.
     Acknowledge(u64),
 }
 
-/// The first word of an edge.
+/// The first message on an edge's stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Attend {
+pub struct Subscribe {
     /// The shard.
     pub shard: u16,
     /// The number of the edge's incarnation.
     pub incarnation: u32,
-    /// The numbers of all incarnations that its process has been.
+    /// The numbers of all incarnations of the edge's process.
     pub lives: Vec<u32>,
-    /// The entry of the last frame that the edge has.
+    /// The index of the last frame that the edge has; `None` before its first subscription.
     pub after: Option<u64>,
     /// Whether the edge wants frames even if this replica is not the home.
     pub away_from_home: bool,
-    /// Whether the edge has asked all other replicas in vain for the frames that the home lacks.
+    /// Whether the edge has already asked all other replicas for the frames that the home lacks, without success.
     pub asked_others: bool,
-    /// Whether the edge has missed frames for good, and has not yet got the frame of the entry that removes its occupants.
+    /// Whether the edge has permanently missed frames, and still waits for the frame that removes its occupants.
     pub astray: bool,
 }
 
-/// A word to an edge.
+/// A message from a replica to an edge.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ToEdge {
     /// A frame.
     Frame {
-        /// The entry of the frame before it to this edge.
+        /// The index of the previous frame for this edge.
         previous: u64,
         /// The frame.
         frame: Arc<SharedFrame>,
     },
-    /// The edge attends.
+    /// The subscription is accepted.
     Joined {
         /// The epoch, if this replica is the home.
         epoch: Option<u64>,
-        /// The frames of later entries follow.
+        /// The edge will get the frames of all entries after this index.
         from: u64,
-        /// Whether the edge has missed frames for good. If so, everything that it knows of the shard's rooms is out of date.
+        /// Whether the edge has permanently missed frames. If so, all that it knows of the shard's rooms is stale.
         reset: bool,
     },
     /// This replica is not the home.
@@ -90,18 +90,18 @@ pub enum ToEdge {
 }
 
 impl ToHome {
-    /// As bytes.
+    /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
         use proto::to_home::What;
         let what = match self {
-            ToHome::Attend(attend) => What::Attend(proto::Attend {
-                shard: attend.shard.into(),
-                incarnation: attend.incarnation,
-                lives: attend.lives.clone(),
-                after: attend.after,
-                away_from_home: attend.away_from_home,
-                asked_others: attend.asked_others,
-                astray: attend.astray,
+            ToHome::Subscribe(subscribe) => What::Attend(proto::Attend {
+                shard: subscribe.shard.into(),
+                incarnation: subscribe.incarnation,
+                lives: subscribe.lives.clone(),
+                after: subscribe.after,
+                away_from_home: subscribe.away_from_home,
+                asked_others: subscribe.asked_others,
+                astray: subscribe.astray,
             }),
             ToHome::Request(request) => What::Request(encode_request(request)),
             ToHome::Acknowledge(index) => What::Acknowledge(*index),
@@ -109,7 +109,7 @@ impl ToHome {
         proto::ToHome { what: Some(what) }.encode_to_vec()
     }
 
-    /// From bytes.
+    /// Decodes a message.
     pub fn decode(bytes: &[u8]) -> Decoded<ToHome> {
         use proto::to_home::What;
         Ok(
@@ -118,14 +118,14 @@ impl ToHome {
                 .what
                 .ok_or_else(|| Undecodable::lacks("a message type"))?
             {
-                What::Attend(attend) => ToHome::Attend(Attend {
-                    shard: u16::try_from(attend.shard).map_err(|_| Undecodable::lacks("a valid shard id"))?,
-                    incarnation: attend.incarnation,
-                    lives: attend.lives,
-                    after: attend.after,
-                    away_from_home: attend.away_from_home,
-                    asked_others: attend.asked_others,
-                    astray: attend.astray,
+                What::Attend(subscribe) => ToHome::Subscribe(Subscribe {
+                    shard: u16::try_from(subscribe.shard).map_err(|_| Undecodable::lacks("a valid shard id"))?,
+                    incarnation: subscribe.incarnation,
+                    lives: subscribe.lives,
+                    after: subscribe.after,
+                    away_from_home: subscribe.away_from_home,
+                    asked_others: subscribe.asked_others,
+                    astray: subscribe.astray,
                 }),
                 What::Request(request) => ToHome::Request(Box::new(decode_request(request)?)),
                 What::Acknowledge(index) => ToHome::Acknowledge(index),
@@ -135,7 +135,7 @@ impl ToHome {
 }
 
 impl ToEdge {
-    /// As the bytes for one node.
+    /// Encodes the message for the edge on `node`.
     pub fn encode_for(&self, node: u32) -> Vec<u8> {
         use proto::to_edge::What;
         let what = match self {
@@ -148,8 +148,8 @@ impl ToEdge {
         proto::ToEdge { previous: 0, what: Some(what) }.encode_to_vec()
     }
 
-    /// From bytes. Each stanza gets memory of its own. As a slice, a short stanza in a session's queue would keep the stream's whole
-    /// buffer alive, which no limit of the queue counts.
+    /// Decodes a message, and copies each stanza into its own allocation. As a slice, a short stanza in a session's queue would
+    /// keep the stream's whole buffer alive, which no queue limit counts.
     pub fn decode(mut bytes: impl bytes::Buf) -> Decoded<ToEdge> {
         use proto::to_edge::What;
         let said = proto::ToEdge::decode(&bytes.copy_to_bytes(bytes.remaining())[..]).map_err(Undecodable::garbled)?;
@@ -163,7 +163,7 @@ impl ToEdge {
     }
 }
 
-/// Puts the `previous` of one edge before a frame that was encoded once for several edges.
+/// Builds a `ToEdge` message from one edge's `previous` index and a frame that was encoded once for several edges.
 fn with_previous(previous: u64, frame: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(frame.len() + 24);
     encode_key(1, WireType::Varint, &mut bytes);
@@ -176,13 +176,13 @@ fn with_previous(previous: u64, frame: &[u8]) -> Vec<u8> {
 
 /// Encodes a frame for all edges, or for one node. The frame for one node has no stanzas for single sessions on other nodes.
 pub(crate) fn encode_frame(frame: &EncodedFrame, node: Option<u32>) -> Vec<u8> {
-    let goes = |part: &&Part| match (part, node) {
-        (Part::Send { only: Some(only), .. }, Some(node)) => *only == node,
-        (Part::Send { .. } | Part::Seat(_), _) => true,
+    let goes = |part: &&RoomEvent| match (part, node) {
+        (RoomEvent::Send { only: Some(only), .. }, Some(node)) => *only == node,
+        (RoomEvent::Send { .. } | RoomEvent::Seat(_), _) => true,
     };
     let sections = frame.sections.iter().map(|(room, parts)| proto::Section {
         room: room.to_string(),
-        parts: parts.iter().filter(goes).map(encode_part).collect(),
+        parts: parts.iter().filter(goes).map(encode_event).collect(),
     });
     proto::Frame {
         index: frame.index,
@@ -197,7 +197,7 @@ pub(crate) fn encode_frame(frame: &EncodedFrame, node: Option<u32>) -> Vec<u8> {
 
 fn decode_frame(frame: proto::Frame) -> Decoded<EncodedFrame> {
     let room = |section: proto::Section| {
-        let parts = section.parts.into_iter().map(decode_part).collect::<Decoded<_>>()?;
+        let parts = section.parts.into_iter().map(decode_event).collect::<Decoded<_>>()?;
         Ok((BareJid::from_stored(&section.room), parts))
     };
     Ok(EncodedFrame {
@@ -244,44 +244,46 @@ fn encode_request(request: &Request) -> proto::Request {
     use proto::request::Ask as To;
     let from = &request.session.jid;
     let ask = match &request.ask {
-        Ask::Room(room, stanza) => {
+        RequestKind::Room(room, stanza) => {
             let to = stanza.head().to.clone().unwrap_or_else(|| Jid::from(room.clone()));
             To::Room(proto::ToRoom { room: room.to_string(), stanza: stanza.to_text(from, &to).into() })
         }
-        Ask::User(to, stanza) => To::User(stanza.to_text(from, to).into()),
-        Ask::LeaveRooms(payloads) => {
+        RequestKind::User(to, stanza) => To::User(stanza.to_text(from, to).into()),
+        RequestKind::LeaveRooms(payloads) => {
             let presence = Presence { head: Default::default(), kind: PresenceKind::Unavailable, payloads: payloads.clone() };
             To::Gone(Stanza::Presence(presence).to_text(from, &Jid::from(from.to_bare())).into())
         }
-        Ask::Session(SessionRequest::Bind { .. }) => To::Bind(proto::Nothing {}),
-        Ask::Session(SessionRequest::Rebind { priority, .. }) => {
+        RequestKind::Session(SessionRequest::Bind { .. }) => To::Bind(proto::Nothing {}),
+        RequestKind::Session(SessionRequest::Rebind { priority, .. }) => {
             To::Rebind(proto::Priority { priority: priority.map(i32::from) })
         }
-        Ask::Session(SessionRequest::Unbind { .. }) => To::Unbind(proto::Nothing {}),
-        Ask::Session(SessionRequest::Presence { priority, .. }) => {
+        RequestKind::Session(SessionRequest::Unbind { .. }) => To::Unbind(proto::Nothing {}),
+        RequestKind::Session(SessionRequest::Presence { priority, .. }) => {
             To::Priority(proto::Priority { priority: priority.map(i32::from) })
         }
-        &Ask::Session(SessionRequest::Resumable { moves, shards, .. }) => To::Resumable(proto::Resumable { moves, shards }),
-        &Ask::Resume(Resume { moves, after, of_account, shards }) => {
+        &RequestKind::Session(SessionRequest::Resumable { moves, shards, .. }) => {
+            To::Resumable(proto::Resumable { moves, shards })
+        }
+        &RequestKind::Resume(Resume { moves, after, of_account, shards }) => {
             To::Resume(proto::Resume { moves, after, of_account, shards })
         }
-        Ask::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
-        Ask::Listings => To::Listings(proto::Nothing {}),
-        Ask::VCardOf(account) => To::VcardOf(account.to_string()),
-        Ask::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
-        Ask::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
-        // No edge sends this. It stands for a request that could not be read.
-        Ask::Unreadable => To::User(Default::default()),
-        Ask::Rooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
-        Ask::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
-        Ask::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
-        Ask::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
-        Ask::Sessions(WhichSessions { of, behind, max }) => To::Sessions(proto::WhichSessions {
+        RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
+        RequestKind::Listings => To::Listings(proto::Nothing {}),
+        RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
+        RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
+        RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
+        // No edge sends this; only the decoder produces it.
+        RequestKind::Unreadable => To::User(Default::default()),
+        RequestKind::Rooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
+        RequestKind::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
+        RequestKind::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
+        RequestKind::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
+        RequestKind::Sessions(WhichSessions { of, after, max }) => To::Sessions(proto::WhichSessions {
             of: of.as_ref().map(ToString::to_string),
-            behind: behind.as_ref().map(ToString::to_string),
+            behind: after.as_ref().map(ToString::to_string),
             max: *max,
         }),
-        Ask::EndSessions(all) => To::EndSessions(proto::Sessions { sessions: all.iter().map(session).collect() }),
+        RequestKind::EndSessions(all) => To::EndSessions(proto::Sessions { sessions: all.iter().map(session).collect() }),
     };
     proto::Request {
         session: Some(session(&request.session)),
@@ -292,55 +294,57 @@ fn encode_request(request: &Request) -> proto::Request {
     }
 }
 
-/// A request that cannot be read becomes [`Ask::Unreadable`], and gets an answer. If it ended the stream instead, the edge would
-/// repeat it, and no other request would get through.
+/// A request that cannot be decoded becomes [`RequestKind::Unreadable`], and gets an answer. If it ended the stream instead, the
+/// edge would retry it forever, and block all other requests.
 fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
-    let ask = request.ask.and_then(|ask| decode_ask(ask, &session).ok()).unwrap_or(Ask::Unreadable);
+    let ask = request.ask.and_then(|ask| decode_ask(ask, &session).ok()).unwrap_or(RequestKind::Unreadable);
     Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, ask })
 }
 
-/// Edges do not send attachments. The home knows from the connection how the session is attached.
-fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<Ask> {
+/// Attachments are left at their default here. Edges do not send them; the home derives them from the connection.
+fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKind> {
     use proto::request::Ask as From;
     let at = Attachment::default();
     Ok(match ask {
-        From::Room(to) => Ask::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?),
+        From::Room(to) => RequestKind::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?),
         From::User(text) => {
             let stanza = stanza(&text)?;
-            Ask::User(stanza.head().to.clone().ok_or_else(|| Undecodable::lacks("an addressee"))?, stanza)
+            RequestKind::User(stanza.head().to.clone().ok_or_else(|| Undecodable::lacks("an addressee"))?, stanza)
         }
-        From::Gone(text) => Ask::LeaveRooms(stanza(&text)?.payloads().to_vec()),
-        From::Bind(_) => Ask::Session(SessionRequest::Bind { session: session.clone(), attachment: at }),
+        From::Gone(text) => RequestKind::LeaveRooms(stanza(&text)?.payloads().to_vec()),
+        From::Bind(_) => RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment: at }),
         From::Rebind(said) => {
             let (session, priority) = (session.clone(), priority(said)?);
-            Ask::Session(SessionRequest::Rebind { session, attachment: at, priority })
+            RequestKind::Session(SessionRequest::Rebind { session, attachment: at, priority })
         }
-        From::Unbind(_) => Ask::Session(SessionRequest::Unbind { session: session.clone() }),
-        From::Priority(said) => Ask::Session(SessionRequest::Presence { session: session.clone(), priority: priority(said)? }),
+        From::Unbind(_) => RequestKind::Session(SessionRequest::Unbind { session: session.clone() }),
+        From::Priority(said) => {
+            RequestKind::Session(SessionRequest::Presence { session: session.clone(), priority: priority(said)? })
+        }
         From::Resumable(proto::Resumable { moves, shards }) => {
-            Ask::Session(SessionRequest::Resumable { session: session.clone(), moves, shards })
+            RequestKind::Session(SessionRequest::Resumable { session: session.clone(), moves, shards })
         }
         From::Resume(proto::Resume { moves, after, of_account, shards }) => {
-            Ask::Resume(Resume { moves, after, of_account, shards })
+            RequestKind::Resume(Resume { moves, after, of_account, shards })
         }
-        From::EdgeEnds(_) => Ask::EdgeEnds,
-        From::Listings(_) => Ask::Listings,
-        From::VcardOf(account) => Ask::VCardOf(BareJid::from_stored(&account)),
-        From::SetVcard(card) => Ask::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
-        From::RoomPage(query) => Ask::RoomPage(listings::decode_query(query)?),
-        From::Rooms(room) => Ask::Rooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
-        From::RoomsOf(account) => Ask::Search(Search::Of(BareJid::from_stored(&account))),
-        From::IdleRooms(days) => Ask::Search(Search::IdleFor(days)),
-        From::RoomsCreatedBy(account) => Ask::Search(Search::CreatedBy(BareJid::from_stored(&account))),
+        From::EdgeEnds(_) => RequestKind::EdgeEnds,
+        From::Listings(_) => RequestKind::Listings,
+        From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
+        From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
+        From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),
+        From::Rooms(room) => RequestKind::Rooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
+        From::RoomsOf(account) => RequestKind::Search(Search::Of(BareJid::from_stored(&account))),
+        From::IdleRooms(days) => RequestKind::Search(Search::IdleFor(days)),
+        From::RoomsCreatedBy(account) => RequestKind::Search(Search::CreatedBy(BareJid::from_stored(&account))),
         From::Sessions(which) => {
             let of =
                 which.of.as_deref().map(Jid::parse).transpose().map_err(|_| Undecodable::lacks("the JID of the sessions"))?;
-            let behind = which.behind.as_deref().map(full_jid).transpose()?;
-            Ask::Sessions(WhichSessions { of, behind, max: which.max })
+            let after = which.behind.as_deref().map(full_jid).transpose()?;
+            RequestKind::Sessions(WhichSessions { of, after, max: which.max })
         }
         From::EndSessions(all) => {
-            Ask::EndSessions(all.sessions.into_iter().map(|session| read_session(Some(session))).collect::<Decoded<_>>()?)
+            RequestKind::EndSessions(all.sessions.into_iter().map(|session| read_session(Some(session))).collect::<Decoded<_>>()?)
         }
     })
 }

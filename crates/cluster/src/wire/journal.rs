@@ -7,11 +7,11 @@ use conclave_xmpp::backlog::{Excerpt, Outgoing};
 use conclave_xmpp::{Encoded, FullJid, StanzaName, Timestamp};
 use prost::Message;
 
-use crate::journal::{Batch, Cover, Handled, Page};
+use crate::journal::{Batch, Handled, SessionUpdate, SnapshotHeader};
 use crate::wire::{Decoded, Undecodable, sessions};
 use v1 as proto;
 
-/// The generated code of `delivery.proto` looks for this name.
+/// The generated code of `delivery.proto` refers to this module by the name `v1`.
 #[allow(missing_docs)]
 pub(super) mod v1 {
     include!(concat!(env!("OUT_DIR"), "/conclave.journal.v1.rs"));
@@ -28,7 +28,7 @@ pub fn encode(batch: &Batch) -> Vec<u8> {
     proto::Batch { number: batch.number, positions, stanzas: stanzas.all, pages }.encode_to_vec()
 }
 
-/// Reads a batch. Each stanza gets memory of its own, so that one old stanza does not hold a whole batch.
+/// Decodes a batch. Each stanza gets its own allocation, so that one old stanza does not keep a whole batch in memory.
 pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
     let batch = proto::Batch::decode(bytes).map_err(Undecodable::garbled)?;
     let stanzas = batch.stanzas.into_iter().map(|stanza| {
@@ -44,7 +44,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
     })
 }
 
-/// The stanzas of a batch. The sessions of a room share the memory of a stanza, so its address tells it from others.
+/// The distinct stanzas of a batch. All sessions in a room share a stanza's memory, so its address identifies duplicates.
 #[derive(Default)]
 struct Stanzas {
     all: Vec<proto::Stanza>,
@@ -61,13 +61,17 @@ impl Stanzas {
     }
 }
 
-fn encode_page(session: u64, Page { cover, handled, backlog, questions }: &Page, stanzas: &mut Stanzas) -> proto::Page {
+fn encode_page(
+    session: u64,
+    SessionUpdate { header, handled, backlog, questions }: &SessionUpdate,
+    stanzas: &mut Stanzas,
+) -> proto::Page {
     let numbered = backlog.dated().map(|(stanza, time)| stanzas.place(stanza, time)).collect();
     let held = backlog.held.iter().map(|(held, time)| stanzas.place(&Outgoing::Stanza(held.clone()), *time));
     let rest_of = |error: &Option<Encoded>| error.as_ref().map(|error| error.rest.clone()).unwrap_or_default();
     proto::Page {
         session,
-        cover: cover.as_ref().map(encode_cover),
+        cover: header.as_ref().map(encode_header),
         is_over: false,
         handled: handled.count,
         handled_early: handled.early.clone(),
@@ -80,7 +84,7 @@ fn encode_page(session: u64, Page { cover, handled, backlog, questions }: &Page,
     }
 }
 
-fn decode_page(page: proto::Page, stanzas: &[(Outgoing, Timestamp)]) -> Decoded<Option<Page>> {
+fn decode_page(page: proto::Page, stanzas: &[(Outgoing, Timestamp)]) -> Decoded<Option<SessionUpdate>> {
     if page.is_over {
         return Ok(None);
     }
@@ -101,30 +105,30 @@ fn decode_page(page: proto::Page, stanzas: &[(Outgoing, Timestamp)]) -> Decoded<
     let handled = Handled { count: page.handled, early: page.handled_early };
     let error = |rest: Bytes| (!rest.is_empty()).then_some(Encoded { name: StanzaName::Iq, rest });
     let questions = page.questions.into_iter().map(|(number, rest)| (number, error(rest))).collect();
-    Ok(Some(Page { cover: page.cover.map(|cover| decode_cover(*cover)).transpose()?, handled, backlog, questions }))
+    Ok(Some(SessionUpdate { header: page.cover.map(|header| decode_header(*header)).transpose()?, handled, backlog, questions }))
 }
 
-fn encode_cover(cover: &Cover) -> Box<proto::Cover> {
+fn encode_header(header: &SnapshotHeader) -> Box<proto::Cover> {
     Box::new(proto::Cover {
-        jid: cover.jid.to_string(),
-        moves: cover.moves,
-        generation: cover.generation,
-        seconds: cover.seconds,
-        priority: cover.priority.map(i32::from),
-        shards: cover.shards.iter().map(|(shard, after)| ((*shard).into(), after.unwrap_or(0))).collect(),
-        moves_level_ms: cover.moves_level.0,
+        jid: header.jid.to_string(),
+        moves: header.moves,
+        generation: header.generation,
+        seconds: header.seconds,
+        priority: header.priority.map(i32::from),
+        shards: header.shards.iter().map(|(shard, after)| ((*shard).into(), after.unwrap_or(0))).collect(),
+        moves_level_ms: header.moves_level.0,
     })
 }
 
-fn decode_cover(cover: proto::Cover) -> Decoded<Cover> {
-    Ok(Cover {
-        jid: FullJid::from_stored(&cover.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?,
-        moves: cover.moves,
-        generation: cover.generation,
-        seconds: cover.seconds,
-        priority: sessions::to_priority(cover.priority)?,
-        shards: by_shard(cover.shards, |after| Some(after).filter(|after| *after > 0))?,
-        moves_level: Timestamp(cover.moves_level_ms),
+fn decode_header(header: proto::Cover) -> Decoded<SnapshotHeader> {
+    Ok(SnapshotHeader {
+        jid: FullJid::from_stored(&header.jid).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?,
+        moves: header.moves,
+        generation: header.generation,
+        seconds: header.seconds,
+        priority: sessions::to_priority(header.priority)?,
+        shards: by_shard(header.shards, |after| Some(after).filter(|after| *after > 0))?,
+        moves_level: Timestamp(header.moves_level_ms),
     })
 }
 

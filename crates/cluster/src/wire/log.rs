@@ -37,9 +37,9 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     use proto::entry::Change as To;
     let (mut room, mut from) = (String::new(), None);
     let change = match &entry.change {
-        ShardChange::Activate { home, office, rewinds } => {
+        ShardChange::Activate { home, activation, rewinds } => {
             let rewinds = *rewinds && level >= REWINDS_SINCE_LEVEL;
-            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *office, rewinds })
+            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *activation, rewinds })
         }
         ShardChange::Room { room: jid, origin, change } => {
             (room, from) = (jid.to_string(), origin.as_ref());
@@ -76,7 +76,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// A change in the form in which replicas of a feature level will fold it.
+/// The change as replicas will decode it at this feature level: without the fields of later levels.
 pub(crate) fn as_logged(change: Change, level: u32) -> Change {
     if level >= FEATURE_LEVEL {
         return change;
@@ -92,7 +92,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
     let change = match entry.change.ok_or_else(|| lacks("its change"))? {
         From::Activate(activate) => ShardChange::Activate {
             home: Incarnation { node: activate.node, number: activate.incarnation },
-            office: activate.office,
+            activation: activate.office,
             rewinds: activate.rewinds,
         },
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),

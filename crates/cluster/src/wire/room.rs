@@ -1,11 +1,13 @@
 //! The parts of a room as bytes (`proto/room.proto`). The generated types never leave this file.
 
 use conclave_muc::change::{InviteToken, Invited};
-use conclave_muc::effect::Message as Said;
-use conclave_muc::versions::{AffiliationVersions, Follows, PresenceChange, PresenceVersions, Reaffiliated, Version, Versions};
+use conclave_muc::effect::GroupchatMessage as Said;
+use conclave_muc::versions::{
+    AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
+};
 use conclave_muc::{
-    Actor, Affiliate, Affiliation, ClockTime, End, Given, Grave, Hat, KeptArchive, Moderated, Muted, Occupant, Role, RoomConfig,
-    RoomState, Seat, Speaker, Subject, VCard,
+    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, Role, RoomConfig,
+    RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Timestamp};
 use prost::Message;
@@ -20,7 +22,7 @@ mod proto {
 
 type Decoded<T> = Result<T, Undecodable>;
 
-/// The parts that a room has once.
+/// A room's header record, which has its singleton fields.
 pub(crate) struct Head {
     pub jid: BareJid,
     pub config: RoomConfig,
@@ -33,7 +35,7 @@ pub(crate) struct Head {
     pub invite_tokens: Vec<InviteToken>,
     pub created: Option<Timestamp>,
     pub creator: Option<BareJid>,
-    pub speakers: Vec<Speaker>,
+    pub speakers: Vec<SlowedSender>,
     pub muted: Vec<(BareJid, Muted)>,
 }
 
@@ -71,7 +73,11 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<Head> {
         created: head.created_ms.map(Timestamp),
         creator: head.creator.as_deref().map(BareJid::from_stored),
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
-        speakers: head.speakers.into_iter().map(|one| Speaker { id: one.id.into(), spoke: ClockTime(one.spoke_ms) }).collect(),
+        speakers: head
+            .speakers
+            .into_iter()
+            .map(|one| SlowedSender { id: one.id.into(), spoke: ClockTime(one.spoke_ms) })
+            .collect(),
     })
 }
 
@@ -88,38 +94,43 @@ fn read_muted(muted: proto::Muted) -> Decoded<(BareJid, Muted)> {
     Ok((BareJid::from_stored(&muted.jid), Muted { until, had_voice: muted.had_voice }))
 }
 
-fn wire_end(end: End) -> proto::End {
+fn wire_end(end: Expiry) -> proto::End {
     proto::End { clock_ms: end.clock.0, shown_ms: end.shown.0 }
 }
 
-fn read_end(end: proto::End) -> End {
-    End { clock: ClockTime(end.clock_ms), shown: Timestamp(end.shown_ms) }
+fn read_end(end: proto::End) -> Expiry {
+    Expiry { clock: ClockTime(end.clock_ms), shown: Timestamp(end.shown_ms) }
 }
 
-/// The head of a room without its archive.
+/// Removes the archive id from an encoded room header.
 pub(crate) fn without_archive(bytes: &[u8]) -> Decoded<Vec<u8>> {
     let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
     Ok(proto::Head { archive: None, ..head }.encode_to_vec())
 }
 
-pub(crate) fn encode_grave(jid: &BareJid, grave: &Grave) -> Vec<u8> {
+pub(crate) fn encode_room_tombstone(jid: &BareJid, tombstone: &RoomTombstone) -> Vec<u8> {
     proto::Grave {
         jid: jid.to_string(),
-        until_ms: grave.until.0,
-        alternate: grave.alternate.as_ref().map(BareJid::to_string),
-        reason: grave.reason.clone(),
-        archive: grave.kept.map(|kept| kept.archive),
-        occupant_key: grave.kept.map(|kept| kept.occupant_key.to_vec()).unwrap_or_default(),
+        until_ms: tombstone.until.0,
+        alternate: tombstone.alternate.as_ref().map(BareJid::to_string),
+        reason: tombstone.reason.clone(),
+        archive: tombstone.kept.map(|kept| kept.archive),
+        occupant_key: tombstone.kept.map(|kept| kept.occupant_key.to_vec()).unwrap_or_default(),
     }
     .encode_to_vec()
 }
 
-pub(crate) fn decode_grave(bytes: &[u8]) -> Decoded<(BareJid, Grave)> {
-    let grave = proto::Grave::decode(bytes).map_err(Undecodable::garbled)?;
-    let alternate = grave.alternate.as_deref().map(BareJid::from_stored);
-    let kept =
-        grave.archive.map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(grave.occupant_key)? })).transpose()?;
-    Ok((BareJid::from_stored(&grave.jid), Grave { until: Timestamp(grave.until_ms), alternate, reason: grave.reason, kept }))
+pub(crate) fn decode_room_tombstone(bytes: &[u8]) -> Decoded<(BareJid, RoomTombstone)> {
+    let tombstone = proto::Grave::decode(bytes).map_err(Undecodable::garbled)?;
+    let alternate = tombstone.alternate.as_deref().map(BareJid::from_stored);
+    let kept = tombstone
+        .archive
+        .map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(tombstone.occupant_key)? }))
+        .transpose()?;
+    Ok((
+        BareJid::from_stored(&tombstone.jid),
+        RoomTombstone { until: Timestamp(tombstone.until_ms), alternate, reason: tombstone.reason, kept },
+    ))
 }
 
 fn read_token(bytes: &[u8]) -> Decoded<InviteToken> {
@@ -214,8 +225,8 @@ pub(crate) fn decode_affiliate(bytes: &[u8]) -> Decoded<(BareJid, Affiliate)> {
 
 pub(crate) fn encode_moderated(moderated: &Moderated) -> Vec<u8> {
     let (role, affiliation) = match moderated.given {
-        Given::Role(role) => (Some(role.as_str().to_owned()), None),
-        Given::Affiliation(affiliation) => (None, Some(affiliation.as_str().to_owned())),
+        Granted::Role(role) => (Some(role.as_str().to_owned()), None),
+        Granted::Affiliation(affiliation) => (None, Some(affiliation.as_str().to_owned())),
     };
     proto::Moderated {
         number: moderated.number,
@@ -234,8 +245,8 @@ pub(crate) fn encode_moderated(moderated: &Moderated) -> Vec<u8> {
 
 pub(crate) fn decode_moderated(bytes: &[u8]) -> Decoded<Moderated> {
     let moderated = proto::Moderated::decode(bytes).map_err(Undecodable::garbled)?;
-    let role = moderated.role.as_deref().and_then(Role::parse).map(Given::Role);
-    let affiliation = moderated.affiliation.as_deref().and_then(Affiliation::parse).map(Given::Affiliation);
+    let role = moderated.role.as_deref().and_then(Role::parse).map(Granted::Role);
+    let affiliation = moderated.affiliation.as_deref().and_then(Affiliation::parse).map(Granted::Affiliation);
     let nick = |nick: Option<String>| nick.as_deref().map(Nick::from_stored);
     let jid = FullJid::from_stored(&moderated.by).ok_or_else(|| Undecodable::lacks("the resource of a full JID"))?;
     Ok(Moderated {
@@ -337,7 +348,7 @@ pub(crate) fn decode_versions(bytes: &[u8]) -> Decoded<Versions> {
         Ok(Reaffiliated { jid: BareJid::from_stored(&one.jid), former })
     };
     let presence = |one: &proto::PresenceChange| PresenceChange {
-        from: Version(one.from),
+        from: ListVersion(one.from),
         nick: Nick::from_stored(&one.nick),
         bearer: one.bearer.as_deref().map(BareJid::from_stored),
     };
@@ -347,7 +358,7 @@ pub(crate) fn decode_versions(bytes: &[u8]) -> Decoded<Versions> {
             changes: versions.reaffiliated.iter().map(reaffiliated).collect::<Decoded<_>>()?,
         },
         presences: PresenceVersions {
-            current: Version(versions.presences),
+            current: ListVersion(versions.presences),
             changes: versions.presence_changes.iter().map(presence).collect(),
         },
     })

@@ -1,5 +1,4 @@
-//! The records of a shard that belong to no room and no session, as bytes (`proto/shard.proto`). The generated types never leave
-//! this file.
+//! The encoding of a shard's header and remembered requests (`proto/shard.proto`). The generated types never leave this file.
 
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
@@ -13,33 +12,33 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.shard.v1.rs"));
 }
 
-/// What a shard has once.
-pub struct Head {
+/// A shard's header record, which has its singleton fields.
+pub struct ShardHeader {
     /// The index of the newest `Activate`.
     pub epoch: u64,
     /// The number of the newest entry in that epoch.
     pub number: u64,
     /// The time of the newest entry.
     pub time: Timestamp,
-    /// The clock of the newest entry; 0 below feature level 4.
+    /// The shard clock of the newest entry; 0 below feature level 4.
     pub clock: ClockTime,
-    /// The last entry that changed an archive; 0: there was none.
+    /// The index of the last entry that changed an archive; 0 before the first.
     pub archived: u64,
-    /// Whether the archives have begun.
+    /// Whether archives are enabled.
     pub has_archives: bool,
 }
 
-/// Encodes the head.
-pub fn encode_head(head: &Head) -> Vec<u8> {
-    let Head { epoch, number, time, clock, archived, has_archives } = *head;
+/// Encodes the header record.
+pub fn encode_head(head: &ShardHeader) -> Vec<u8> {
+    let ShardHeader { epoch, number, time, clock, archived, has_archives } = *head;
     proto::Head { epoch, number, time_ms: time.0, clock_ms: clock.0, archived, has_archives }.encode_to_vec()
 }
 
-/// Reads the head.
-pub fn decode_head(bytes: &[u8]) -> Result<Head, Undecodable> {
+/// Decodes the header record.
+pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
     let proto::Head { epoch, number, time_ms, clock_ms, archived, has_archives } =
         Message::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(Head { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives })
+    Ok(ShardHeader { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives })
 }
 
 /// Encodes the remembered requests of a session.

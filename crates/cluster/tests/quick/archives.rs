@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Edge, PATIENCE_MS};
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::replica::driver::{Leader, Moment, Output, ReplicaDriver};
+use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_xmpp::{Element, Jid, Session, Stanza, Timestamp, ns};
 
 use crate::bench::table::Table;
@@ -43,16 +43,16 @@ fn each_room_has_an_archive_of_its_own() {
     assert_eq!(all.len(), rooms.len(), "{archives:?}");
 }
 
-/// Without another office, the first message of one room would close the archive for what other rooms have kept so far.
+/// Without another activation, the first message of one room would close the archive for what other rooms have kept so far.
 #[test]
-fn a_home_begins_another_office_when_the_feature_level_rises() {
+fn a_home_begins_another_activation_when_the_feature_level_rises() {
     let settings = |feature_level| HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level };
     let mut driver = ReplicaDriver::new(HERE, settings(3), Arc::default(), 0);
     let proposed = |driver: &mut ReplicaDriver<u8>, now| {
         driver.tick(Moment { now, time: Timestamp(now), rooms_full: false, disk_full: false });
-        std::iter::from_fn(|| driver.next_output()).filter(|output| matches!(output, Output::Propose { .. })).count()
+        std::iter::from_fn(|| driver.next_output()).filter(|output| matches!(output, ReplicaDriverOutput::Propose { .. })).count()
     };
-    driver.note_leader(Leader::Us(1), Moment { now: 0, time: Timestamp(0), rooms_full: false, disk_full: false });
+    driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(0), rooms_full: false, disk_full: false });
     assert_eq!(proposed(&mut driver, 1), 1);
     driver.set(settings(3), Arc::default());
     assert_eq!(proposed(&mut driver, 2), 0);
@@ -93,7 +93,7 @@ fn a_new_home_does_not_archive_what_was_said_off_the_record() {
 }
 
 #[test]
-fn an_archive_that_was_kept_goes_with_the_grave() {
+fn an_archive_that_was_kept_goes_with_the_tombstone() {
     let mut bench = Bench::new();
     let destroy = set(Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER)));
     let [persistent, keep] = ["muc#roomconfig_persistentroom", "muc#roomconfig_keeparchive"].map(|var| configure(var, "1"));
@@ -143,7 +143,7 @@ fn the_history_of_a_quiet_room_expires_with_the_archive() {
 }
 
 /// Ann asks by way of an edge. Her room has two messages. The home's answer is the bench's last frame.
-fn asked(ask: impl FnOnce(&Bench) -> Ask) -> (Bench, Edge<Session>, Request) {
+fn asked(ask: impl FnOnce(&Bench) -> RequestKind) -> (Bench, Edge<Session>, Request) {
     let (mut bench, mut edge) = (Bench::new(), Edge::new(HERE.node));
     for stanza in [join("Ann"), open(), say("one"), say("two")] {
         bench.ask("ann", stanza);
@@ -157,12 +157,12 @@ fn asked(ask: impl FnOnce(&Bench) -> Ask) -> (Bench, Edge<Session>, Request) {
     (bench, edge, request)
 }
 
-fn of_room(iq: Element) -> impl FnOnce(&Bench) -> Ask {
-    |bench| Ask::Room(bench.room.clone(), Stanza::from_element(iq).unwrap())
+fn of_room(iq: Element) -> impl FnOnce(&Bench) -> RequestKind {
+    |bench| RequestKind::Room(bench.room.clone(), Stanza::from_element(iq).unwrap())
 }
 
-fn of_nobody(_: &Bench) -> Ask {
-    Ask::User(Jid::parse("nobody@h/1").unwrap(), Stanza::from_element(ping()).unwrap())
+fn of_nobody(_: &Bench) -> RequestKind {
+    RequestKind::User(Jid::parse("nobody@h/1").unwrap(), Stanza::from_element(ping()).unwrap())
 }
 
 fn page() -> Element {

@@ -2,14 +2,14 @@
 
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
-use conclave_cluster::delivery::request::{Ask, Request, Resume, Search, WhichSessions};
+use conclave_cluster::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::wire::log::{decode, encode};
 use conclave_cluster::{EncodedFrame, Incarnation};
 use conclave_muc::{ClockTime, Listing, ListingDetails, Origin, RoomOrder, RoomPage, RoomQuery, WordPlaces};
-use conclave_xmpp::result_set::{PageRequest, Place};
+use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Stanza, Timestamp};
 
 use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, changes_of_level_6, session};
@@ -50,7 +50,7 @@ fn entries_survive_their_encoding() {
 #[test]
 fn entries_of_the_shard_itself_do_as_well() {
     for change in [
-        ShardChange::Activate { home: Incarnation { node: 3, number: 4 }, office: 5, rewinds: true },
+        ShardChange::Activate { home: Incarnation { node: 3, number: 4 }, activation: 5, rewinds: true },
         ShardChange::Ended(Attachment(6)),
         ShardChange::Lost(Attachment(7)),
         ShardChange::Moved { from: Attachment(8), to: Attachment(9) },
@@ -76,7 +76,7 @@ proptest::proptest! {
     }
 }
 
-fn room_query(place: Place) -> RoomQuery {
+fn room_query(place: PageAnchor) -> RoomQuery {
     let places = WordPlaces { name: true, description: true, address: true };
     let page = PageRequest { place, max: 9 };
     RoomQuery { words: vec!["tea".into(), "two words".into()], places, order: RoomOrder::Occupants, page }
@@ -102,21 +102,21 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
     let session = Session { jid: FullJid::parse("h/node").unwrap(), id: 7 };
     let of = |of: &str| Some(Jid::parse(of).unwrap());
     for ask in [
-        Ask::EdgeEnds,
-        Ask::Listings,
-        Ask::RoomPage(room_query(Place::Index(7))),
-        Ask::RoomPage(room_query(Place::After("a@c".into()))),
-        Ask::RoomPage(RoomQuery { order: RoomOrder::Address, ..room_query(Place::Before("b@c".into())) }),
-        Ask::RoomPage(RoomQuery::all(PageRequest { place: Place::Last, max: 0 })),
-        Ask::Rooms(None),
-        Ask::Rooms(Some(bare("r@c"))),
-        Ask::Search(Search::Of(bare("a@h"))),
-        Ask::Search(Search::IdleFor(30)),
-        Ask::Search(Search::CreatedBy(bare("a@h"))),
-        Ask::Sessions(WhichSessions { of: None, behind: None, max: 1 }),
-        Ask::Sessions(WhichSessions { of: of("a@h"), behind: FullJid::parse("a@h/1").ok(), max: 200 }),
-        Ask::EndSessions(vec![session.clone(), session.clone()]),
-        Ask::Resume(Resume { moves: 2, after: 40, of_account: true, shards: 3 }),
+        RequestKind::EdgeEnds,
+        RequestKind::Listings,
+        RequestKind::RoomPage(room_query(PageAnchor::Index(7))),
+        RequestKind::RoomPage(room_query(PageAnchor::After("a@c".into()))),
+        RequestKind::RoomPage(RoomQuery { order: RoomOrder::Address, ..room_query(PageAnchor::Before("b@c".into())) }),
+        RequestKind::RoomPage(RoomQuery::all(PageRequest { place: PageAnchor::Last, max: 0 })),
+        RequestKind::Rooms(None),
+        RequestKind::Rooms(Some(bare("r@c"))),
+        RequestKind::Search(Search::Of(bare("a@h"))),
+        RequestKind::Search(Search::IdleFor(30)),
+        RequestKind::Search(Search::CreatedBy(bare("a@h"))),
+        RequestKind::Sessions(WhichSessions { of: None, after: None, max: 1 }),
+        RequestKind::Sessions(WhichSessions { of: of("a@h"), after: FullJid::parse("a@h/1").ok(), max: 200 }),
+        RequestKind::EndSessions(vec![session.clone(), session.clone()]),
+        RequestKind::Resume(Resume { moves: 2, after: 40, of_account: true, shards: 3 }),
     ] {
         let request = ToHome::Request(Box::new(Request { session: session.clone(), generation: 0, number: 3, floor: 2, ask }));
         assert_eq!(ToHome::decode(&request.encode()), Ok(request));
@@ -127,11 +127,11 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
 fn a_request_that_cannot_be_read_is_known_by_session_and_number() {
     let session = Session { jid: FullJid::parse("a@h/1").unwrap(), id: 7 };
     let text = "<message xmlns='jabber:client' to='b@h'><body>good</body></message>";
-    let ask = Ask::User(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
+    let ask = RequestKind::User(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
     let request = Request { session: session.clone(), generation: 0, number: 3, floor: 2, ask };
     let mut bytes = ToHome::Request(Box::new(request)).encode();
     let at = bytes.windows(6).position(|six| six == b"<body>").unwrap();
     bytes[at] = b'>';
-    let unreadable = Request { session, generation: 0, number: 3, floor: 2, ask: Ask::Unreadable };
+    let unreadable = Request { session, generation: 0, number: 3, floor: 2, ask: RequestKind::Unreadable };
     assert_eq!(ToHome::decode(&bytes), Ok(ToHome::Request(Box::new(unreadable))));
 }

@@ -2,7 +2,7 @@
 
 use crate::bench::{Bench, join, open, say, session};
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::meta::DeletedAccount;
 use conclave_xmpp::{BareJid, Jid, Session, Stanza, Timestamp};
 
@@ -35,7 +35,7 @@ fn a_deleted_owner_loses_affiliation_and_seat_and_meta_is_told_when_that_is_comm
     assert!(bench.replica.shard().room(&bench.room).unwrap().forgetting(&ann()).is_none());
     assert_eq!(tick(&mut bench, 1200), [""; 0], "the end of her generation is in flight");
     assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
-    // The word may be lost, so the home repeats it, but only after a while.
+    // The report to meta may be lost, so the home repeats it, but only after a while.
     assert_eq!(tick(&mut bench, 1300), Vec::<String>::new());
     assert_eq!(tick(&mut bench, 4000), ["cleared: ann@h"]);
     bench.replica.note_deleted_accounts(Vec::new());
@@ -64,7 +64,7 @@ fn the_next_home_goes_on_with_it() {
 fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
     let mut bench = Bench::new();
     let (former, attachment) = (session("ann"), Default::default());
-    bench.put("ann", Ask::Session(SessionRequest::Bind { session: former.clone(), attachment }));
+    bench.put("ann", RequestKind::Session(SessionRequest::Bind { session: former.clone(), attachment }));
     [join("Bob"), open()].into_iter().for_each(|stanza| drop(bench.ask("bob", stanza)));
     bench.ask("ann", join("Ann"));
     bench.commit_all();
@@ -85,11 +85,11 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
 
     let message = || Stanza::from_element(say("it is me")).unwrap();
     assert!(bench.ask("ann", join("Ann"))[0].contains("your account was deleted"));
-    assert!(bench.put("ann", Ask::User(Jid::parse("bob@h").unwrap(), message()))[0].contains("your account was deleted"));
-    bench.put("ann", Ask::Session(SessionRequest::Rebind { session: former.clone(), attachment, priority: Some(0) }));
+    assert!(bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), message()))[0].contains("your account was deleted"));
+    bench.put("ann", RequestKind::Session(SessionRequest::Rebind { session: former.clone(), attachment, priority: Some(0) }));
     assert!(bench.log.is_empty());
 
-    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(join("Ann")).unwrap());
+    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(join("Ann")).unwrap());
     bench.repeat(&Request { session: Session { id: 9000, ..former }, generation: 3, number: 1, floor: 1, ask });
     assert!(bench.commit_all().iter().any(|sent| sent.contains("from='r@c/Ann'")));
     assert_ne!(id(&bench), former_id);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use conclave_cluster::Shard;
 use conclave_muc::{RoomOrder, RoomQuery, Service};
-use conclave_xmpp::result_set::{PageRequest, Place};
+use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{Element, ns};
 use proptest::prelude::*;
 
@@ -30,7 +30,7 @@ fn stanzas() -> impl Strategy<Value = Element> {
 
 fn check_lists(shard: &Shard) {
     for order in [RoomOrder::Address, RoomOrder::Occupants] {
-        for place in [Place::Index(1), Place::After("p@c".into()), Place::Last] {
+        for place in [PageAnchor::Index(1), PageAnchor::After("p@c".into()), PageAnchor::Last] {
             let query = RoomQuery { order, ..RoomQuery::all(PageRequest { place, max: 2 }) };
             assert_eq!(shard.room_page(&query), query.page_of(shard.listings()));
         }

@@ -1,7 +1,7 @@
 //! What a home takes while the disk of a replica is full.
 
 use conclave_cluster::delivery::frame::Direct;
-use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Element, Jid, Stanza};
 
 use crate::bench::{Bench, configure, join, open, ping, say};
@@ -43,7 +43,7 @@ fn only_what_adds_data_has_to_wait() {
         assert_eq!((sent.contains("<error type='wait'"), sent.contains("<error")), (waits, waits), "{asked}: {sent}");
     }
     let direct = Stanza::from_element(element("<message type='chat' to='bob@h'><body>hi</body></message>")).unwrap();
-    bench.put("ann", Ask::User(Jid::parse("bob@h").unwrap(), direct));
+    bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), direct));
     let [Direct::Stanza { bytes, .. }] = &bench.last_frame.direct[..] else { panic!("{:?}", bench.last_frame) };
     assert!(String::from_utf8_lossy(bytes).contains("disk is full"));
     assert_eq!(bench.replica.take_refused().disk, 5);

@@ -35,7 +35,7 @@ fn keys(bench: &Bench) -> Vec<String> {
 }
 
 #[test]
-fn a_grave_is_one_record_and_no_room() {
+fn a_tombstone_is_one_record_and_no_room() {
     let mut bench = destroyed(4);
     assert_eq!(keys(&bench), ["room/r@c\0grave"]);
     assert_eq!((bench.replica.shard().room_count(), bench.replica.shard().room_lines(None).len()), (0, 0));
@@ -71,7 +71,7 @@ fn the_record_goes_when_its_time_is_over() {
 }
 
 #[test]
-fn a_room_that_is_made_there_again_has_no_grave() {
+fn a_room_that_is_made_there_again_has_no_tombstone() {
     let mut bench = destroyed(4);
     let mut service = conclave_muc::Service::clone(&bench.context.service);
     service.admins = vec![bench::session("ann").jid.to_bare()];
@@ -85,7 +85,7 @@ fn a_room_that_is_made_there_again_has_no_grave() {
 }
 
 #[test]
-fn older_nodes_are_not_told_of_graves() {
+fn older_nodes_are_not_told_of_tombstones() {
     let mut bench = destroyed(3);
     assert_eq!(keys(&bench), Vec::<String>::new());
     bench.ask("bob", join("Bob"));

@@ -1,8 +1,8 @@
 //! Letters of a room to accounts leave when the change that they belong to is committed, and are written again if the home dies.
 
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
-use conclave_cluster::home::Output;
+use conclave_cluster::home::HomeOutput;
 use conclave_cluster::wire::delivery::ToEdge;
 use conclave_xmpp::{Element, Stanza, ns};
 
@@ -40,7 +40,7 @@ fn an_invitation_follows_the_membership_that_it_brings() {
         generation: 0,
         number: 50,
         floor: 50,
-        ask: Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap()),
+        ask: RequestKind::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap()),
     };
     assert!(bench.repeat(&request).is_empty(), "not before the membership is committed");
     assert!(bench.repeat(&request).is_empty());
@@ -56,13 +56,13 @@ fn an_invitation_follows_the_membership_that_it_brings() {
 #[test]
 fn the_next_home_knows_an_invitation_and_answers_its_retry_with_one_letter() {
     let mut bench = room("0");
-    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
+    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
     let request = Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask };
     assert!(bench.repeat(&request).is_empty(), "not before the room remembers the invitation");
     assert_eq!(letters(&bench.commit_all()), 1);
     assert!(bench.repeat(&request).is_empty(), "the answer is on its way");
     // The answer was lost with the home, and a later request of the session is in the log.
-    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(say("hi")).unwrap());
+    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(say("hi")).unwrap());
     bench.repeat(&Request { number: 51, ask, ..request.clone() });
     bench.commit_all();
     bench.begin_again(10);
@@ -78,7 +78,7 @@ fn the_letter_travels_in_the_answer() {
     // The room remembers this invitation already, so the answer waits for no entry.
     bench.ask("ann", invite("gus@h"));
     bench.commit_all();
-    let ask = Ask::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
+    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
     let mut out = Vec::new();
     bench.replica.request(
         HERE,
@@ -87,7 +87,7 @@ fn the_letter_travels_in_the_answer() {
         &mut out,
     );
     bench.replica.barrier_ended(true, &mut out);
-    let [Output::Barrier, Output::Frame(frame)] = &out[..] else { panic!("{out:?}") };
+    let [HomeOutput::Barrier, HomeOutput::Frame(frame)] = &out[..] else { panic!("{out:?}") };
     assert_eq!(letters(&bench::sent(frame)), 1);
     let frame = SharedFrame::new(EncodedFrame { answers: frame.answers.clone(), ..EncodedFrame::default() });
     let word = ToEdge::Frame { previous: 0, frame };

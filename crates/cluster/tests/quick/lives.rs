@@ -5,12 +5,12 @@ use std::cell::RefCell;
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{Ask, Request};
-use conclave_cluster::delivery::{EncodedFrame, Part, Views};
+use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::delivery::{EncodedFrame, RoomEvent, Views};
 use conclave_cluster::edge::Edge;
-use conclave_cluster::home::Output;
-use conclave_cluster::replica::Attendance;
-use conclave_cluster::wire::delivery::Attend;
+use conclave_cluster::home::HomeOutput;
+use conclave_cluster::replica::Subscription;
+use conclave_cluster::wire::delivery::Subscribe;
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_muc::{Audience, SeatChange};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Nick, Session, Stanza, StanzaName, StanzaWriter, Timestamp};
@@ -21,13 +21,13 @@ use crate::bench::{Bench, join, open, say, session};
 const FIRST: Incarnation = Incarnation { node: 2, number: 1 };
 const SECOND: Incarnation = Incarnation { node: 2, number: 2 };
 
-fn enter(nick: &str) -> Ask {
-    Ask::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(join(nick)).unwrap())
+fn enter(nick: &str) -> RequestKind {
+    RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(join(nick)).unwrap())
 }
 
-fn attend(edge: Incarnation, after: u64, lives: &[u32]) -> Attend {
+fn subscribe(edge: Incarnation, after: u64, lives: &[u32]) -> Subscribe {
     let (lives, after) = (lives.to_vec(), Some(after));
-    Attend { shard: 0, incarnation: edge.number, lives, after, away_from_home: false, asked_others: true, astray: false }
+    Subscribe { shard: 0, incarnation: edge.number, lives, after, away_from_home: false, asked_others: true, astray: false }
 }
 
 /// A room at home, with Ann as its owner. Bob's entrance is in flight, by way of the first incarnation of the other node.
@@ -61,7 +61,7 @@ fn a_seat_in_flight_moves_with_its_edge_to_the_next_life() {
     let mut bench = with_a_seat_in_flight();
     bench.living(&[(1, 1), (2, 2)]);
     let mut out = Vec::new();
-    bench.replica.attend(SECOND, &attend(SECOND, bench.index, &[1, 2]), &mut out);
+    bench.replica.subscribe(SECOND, &subscribe(SECOND, bench.index, &[1, 2]), &mut out);
     bench.sort(out);
     bench.commit_all();
     assert_eq!(seat_of_bob(&bench), Some((SECOND.attachment(), false)));
@@ -71,7 +71,7 @@ fn a_seat_in_flight_moves_with_its_edge_to_the_next_life() {
 fn who_comes_back_from_an_edge_that_ends_takes_its_seat_and_no_other() {
     // The seat is detached even though it is in flight, and meta has not ended the incarnation yet.
     let mut bench = with_a_seat_in_flight();
-    bench.put_by(FIRST, session("node"), Ask::EdgeEnds);
+    bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.commit_all();
     assert_eq!(seat_of_bob(&bench), Some((FIRST.attachment(), true)));
     let other = Session { jid: FullJid::parse("bob@h/other").unwrap(), id: 9 };
@@ -84,10 +84,10 @@ fn who_comes_back_from_an_edge_that_ends_takes_its_seat_and_no_other() {
 #[test]
 fn who_does_not_come_back_from_an_edge_that_ends_has_one_grace() {
     let mut bench = with_a_seat_in_flight();
-    bench.put_by(FIRST, session("node"), Ask::EdgeEnds);
+    bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.commit_all();
     // The edge says again that it ends, to be sure. Then meta says so.
-    bench.put_by(FIRST, session("node"), Ask::EdgeEnds);
+    bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.living(&[(1, 1)]);
     assert!(bench.log.is_empty(), "that is known");
     bench.after_grace();
@@ -98,7 +98,7 @@ fn who_does_not_come_back_from_an_edge_that_ends_has_one_grace() {
 #[test]
 fn what_an_edge_that_ends_asks_all_the_same_is_detached_with_its_life() {
     let mut bench = with_a_seat_in_flight();
-    bench.put_by(FIRST, session("node"), Ask::EdgeEnds);
+    bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.ask_by(FIRST, "bob", "other@c", join("Bob"));
     bench.commit_all();
     assert_eq!(seat_of_bob(&bench), Some((FIRST.attachment(), true)));
@@ -111,10 +111,10 @@ fn what_an_edge_that_ends_asks_all_the_same_is_detached_with_its_life() {
 #[test]
 fn an_edge_that_ends_is_answered_when_its_seats_are_detached_and_not_before() {
     let mut bench = with_a_seat_in_flight();
-    let ends = Request { session: session("node"), generation: 0, number: 1, floor: 1, ask: Ask::EdgeEnds };
-    let answered = |out: &[Output]| {
+    let ends = Request { session: session("node"), generation: 0, number: 1, floor: 1, ask: RequestKind::EdgeEnds };
+    let answered = |out: &[HomeOutput]| {
         let answers = out.iter().filter_map(|output| match output {
-            Output::Frame(frame) => Some(&frame.answers),
+            HomeOutput::Frame(frame) => Some(&frame.answers),
             _ => None,
         });
         answers.flatten().any(|answer| answer.session == ends.session.id && answer.verdict == Verdict::Done)
@@ -137,11 +137,11 @@ fn an_edge_that_ends_is_answered_when_its_seats_are_detached_and_not_before() {
 fn the_sessions_of_an_edge_that_ends_are_bound_no_more() {
     let mut bench = Bench::new();
     bench.living(&[(1, 1), (2, 1)]);
-    let bind = Ask::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
+    let bind = RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
     bench.put_by(FIRST, session("bob"), bind);
     bench.commit_all();
     assert!(bench.replica.shard().matters_to(FIRST.node));
-    bench.put_by(FIRST, session("node"), Ask::EdgeEnds);
+    bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.commit_all();
     assert!(!bench.replica.shard().matters_to(FIRST.node));
 }
@@ -185,23 +185,23 @@ fn forget(bench: &mut Bench) {
 }
 
 #[test]
-fn an_edge_begins_anew_once_however_often_it_attends() {
+fn an_edge_begins_anew_once_however_often_it_subscribes() {
     let mut bench = with_a_seat_in_flight();
     bench.commit_all();
     let had = bench.index - 1;
     forget(&mut bench);
     let mut out = Vec::new();
-    let joined = bench.replica.attend(FIRST, &attend(FIRST, had, &[1]), &mut out);
-    let Attendance::Joined { from, reset: true, .. } = joined else { panic!("{joined:?}") };
-    let again = Attend { astray: true, ..attend(FIRST, from, &[1]) };
-    bench.replica.attend(FIRST, &again, &mut out);
+    let joined = bench.replica.subscribe(FIRST, &subscribe(FIRST, had, &[1]), &mut out);
+    let Subscription::Joined { from, reset: true, .. } = joined else { panic!("{joined:?}") };
+    let again = Subscribe { astray: true, ..subscribe(FIRST, from, &[1]) };
+    bench.replica.subscribe(FIRST, &again, &mut out);
     bench.sort(out);
     assert_eq!(bench.log.len(), 1, "it is on its way");
     bench.commit_all();
     assert_eq!(seat_of_bob(&bench), None);
     let mut out = Vec::new();
-    let joined = bench.replica.attend(FIRST, &again, &mut out);
-    let Attendance::Joined { reset: false, frames, .. } = joined else { panic!("{joined:?}") };
+    let joined = bench.replica.subscribe(FIRST, &again, &mut out);
+    let Subscription::Joined { reset: false, frames, .. } = joined else { panic!("{joined:?}") };
     assert_eq!(frames.last().unwrap().unseated, Some(FIRST));
     bench.sort(out);
     assert!(bench.log.is_empty(), "it is among the frames that it is given");
@@ -234,9 +234,9 @@ impl Sessions for Table {
     }
 }
 
-fn taken(who: &str) -> Part {
+fn taken(who: &str) -> RoomEvent {
     let nick = Nick::parse(who).unwrap();
-    Part::Seat(SeatChange::Taken {
+    RoomEvent::Seat(SeatChange::Taken {
         session: session(who),
         attachment: FIRST.attachment(),
         nick,
@@ -245,12 +245,12 @@ fn taken(who: &str) -> Part {
     })
 }
 
-fn said(text: &str) -> Part {
+fn said(text: &str) -> RoomEvent {
     let stanza = StanzaWriter::new(StanzaName::Message).attribute("id", text).finish();
-    Part::Send { to: Audience::Everyone, shown_nick: None, views: Views::Same(stanza), only: None }
+    RoomEvent::Send { to: Audience::Everyone, shown_nick: None, views: Views::Same(stanza), only: None }
 }
 
-fn frame(index: u64, parts: Vec<Part>) -> EncodedFrame {
+fn frame(index: u64, parts: Vec<RoomEvent>) -> EncodedFrame {
     EncodedFrame { index: Some(index), sections: vec![(BareJid::parse("r@c").unwrap(), parts)], ..EncodedFrame::default() }
 }
 

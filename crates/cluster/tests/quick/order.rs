@@ -2,8 +2,8 @@
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::frame::Direct;
-use conclave_cluster::delivery::request::{Ask, Request};
-use conclave_cluster::home::{HomeSettings, Output};
+use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::home::{HomeOutput, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::log::decode;
 use conclave_cluster::{Incarnation, Lives};
@@ -18,7 +18,7 @@ fn a_repeat_of_what_is_logged_or_in_flight_is_not_logged_again() {
     bench.ask("ann", join("Ann"));
     bench.commit();
     let message = Stanza::from_element(say("once")).unwrap();
-    let ask = Ask::Room(bench.room.clone(), message);
+    let ask = RequestKind::Room(bench.room.clone(), message);
     let request = Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask };
     bench.repeat(&request);
     bench.repeat(&request);
@@ -50,9 +50,9 @@ fn an_entry_of_another_epoch_is_void() {
     assert_eq!(bench.replica.shard().room_count(), 0);
 }
 
-/// The log may refuse one proposal of an office and take the next. The home decided that one as if the first were there.
+/// The log may refuse one proposal of an activation and take the next. The home decided that one as if the first were there.
 #[test]
-fn an_entry_behind_one_that_the_log_refused_is_void_and_ends_the_office() {
+fn an_entry_after_one_that_the_log_refused_is_void_and_ends_the_activation() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();
@@ -63,7 +63,7 @@ fn an_entry_behind_one_that_the_log_refused_is_void_and_ends_the_office() {
     bench.ask("bob", say("from the room"));
     assert!(bench.commit().is_empty(), "he is not in the room");
     assert!(!bench.replica.is_home());
-    // The next office works again, even on a replica that begins with stored records.
+    // The next activation works again, even on a replica that begins with stored records.
     let (records, mut out) = (bench.replica.freeze().collect::<Vec<_>>(), Vec::new());
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.replica.begin(HERE, Timestamp(0), &mut out);
@@ -139,7 +139,7 @@ fn answers_and_refusals_wait_for_what_was_proposed_before_them() {
 }
 
 #[test]
-fn rules_judge_the_room_with_everything_in_flight_folded_in() {
+fn rules_judge_the_room_with_everything_in_flight_applied() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.ask("ann", say("already in"));
@@ -167,7 +167,8 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();
-    let gone = Request { session: session("ann"), generation: 0, number: 20, floor: 20, ask: Ask::LeaveRooms(Vec::new()) };
+    let gone =
+        Request { session: session("ann"), generation: 0, number: 20, floor: 20, ask: RequestKind::LeaveRooms(Vec::new()) };
     bench.repeat(&gone);
     bench.commit();
     bench.number = 20;
@@ -183,14 +184,14 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
 #[test]
 fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     let mut bench = Bench::new();
-    let bind = |who: &str| Ask::Session(SessionRequest::Bind { session: session(who), attachment: Default::default() });
+    let bind = |who: &str| RequestKind::Session(SessionRequest::Bind { session: session(who), attachment: Default::default() });
     bench.put("bob", bind("bob"));
     bench.commit();
     let to = Jid::from(session("bob").jid);
     let body = Element::new("body", ns::CLIENT).with_text("psst");
     let message =
         |payload: Element| Element::new("message", ns::CLIENT).with("to", "bob@h/1").with("type", "chat").with_child(payload);
-    let ask = |payload: Element| Ask::User(to.clone(), Stanza::from_element(message(payload)).unwrap());
+    let ask = |payload: Element| RequestKind::User(to.clone(), Stanza::from_element(message(payload)).unwrap());
     let request = Request { session: session("ann"), generation: 0, number: 9, floor: 9, ask: ask(body) };
     assert!(bench.repeat(&request).is_empty(), "not before it is committed");
     bench.repeat(&request);
@@ -199,14 +200,14 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     bench.replica.committed(bench.index + 1, &bench.log.pop_front().unwrap(), 0, &mut out).unwrap();
     bench.index += 1;
     let directs = out.iter().filter_map(|output| match output {
-        Output::Frame(frame) => Some(frame.direct.clone()),
-        Output::Propose(_)
-        | Output::Barrier
-        | Output::Bounce(_)
-        | Output::Letter(_)
-        | Output::Cleared(..)
-        | Output::Read(_)
-        | Output::LookUp(_) => None,
+        HomeOutput::Frame(frame) => Some(frame.direct.clone()),
+        HomeOutput::Propose(_)
+        | HomeOutput::Barrier
+        | HomeOutput::Bounce(_)
+        | HomeOutput::Letter(_)
+        | HomeOutput::Cleared(..)
+        | HomeOutput::Read(_)
+        | HomeOutput::LookUp(_) => None,
     });
     let bytes = b"<message to='bob@h/1' from='ann@h/1' type='chat'><body>psst</body></message>".to_vec();
     assert_eq!(directs.flatten().collect::<Vec<_>>(), [Direct::Stanza { session: session("bob"), node: 1, bytes }]);
@@ -221,7 +222,7 @@ fn a_home_goes_by_another_setting_from_the_moment_in_which_it_is_told() {
     let second = |id: u64| Session { jid: FullJid::parse(&format!("bob@h/{id}")).unwrap(), id };
     let bind = |bench: &mut Bench, id: u64| {
         let (session, attachment) = (second(id), Default::default());
-        let ask = Ask::Session(SessionRequest::Bind { session: session.clone(), attachment });
+        let ask = RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment });
         bench.repeat(&Request { session, generation: 0, number: 1, floor: 1, ask });
         bench.log.len()
     };

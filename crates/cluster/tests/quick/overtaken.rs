@@ -5,33 +5,33 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::Sessions;
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
-use conclave_cluster::delivery::request::{Ask, Request};
-use conclave_cluster::edge::{Edge, Output};
-use conclave_cluster::wire::delivery::Attend;
+use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::edge::{Edge, EdgeOutput};
+use conclave_cluster::wire::delivery::Subscribe;
 use conclave_xmpp::{Attachment, BareJid, Element, Encoded, Session, Stanza, Timestamp, ns};
 
 use crate::bench::{Bench, HERE, join, open, say, session};
 
 fn request(who: &str, number: u64, stanza: Element) -> Request {
-    let ask = Ask::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
+    let ask = RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
     Request { session: session(who), generation: 0, number, floor: number, ask }
 }
 
 fn gone(who: &str, number: u64) -> Request {
-    Request { session: session(who), generation: 0, number, floor: number, ask: Ask::LeaveRooms(Vec::new()) }
+    Request { session: session(who), generation: 0, number, floor: number, ask: RequestKind::LeaveRooms(Vec::new()) }
 }
 
 fn of_session(who: &str, number: u64, what: SessionRequest) -> Request {
-    Request { session: session(who), generation: 0, number, floor: number, ask: Ask::Session(what) }
+    Request { session: session(who), generation: 0, number, floor: number, ask: RequestKind::Session(what) }
 }
 
-/// The edge attends by another stream. Answers on the former one are lost.
-fn attend_anew(bench: &mut Bench) {
+/// The edge subscribes on a new stream. Answers on the former one are lost.
+fn resubscribe(bench: &mut Bench) {
     let (lives, after) = (vec![HERE.number], Some(bench.index));
-    let attend =
-        Attend { shard: 0, incarnation: HERE.number, lives, after, away_from_home: false, asked_others: true, astray: false };
+    let subscribe =
+        Subscribe { shard: 0, incarnation: HERE.number, lives, after, away_from_home: false, asked_others: true, astray: false };
     let mut out = Vec::new();
-    bench.replica.attend(HERE, &attend, &mut out);
+    bench.replica.subscribe(HERE, &subscribe, &mut out);
     bench.sort(out);
 }
 
@@ -51,7 +51,7 @@ fn what_was_refused_is_not_done_behind_what_was_asked_later() {
     assert!(bench.repeat(&early)[0].contains("not-acceptable"));
     bench.repeat(&request("bob", 61, join("Bob")));
     bench.commit_all();
-    attend_anew(&mut bench);
+    resubscribe(&mut bench);
     let answer = bench.repeat(&early);
     assert!(answer[0].contains("type='wait'"), "{answer:?}");
     assert!(bench.log.is_empty(), "he would speak after his entrance");
@@ -70,7 +70,7 @@ fn an_update_that_was_superseded_does_not_come_back() {
     bench.sort(out);
     bench.repeat(&newer);
     bench.commit_all();
-    attend_anew(&mut bench);
+    resubscribe(&mut bench);
     assert!(bench.repeat(&older).is_empty(), "nobody waits for an answer");
     assert!(bench.log.is_empty());
 }
@@ -82,7 +82,7 @@ fn who_has_left_leaves_again_behind_what_is_judged_afresh() {
     bench.commit_all();
     let entrance = request("bob", 60, join("Bob"));
     assert!(bench.repeat(&entrance)[0].contains("item-not-found"), "the room is locked");
-    attend_anew(&mut bench);
+    resubscribe(&mut bench);
     let leaving = gone("bob", 61);
     bench.repeat(&leaving);
     bench.ask("ann", open());
@@ -126,11 +126,11 @@ fn an_edge_does_not_ask_again_to_bind_what_is_bound_no_more() {
     for request in [&of_bob, &of_ann, &end] {
         edge.ask(request.clone(), 0, &mut out);
     }
-    assert!(out.iter().any(|output| matches!(output, Output::Answered { number: 60, verdict: None, .. })), "{out:?}");
+    assert!(out.iter().any(|output| matches!(output, EdgeOutput::Answered { number: 60, verdict: None, .. })), "{out:?}");
     out.clear();
     edge.left(&Nobody, &mut out);
     edge.joined(Some(1), 0, false, 1, &mut out);
-    let asked = out.iter().filter_map(|output| if let Output::Ask(request) = output { Some(request.number) } else { None });
+    let asked = out.iter().filter_map(|output| if let EdgeOutput::Ask(request) = output { Some(request.number) } else { None });
     assert_eq!(asked.collect::<Vec<_>>(), [3, 61]);
 }
 
@@ -154,12 +154,12 @@ fn an_edge_does_not_ask_again_what_was_asked_before_the_session_left() {
     };
     out.clear();
     edge.deliver(0, &answered, &Nobody, &mut out).unwrap();
-    let is_told = |output: &Output| matches!(output, Output::Answered { number: 60, verdict: None, .. });
+    let is_told = |output: &EdgeOutput| matches!(output, EdgeOutput::Answered { number: 60, verdict: None, .. });
     assert!(out.iter().any(is_told), "{out:?}");
     out.clear();
     edge.left(&Nobody, &mut out);
     edge.joined(Some(1), 0, false, 1, &mut out);
     let asked =
-        out.iter().filter_map(|output| if let Output::Ask(request) = output { Some(request.session.clone()) } else { None });
+        out.iter().filter_map(|output| if let EdgeOutput::Ask(request) = output { Some(request.session.clone()) } else { None });
     assert_eq!(asked.collect::<Vec<_>>(), [other.session]);
 }

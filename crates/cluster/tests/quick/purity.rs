@@ -1,4 +1,5 @@
-//! The arrows between the crates, read from the manifests and `Cargo.lock`. `cargo metadata` would need the network.
+//! The arrows between the crates, and between the folders of `node`. The former are read from the manifests and `Cargo.lock`,
+//! because `cargo metadata` would need the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -53,6 +54,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "conclave-accounts",
             "conclave-client",
             "conclave-cluster",
+            "conclave-config",
             "conclave-muc",
             "conclave-node",
             "conclave-preload",
@@ -67,6 +69,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-muc", &["conclave-xmpp"]),
     ("conclave-accounts", &["conclave-xmpp"]),
     ("conclave-cluster", &["conclave-accounts", "conclave-muc", "conclave-xmpp"]),
+    ("conclave-config", &["conclave-cluster", "conclave-muc", "conclave-xmpp"]),
     ("conclave-preload", &[]),
     ("conclave-testkit", &[]),
     ("conclave-segments", &[]),
@@ -81,19 +84,24 @@ const ARROWS: &[(&str, &[&str])] = &[
             "conclave-accounts",
             "conclave-archive",
             "conclave-cluster",
+            "conclave-config",
             "conclave-muc",
             "conclave-raft",
             "conclave-segments",
             "conclave-xmpp",
         ],
     ),
-    ("conclave-streams", &["conclave-accounts", "conclave-cluster", "conclave-muc", "conclave-node", "conclave-xmpp"]),
+    (
+        "conclave-streams",
+        &["conclave-accounts", "conclave-cluster", "conclave-config", "conclave-muc", "conclave-node", "conclave-xmpp"],
+    ),
     (
         "conclave-server",
         &[
             "conclave-accounts",
             "conclave-client",
             "conclave-cluster",
+            "conclave-config",
             "conclave-muc",
             "conclave-node",
             "conclave-raft",
@@ -137,22 +145,104 @@ fn nothing_impure_is_reached() {
 fn no_rule_of_a_room_is_in_a_crate_with_io() {
     // gRPC and raft have a `Status` of their own, so the room's is looked for by its path.
     let words = ["Affiliation::", "Role::", "muc::Status", "muc#admin", "muc#owner", "MUC_ADMIN", "MUC_OWNER"];
-    let root = workspace();
     let mut found = Vec::new();
-    let mut folders = ["node", "streams", "server"].map(|name| root.join("crates").join(name).join("src")).to_vec();
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).expect("the sources are here") {
-            let path = entry.expect("the sources are here").path();
-            if path.is_dir() {
-                // The demonstration's clients speak as clients do.
-                folders.extend((!path.ends_with("demo")).then_some(path));
-                continue;
-            }
-            let text = std::fs::read_to_string(&path).expect("sources are text");
-            found.extend(words.iter().filter(|word| text.contains(**word)).map(|word| format!("{}: {word}", path.display())));
-        }
+    let folders = ["node", "streams", "server"].map(|name| workspace().join("crates").join(name).join("src"));
+    // The demo's clients speak the protocol, as any client does.
+    let is_demo = |path: &PathBuf| path.to_string_lossy().contains("src/dev/demo/");
+    for path in folders.iter().flat_map(|folder| sources(folder)).filter(|path| !is_demo(path)) {
+        let text = std::fs::read_to_string(&path).expect("sources are text");
+        found.extend(words.iter().filter(|word| text.contains(**word)).map(|word| format!("{}: {word}", path.display())));
     }
     assert!(found.is_empty(), "{found:#?}");
+}
+
+/// The top-level modules of `node`, lowest layer first. A module may import its own layer and the lower ones.
+const LAYERS: &[&[&str]] = &[
+    &["listeners", "locks", "loopback", "planted", "seed", "ticks", "vital"],
+    &["telemetry"],
+    &["membership"],
+    &["storage"],
+    &["shards"],
+    &["sessions"],
+    &["node", "Node", "lib"],
+];
+
+#[test]
+fn a_folder_of_node_imports_only_lower_layers() {
+    let root = workspace().join("crates/node/src");
+    let layer = |name: &str| LAYERS.iter().position(|layer| layer.contains(&name));
+    let mut found = Vec::new();
+    for path in sources(&root) {
+        let file = path.strip_prefix(&root).unwrap().to_str().unwrap();
+        let module: Vec<_> = file.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
+        let own = layer(module[0]).unwrap_or_else(|| panic!("the module `{}` of node has no layer", module[0]));
+        let imports = imports(&std::fs::read_to_string(&path).unwrap(), module.len());
+        let upward = imports.iter().filter(|name| layer(name).is_none_or(|layer| layer > own));
+        found.extend(upward.map(|name| format!("{file} imports {name}")));
+    }
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn imports_are_found_in_every_form() {
+    for (source, depth, expected) in [
+        ("use crate::a::b;\nfn f() { crate::c::d() } // crate::e", 2, "a c"),
+        ("use crate::{\n    A,\n    b::{c, d},\n    e,\n};", 2, "A b e"),
+        ("use super::a;\nuse super::super::b;\nuse super::{c, super::d};", 2, "b d"),
+        ("mod tests {\n    use super::a;\n    use super::super::b;\n}\nuse super::c;", 1, "b c"),
+        ("use crate::*;", 1, "*"),
+    ] {
+        assert_eq!(Vec::from_iter(imports(source, depth)).join(" "), expected, "{source}");
+    }
+}
+
+/// The top-level names that the `crate::` and `super::` paths of a formatted file lead to. `depth` is 1 for a top-level module.
+fn imports(source: &str, depth: usize) -> BTreeSet<String> {
+    let lines: Vec<_> = source.lines().map(|line| line.split("// ").next().unwrap().split("//!").next().unwrap()).collect();
+    let (code, mut offset) = (lines.join("\n"), 0);
+    // The last line of each inline module that is open.
+    let mut ends: Vec<String> = Vec::new();
+    let mut names = BTreeSet::new();
+    for line in lines {
+        if line.ends_with('{') && line.split_whitespace().any(|word| word == "mod") {
+            ends.push(line.replace(line.trim_start(), "}"));
+        } else if ends.last().is_some_and(|end| end == line) {
+            ends.pop();
+        }
+        for (at, _) in line.match_indices("crate::").chain(line.match_indices("super::")) {
+            follow(&code[offset + at..], depth + ends.len(), &mut names);
+        }
+        offset += line.len() + 1;
+    }
+    names
+}
+
+/// Follows the path at the start of `code` from a module at `depth`, and records the names that it takes from the crate's root.
+fn follow(code: &str, depth: usize, names: &mut BTreeSet<String>) {
+    let code = code.trim_start();
+    if let Some(rest) = code.strip_prefix("crate::") {
+        follow(rest, 0, names);
+    } else if let Some(rest) = code.strip_prefix("super::") {
+        follow(rest, depth.saturating_sub(1), names);
+    } else if code.starts_with('{') {
+        let mut open = 0;
+        for (at, sign) in code.char_indices() {
+            open += i32::from(sign == '{') - i32::from(sign == '}');
+            match (open, sign) {
+                (0, _) => break,
+                (1, '{' | ',') => follow(&code[at + 1..], depth, names),
+                _ => {}
+            }
+        }
+    } else if depth == 0 {
+        let name = code.split(|sign: char| !sign.is_alphanumeric() && !"_*".contains(sign)).next();
+        names.extend(name.filter(|name| !name.is_empty()).map(str::to_owned));
+    }
+}
+
+/// All files below a folder.
+fn sources(folder: &Path) -> Vec<PathBuf> {
+    files_in(folder).into_iter().flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] }).collect()
 }
 
 /// Packages, each with the names of the packages that it depends on.

@@ -6,11 +6,11 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{Ask, Request, Resume};
+use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::edge::Edge;
-use conclave_cluster::home::Output;
-use conclave_cluster::replica::Attendance;
-use conclave_cluster::wire::delivery::Attend;
+use conclave_cluster::home::HomeOutput;
+use conclave_cluster::replica::Subscription;
+use conclave_cluster::wire::delivery::Subscribe;
 use conclave_muc::Service;
 use conclave_xmpp::{Attachment, Element, Jid, Stanza, ns};
 use proptest::prelude::*;
@@ -72,7 +72,7 @@ proptest! {
             // An edge passes on only the replies that it waits for.
             for answer in &frame.answers {
                 let session = PEOPLE.map(session).into_iter().find(|session| session.id == answer.session).unwrap();
-                edge.ask(Request { session, generation: 0, number: answer.number, floor: 0, ask: Ask::Unreadable }, 0, &mut out);
+                edge.ask(Request { session, generation: 0, number: answer.number, floor: 0, ask: RequestKind::Unreadable }, 0, &mut out);
             }
             edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
             let live = table.sent.take().into_iter();
@@ -93,7 +93,7 @@ proptest! {
 fn after_a_move_only_the_new_node_speaks_for_a_session() {
     let mut bench = with_an_open_room();
     let after = bench.index;
-    bench.put_by(THERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
+    bench.put_by(THERE, session("ann"), RequestKind::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
     for is_committed in [false, true] {
         bench.ask("ann", say("stale"));
         bench.leave("ann");
@@ -103,7 +103,7 @@ fn after_a_move_only_the_new_node_speaks_for_a_session() {
     bench.ask_by(THERE, "ann", "r@c", say("fresh"));
     assert!(bench.commit_all().iter().any(|sent| sent.contains("fresh")));
     // A late attempt of another node has an old count of moves.
-    bench.put_by(HERE, session("ann"), Ask::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
+    bench.put_by(HERE, session("ann"), RequestKind::Resume(Resume { moves: 1, after, of_account: false, shards: 2 }));
     assert!(bench.log.is_empty());
 }
 
@@ -112,7 +112,7 @@ fn with_a_session_whose_node_has_restarted() -> Bench {
     let mut bench = with_an_open_room();
     let bind = SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() };
     for asked in [bind, SessionRequest::Resumable { session: session("bob"), moves: 0, shards: 2 }] {
-        bench.put_by(THERE, session("bob"), Ask::Session(asked));
+        bench.put_by(THERE, session("bob"), RequestKind::Session(asked));
         bench.commit_all();
     }
     bench.ask_by(THERE, "bob", "r@c", join("B"));
@@ -144,12 +144,12 @@ fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
     let mut bench = with_a_session_whose_node_has_restarted();
     let (after, bob) = (bench.index, session("bob"));
     let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
-    bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+    bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
     bench.commit_all();
     let (table, mut edge, mut out) = (Table { is_empty: true, ..Table::default() }, Edge::new(THERE.node), Vec::new());
     edge.joined(Some(1), after, false, 2, &mut out);
     edge.deliver(after, bench.frames.last().unwrap(), &table, &mut out).unwrap();
-    assert!(!out.iter().any(|output| matches!(output, conclave_cluster::edge::Output::Bounce(_))), "{out:?}");
+    assert!(!out.iter().any(|output| matches!(output, conclave_cluster::edge::EdgeOutput::Bounce(_))), "{out:?}");
     assert_eq!(bench.replica.shard().said_to(&bob, after).map(|said| said.len()), Some(1));
 }
 
@@ -158,13 +158,14 @@ fn a_node_that_was_wrongly_taken_for_dead_delivers_what_has_waited_for_its_sessi
     let mut bench = with_a_session_whose_node_has_restarted();
     let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
     let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat").with("id", "meanwhile");
-    bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+    bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
     bench.commit_all();
     // The second incarnation is the same process, and still has the session.
     let (lives, after) = (vec![1, 2], Some(after));
-    let attend = Attend { shard: 0, incarnation: 2, lives, after, away_from_home: false, asked_others: false, astray: false };
-    let joined = bench.replica.attend(Incarnation { number: 2, ..THERE }, &attend, &mut out);
-    let Attendance::Joined { frames, .. } = joined else { panic!("{joined:?}") };
+    let subscribe =
+        Subscribe { shard: 0, incarnation: 2, lives, after, away_from_home: false, asked_others: false, astray: false };
+    let joined = bench.replica.subscribe(Incarnation { number: 2, ..THERE }, &subscribe, &mut out);
+    let Subscription::Joined { frames, .. } = joined else { panic!("{joined:?}") };
     let (table, mut edge) = (Table::default(), Edge::new(THERE.node));
     frames.iter().for_each(|frame| edge.deliver(0, &EncodedFrame::of(frame), &table, &mut Vec::new()).unwrap());
     bench.sort(std::mem::take(&mut out));
@@ -181,13 +182,13 @@ fn a_message_to_a_session_without_a_node_goes_one_way() {
             let mut bench = with_a_session_whose_node_has_restarted();
             let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
             let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
-            bench.put("ann", Ask::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+            bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
             if is_resumed {
-                bench.put("bob", Ask::Resume(Resume { moves: 1, after, of_account: true, shards: 2 }));
+                bench.put("bob", RequestKind::Resume(Resume { moves: 1, after, of_account: true, shards: 2 }));
             }
             bench.commit_all();
             bench.replica.tick(5000, bench.context.now, &mut out);
-            let returned = out.iter().filter(|output| matches!(output, Output::Bounce(_))).count();
+            let returned = out.iter().filter(|output| matches!(output, HomeOutput::Bounce(_))).count();
             assert_eq!(returned, usize::from(!is_resumed));
         }
     });
@@ -196,18 +197,18 @@ fn a_message_to_a_session_without_a_node_goes_one_way() {
 #[test]
 fn an_administrator_ends_a_session_that_waits_for_its_client() {
     let mut bench = with_a_session_whose_node_has_restarted();
-    bench.put("node", Ask::EndSessions(vec![session("bob")]));
+    bench.put("node", RequestKind::EndSessions(vec![session("bob")]));
     bench.commit_all();
-    bench.put("bob", Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 }));
+    bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 }));
     assert!(bench.log.is_empty(), "it does not move");
 }
 
 #[test]
-fn a_session_does_not_move_with_a_parcel_that_lacks_one_of_its_shards() {
+fn a_session_does_not_move_with_a_snapshot_that_lacks_one_of_its_shards() {
     let mut bench = with_an_open_room();
-    let resumable = |shards| Ask::Session(SessionRequest::Resumable { session: session("bob"), moves: 0, shards });
-    let resume = |shards| Ask::Resume(Resume { moves: 1, after: 0, of_account: true, shards });
-    let bind = Ask::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
+    let resumable = |shards| RequestKind::Session(SessionRequest::Resumable { session: session("bob"), moves: 0, shards });
+    let resume = |shards| RequestKind::Resume(Resume { moves: 1, after: 0, of_account: true, shards });
+    let bind = RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
     // Each step with whether it is logged.
     let steps = [
         (THERE, bind, true),
@@ -228,14 +229,14 @@ fn a_session_does_not_move_with_a_parcel_that_lacks_one_of_its_shards() {
 #[test]
 fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     let mut bench = with_a_session_whose_node_has_restarted();
-    let ask = Ask::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
+    let ask = RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
     let (request, mut out) = (Request { session: session("bob"), generation: 0, number: 1 << 32, floor: 1, ask }, Vec::new());
     for edge in [HERE, Incarnation { number: 2, ..THERE }] {
         bench.replica.request(edge, &request, &bench.context, &mut out);
     }
     bench.sort(std::mem::take(&mut out));
     bench.replica.committed(bench.index + 1, &bench.log[0], 0, &mut out).unwrap();
-    let frames = out.iter().filter_map(|output| if let Output::Frame(frame) = output { Some(frame) } else { None });
+    let frames = out.iter().filter_map(|output| if let HomeOutput::Frame(frame) = output { Some(frame) } else { None });
     let verdicts: Vec<_> = frames.flat_map(|frame| &frame.answers).map(|answer| &answer.verdict).collect();
     assert!(matches!(verdicts[..], [Verdict::CaughtUp { .. }, Verdict::Moved]), "{verdicts:?}");
 }

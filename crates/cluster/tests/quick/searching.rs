@@ -23,7 +23,7 @@ struct Logged {
 }
 
 impl Logged {
-    fn fold(&mut self, day: u64, notes_use: bool, change: ShardChange) {
+    fn apply(&mut self, day: u64, notes_use: bool, change: ShardChange) {
         self.index += 1;
         self.number += 1;
         if matches!(change, ShardChange::Activate { .. }) {
@@ -41,14 +41,14 @@ impl Logged {
             resumes: true,
             change,
         };
-        assert!(!self.shard.fold(self.index, &entry).void);
+        assert!(!self.shard.apply(self.index, &entry).void);
     }
 
     fn activate(&mut self, day: u64, notes_use: bool) {
-        self.fold(
+        self.apply(
             day,
             notes_use,
-            ShardChange::Activate { home: Incarnation { node: 1, number: 1 }, rewinds: false, office: day },
+            ShardChange::Activate { home: Incarnation { node: 1, number: 1 }, rewinds: false, activation: day },
         );
     }
 
@@ -64,7 +64,7 @@ fn a_room_without_a_time_counts_as_used_when_a_home_of_level_3_begins() {
     logged.activate(0, false);
     let config = RoomConfig { persistent: true, ..RoomConfig::default() };
     let whole = Change::Create(Box::new(WholeRoom { config, occupant_key: [1; 32], items: Vec::new(), notes_time: false }));
-    logged.fold(1, false, ShardChange::Room { room: bare("r@c"), origin: None, change: whole });
+    logged.apply(1, false, ShardChange::Room { room: bare("r@c"), origin: None, change: whole });
     logged.shard.changes();
     logged.activate(2, false);
     assert_eq!(logged.idle(1000), Vec::<String>::new(), "nobody knows since when");
@@ -84,12 +84,12 @@ fn sessions_come_in_pages_by_account_and_resource() {
     for (id, jid) in (1..).zip(jids) {
         let (session, attachment) = (Session { jid: FullJid::parse(jid).unwrap(), id }, Attachment(7 << 32 | 1));
         let change = SessionChange::Bound { session, attachment, priority: None, replaces: None };
-        logged.fold(1, true, ShardChange::Session { origin: None, change });
+        logged.apply(1, true, ShardChange::Session { origin: None, change });
     }
-    let bound = |of: Option<&str>, behind: Option<&str>, max| {
+    let bound = |of: Option<&str>, after: Option<&str>, max| {
         let of = of.map(|of| Jid::parse(of).unwrap());
-        let behind = behind.map(|behind| FullJid::parse(behind).unwrap());
-        let found = logged.shard.bound(&WhichSessions { of, behind, max });
+        let after = after.map(|after| FullJid::parse(after).unwrap());
+        let found = logged.shard.bound(&WhichSessions { of, after, max });
         assert!(found.iter().all(|bound| bound.node == 7));
         found.into_iter().map(|bound| bound.session.jid.to_string()).collect::<Vec<_>>().join(" ")
     };

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use conclave_cluster::shard::stored_room::{changes, read, records};
-use conclave_muc::{Asked, Change, ClockTime, Context, Entry, Origin, Outcome, Request, Room, Service};
-use conclave_xmpp::parser::{Event, Limits, NAMESPACES_MAX, Parser};
+use conclave_muc::{Change, ClockTime, Context, Entry, Origin, Outcome, RequestBody, Room, RoomRequest, Service};
+use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Stanza, Timestamp};
 use proptest::prelude::*;
 
@@ -43,8 +43,8 @@ impl Kept {
         room
     }
 
-    fn ask(&mut self, session: Session, attachment: Attachment, what: Asked) {
-        let request = Request { session: session.clone(), attachment, number: 1, floor: 1, what, revisions: None };
+    fn ask(&mut self, session: Session, attachment: Attachment, what: RequestBody) {
+        let request = RoomRequest { session: session.clone(), attachment, number: 1, floor: 1, what, revisions: None };
         let context = Context {
             now: Timestamp(1_700_000_000_000 + self.index),
             clock: ClockTime(self.index),
@@ -56,7 +56,7 @@ impl Kept {
         assert_eq!(self.reread().decide(&request, &context), decided);
         if let Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) = decided {
             let iq = match &request.what {
-                Asked::Stanza(Stanza::Iq(iq)) => iq.head.id.clone(),
+                RequestBody::Stanza(Stanza::Iq(iq)) => iq.head.id.clone(),
                 _ => None,
             };
             self.happen(Some(Origin { session, attachment, number: 1, floor: 1, iq, presence: None }), change);
@@ -103,7 +103,7 @@ fn service() -> Arc<Service> {
 }
 
 fn parse(stanza: &str) -> Stanza {
-    let limits = Limits {
+    let limits = ParserLimits {
         stanza_bytes_max: 100_000,
         depth_max: 50,
         attributes_max: 50,
@@ -115,7 +115,7 @@ fn parse(stanza: &str) -> Stanza {
     parser.push(stanza.as_bytes());
     loop {
         match parser.next().unwrap() {
-            Some(Event::Element(element)) => return Stanza::from_element(element).unwrap(),
+            Some(XmlEvent::Element(element)) => return Stanza::from_element(element).unwrap(),
             Some(_) => {}
             None => panic!("incomplete: {stanza}"),
         }
@@ -286,8 +286,8 @@ fn play(kept: &mut Kept, steps: Vec<Step>) {
     let place = |who: usize, ids: &[u64]| Attachment((who as u64 + ids[who]) % 3);
     for step in steps {
         match step {
-            Step::Says { who, stanza } => kept.ask(session(&ids, who), place(who, &ids), Asked::Stanza(parse(&stanza))),
-            Step::Gone { who } => kept.ask(session(&ids, who), place(who, &ids), Asked::Gone { presence: Vec::new() }),
+            Step::Says { who, stanza } => kept.ask(session(&ids, who), place(who, &ids), RequestBody::Stanza(parse(&stanza))),
+            Step::Gone { who } => kept.ask(session(&ids, who), place(who, &ids), RequestBody::Gone { presence: Vec::new() }),
             Step::BoundAnew { who } => ids[who] += 1,
             Step::Detach { place } => kept.happen(None, Change::Detach { attachment: Attachment(place) }),
             Step::Lost { place } => kept.happen(None, Change::Lost { attachment: Attachment(place) }),
@@ -341,7 +341,7 @@ proptest! {
 
 fn says(kept: &mut Kept, jid: &str, stanza: &str) {
     let session = Session { jid: FullJid::parse(jid).unwrap(), id: 1 };
-    kept.ask(session, Attachment(1), Asked::Stanza(parse(stanza)));
+    kept.ask(session, Attachment(1), RequestBody::Stanza(parse(stanza)));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
-use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Element, Jid, Stanza, ns};
 
 use crate::bench::{Bench, HERE, join, open, session};
@@ -18,7 +18,7 @@ fn both() -> Bench {
     bench.ask_by(THERE, "bob", "r@c", join("Bob"));
     for (edge, who) in [(HERE, "ann"), (THERE, "bob")] {
         let bind = SessionRequest::Bind { session: session(who), attachment: edge.attachment() };
-        bench.put_by(edge, session(who), Ask::Session(bind));
+        bench.put_by(edge, session(who), RequestKind::Session(bind));
     }
     bench.commit_all();
     bench
@@ -34,7 +34,7 @@ fn whisper(bench: &mut Bench) -> Vec<String> {
 }
 
 fn write(bench: &mut Bench) {
-    let ask = Ask::User(Jid::parse("bob@h/1").unwrap(), Stanza::from_element(message("bob@h/1")).unwrap());
+    let ask = RequestKind::User(Jid::parse("bob@h/1").unwrap(), Stanza::from_element(message("bob@h/1")).unwrap());
     bench.put("ann", ask);
 }
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use crate::bench;
 use crate::bench::{Bench, HERE, join, session};
 use conclave_cluster::delivery::answer::{Answer, Verdict};
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
-use conclave_cluster::home::Output;
+use conclave_cluster::home::HomeOutput;
 use conclave_cluster::meta::DeletedAccount;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_xmpp::{BareJid, Fragment, Stanza, Timestamp};
@@ -21,18 +21,18 @@ fn card(name: &str) -> Option<Fragment> {
 }
 
 fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
-    bench.put(who, Ask::SetVCard(vcard));
+    bench.put(who, RequestKind::SetVCard(vcard));
     bench.commit_all();
 }
 
 /// The verdict on a request that must not be logged. Both must survive the wire.
-fn verdict(bench: &mut Bench, who: &str, number: u64, ask: Ask) -> Verdict {
+fn verdict(bench: &mut Bench, who: &str, number: u64, ask: RequestKind) -> Verdict {
     let request = Request { session: session(who), generation: 0, number, floor: number, ask };
     let ToHome::Request(request) = ToHome::decode(&ToHome::Request(Box::new(request)).encode()).unwrap() else { panic!() };
     let mut out = Vec::new();
     bench.replica.request(HERE, &request, &bench.context, &mut out);
     bench.replica.barrier_ended(true, &mut out);
-    let [Output::Barrier, Output::Frame(frame)] = &out[..] else { panic!("{out:?}") };
+    let [HomeOutput::Barrier, HomeOutput::Frame(frame)] = &out[..] else { panic!("{out:?}") };
     let answers: Vec<Answer> = frame.answers.clone();
     let word = ToEdge::Frame { previous: 0, frame: SharedFrame::new(EncodedFrame { answers, ..EncodedFrame::default() }) };
     assert_eq!(ToEdge::decode(&word.encode_for(1)[..]), Ok(word));
@@ -53,17 +53,23 @@ fn checkpoints_and_snapshots_have_the_same_vcards() {
     let records: Vec<_> = bench.replica.freeze().collect();
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.begin_again(1);
-    assert_eq!(verdict(&mut bench, "cid", 1, Ask::VCardOf(ann())), Verdict::VCard(card("Ann")));
-    assert_eq!(verdict(&mut bench, "cid", 2, Ask::VCardOf(session("bob").jid.to_bare())), Verdict::VCard(None));
+    assert_eq!(verdict(&mut bench, "cid", 1, RequestKind::VCardOf(ann())), Verdict::VCard(card("Ann")));
+    assert_eq!(verdict(&mut bench, "cid", 2, RequestKind::VCardOf(session("bob").jid.to_bare())), Verdict::VCard(None));
 }
 
 #[test]
 fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
     let mut bench = Bench::new();
-    bench.repeat(&Request { session: session("ann"), generation: 0, number: 5, floor: 4, ask: Ask::SetVCard(card("new")) });
+    bench.repeat(&Request {
+        session: session("ann"),
+        generation: 0,
+        number: 5,
+        floor: 4,
+        ask: RequestKind::SetVCard(card("new")),
+    });
     bench.commit_all();
-    assert_eq!(verdict(&mut bench, "ann", 4, Ask::SetVCard(card("old"))), Verdict::Declined);
-    assert_eq!(verdict(&mut bench, "ann", 6, Ask::SetVCard(card("new"))), Verdict::Done);
+    assert_eq!(verdict(&mut bench, "ann", 4, RequestKind::SetVCard(card("old"))), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "ann", 6, RequestKind::SetVCard(card("new"))), Verdict::Done);
 }
 
 #[test]
@@ -74,8 +80,8 @@ fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
     bench.replica.tick(1000, Timestamp(2_000_000), &mut out);
     assert!(bench.sort(out).is_empty());
     assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
-    assert_eq!(verdict(&mut bench, "ann", 9, Ask::SetVCard(card("Back"))), Verdict::Declined);
-    assert_eq!(verdict(&mut bench, "bob", 1, Ask::VCardOf(ann())), Verdict::VCard(None));
+    assert_eq!(verdict(&mut bench, "ann", 9, RequestKind::SetVCard(card("Back"))), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), Verdict::VCard(None));
 }
 
 #[test]
@@ -89,12 +95,12 @@ fn a_room_names_an_account_only_for_a_get_of_an_occupant_at_level_4() {
         }
         bench.commit_all();
         let iq = format!("<iq type='{kind}' id='v' to='r@c/Ann'><vCard xmlns='vcard-temp'/></iq>");
-        let ask = Ask::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap());
+        let ask = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap());
         assert_eq!(verdict(&mut bench, who, 9, ask), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
     }
 }
 
 #[test]
 fn no_vcard_is_logged_below_level_4() {
-    assert_eq!(verdict(&mut Bench::at_level(3), "ann", 1, Ask::SetVCard(card("Ann"))), Verdict::Declined);
+    assert_eq!(verdict(&mut Bench::at_level(3), "ann", 1, RequestKind::SetVCard(card("Ann"))), Verdict::Declined);
 }

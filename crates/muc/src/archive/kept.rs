@@ -1,45 +1,46 @@
-//! What entries write into the archives of rooms.
+//! The records that log entries add to the archives of rooms.
 
 use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 
 use crate::affiliation::Affiliation;
-use crate::effect::Message;
+use crate::effect::GroupchatMessage;
 use crate::role::Role;
 
-/// One change of an archive. Each is a record there, so a replica that fetches a part of the archive also learns what to wipe.
+/// One change to an archive. Every change is stored as a record, so a replica that fetches a missing part of the archive also
+/// learns what to wipe.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Archived {
     /// A message is added.
-    Kept(Kept),
+    Kept(ArchivedMessage),
     /// A message is wiped.
     Retracted(Tombstone),
     /// A room has ended, and all its messages are wiped.
     Ended {
-        /// The archive.
+        /// The id of the archive.
         archive: u64,
-        /// The place in the log at which the room has ended.
+        /// The log index of the entry that ended the room.
         index: u64,
-        /// When it has ended.
+        /// When the room ended.
         time: Timestamp,
     },
 }
 
 /// A message of a room's archive.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Kept {
-    /// The archive. A room that is made anew has another one than the room of the same name before.
+pub struct ArchivedMessage {
+    /// The id of the archive. A room that is created again under the same name gets a new one.
     pub archive: u64,
-    /// The place of the message in the log. No other message of the archive has it.
+    /// The log index of the message. It is unique within the archive.
     pub index: u64,
     /// The message.
-    pub message: Arc<Message>,
-    /// Who sent it. `None`: the room itself, or nobody knows any more.
+    pub message: Arc<GroupchatMessage>,
+    /// `None` if the room itself sent the message, or if the sender is no longer known.
     pub sender: Option<Sender>,
 }
 
-/// The sender of a message, as it was then.
+/// The sender of an archived message, at the time of sending.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Sender {
     /// Its account.
@@ -50,45 +51,47 @@ pub struct Sender {
     pub affiliation: Affiliation,
     /// Its role.
     pub role: Role,
-    /// Whether the room showed the account to everybody.
+    /// Whether the room was non-anonymous when the message was sent.
     pub shown: bool,
 }
 
-/// Stands in the place of a message that was retracted.
+/// Replaces a retracted message in the archive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Tombstone {
-    /// The archive.
+    /// The id of the archive.
     pub archive: u64,
-    /// The place of the retraction in the log.
+    /// The log index of the retraction.
     pub index: u64,
-    /// The place of the retracted message.
+    /// The log index of the retracted message.
     pub of: u64,
-    /// It has the stanza id of the retracted message, and the time of the retraction.
-    pub message: Arc<Message>,
+    /// The replacement. It has the stanza id of the retracted message, and the time of the retraction.
+    pub message: Arc<GroupchatMessage>,
 }
 
 impl Archived {
-    /// The archive that changes.
+    /// The id of the archive that changes.
     pub fn archive(&self) -> u64 {
-        let (Archived::Kept(Kept { archive, .. })
+        let (Archived::Kept(ArchivedMessage { archive, .. })
         | Archived::Retracted(Tombstone { archive, .. })
         | Archived::Ended { archive, .. }) = self;
         *archive
     }
 
-    /// Its place in the log.
+    /// The log index of the entry that caused the change.
     pub fn index(&self) -> u64 {
-        let (Archived::Kept(Kept { index, .. }) | Archived::Retracted(Tombstone { index, .. }) | Archived::Ended { index, .. }) =
-            self;
+        let (Archived::Kept(ArchivedMessage { index, .. })
+        | Archived::Retracted(Tombstone { index, .. })
+        | Archived::Ended { index, .. }) = self;
         *index
     }
 
-    /// Makes the change to messages that are in memory.
-    pub fn apply_to(self, messages: &mut Vec<Kept>) {
+    /// Applies the change to an in-memory list of messages.
+    pub fn apply_to(self, messages: &mut Vec<ArchivedMessage>) {
         match self {
             Archived::Kept(kept) => messages.push(kept),
             Archived::Retracted(Tombstone { archive, message, .. }) => {
-                let is_meant = |kept: &&mut Kept| kept.archive == archive && kept.message.stanza_id == message.stanza_id;
+                let is_meant =
+                    |kept: &&mut ArchivedMessage| kept.archive == archive && kept.message.stanza_id == message.stanza_id;
                 messages.iter_mut().filter(is_meant).for_each(|kept| *kept = kept.replaced_by(&message));
             }
             Archived::Ended { archive, .. } => messages.retain(|kept| kept.archive != archive),
@@ -96,10 +99,14 @@ impl Archived {
     }
 }
 
-impl Kept {
-    /// The message of a tombstone at the place and the time of this one.
+impl ArchivedMessage {
+    /// This record with its message replaced by `tombstone`. It keeps its log index and its time, and loses its sender.
     #[must_use]
-    pub fn replaced_by(&self, tombstone: &Message) -> Kept {
-        Kept { message: Arc::new(Message { time: self.message.time, ..tombstone.clone() }), sender: None, ..*self }
+    pub fn replaced_by(&self, tombstone: &GroupchatMessage) -> ArchivedMessage {
+        ArchivedMessage {
+            message: Arc::new(GroupchatMessage { time: self.message.time, ..tombstone.clone() }),
+            sender: None,
+            ..*self
+        }
     }
 }

@@ -5,23 +5,24 @@ use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{Element, Encoded, ns};
 
 use super::source::{Retained, SCANNED_AT_ONCE};
-use super::{Kept, LOOKED_AT_MAX, Page, Place, Query, Selection, Source, Wanted, is_of, result};
+use super::{ArchivedMessage, LOOKED_AT_MAX, MessagePage, MessageSource, PagePosition, Query, Selection, Wanted, is_of, result};
 
-/// Bytes of the stanzas of one page as the client gets them, at most. A page with more ends early, so that one answer never fills
-/// the client's queue.
+/// The maximum size of one page's stanzas, in bytes as the client receives them. A larger page ends early, so that one reply
+/// never fills the client's queue.
 const PAGE_BYTES_MAX: usize = 256 * 1024;
 
-/// Bytes of content after which a search stops. With [`LOOKED_AT_MAX`] alone, long messages would keep a reader busy for seconds.
+/// A search stops after scanning this many bytes of content. With only [`LOOKED_AT_MAX`], long messages could keep the reading
+/// thread busy for seconds.
 const LOOKED_AT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The answer to a query, while its messages are added.
+/// A page of results under construction.
 pub(super) struct Found<'a> {
     query: &'a Query,
     selection: &'a Selection,
     /// Each message with its stanza id, in the direction of the search.
     results: Vec<(CompactString, Encoded)>,
     bytes: usize,
-    /// The stanza id of the last message that the search has looked at.
+    /// The stanza id of the last message that the search scanned.
     reached: Option<CompactString>,
     /// Whether no further page follows.
     pub complete: bool,
@@ -34,8 +35,8 @@ impl<'a> Found<'a> {
         Found { query, selection, results: Vec::new(), bytes: 0, reached: None, complete: false, count: None }
     }
 
-    /// Reads a page. The archive is not sorted by senders, so a filter by sender has to look at the messages of all.
-    pub fn read<S: Source>(mut self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
+    /// Reads a page. The archive has no index by sender, so a filter by sender must scan all senders' messages.
+    pub fn read<S: MessageSource>(mut self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
         let max = if selection.is_by_sender(&query.room) { LOOKED_AT_MAX } else { selection.max };
         let (complete, reached) = search(wanted, max, source, |kept| !is_of(query, selection, kept) || self.add(kept))?;
@@ -43,8 +44,8 @@ impl<'a> Found<'a> {
         Ok(Found { complete, reached, count, ..self })
     }
 
-    /// Counts the messages of all pages, unless there are too many to look at.
-    pub fn counted<S: Source>(self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
+    /// Counts the matches on all pages. The count stays unknown if the scan reaches its limit.
+    pub fn counted<S: MessageSource>(self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
         let mut count = 0;
         let (is_all, _) = search(wanted, LOOKED_AT_MAX, source, |kept| {
             count += u64::from(is_of(self.query, self.selection, kept));
@@ -53,8 +54,9 @@ impl<'a> Found<'a> {
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
     }
 
-    /// Returns false if the message belongs on the next page. The first one always fits, or no client could page past it.
-    pub fn add(&mut self, kept: &Kept) -> bool {
+    /// Adds a message, or returns false if the page is full. The first message may exceed the byte limit; otherwise no client
+    /// could page past it.
+    pub fn add(&mut self, kept: &ArchivedMessage) -> bool {
         if self.results.len() >= self.selection.max {
             return false;
         }
@@ -67,7 +69,7 @@ impl<'a> Found<'a> {
 
     /// The messages, followed by the IQ result.
     pub fn into_stanzas(mut self) -> Vec<Encoded> {
-        if matches!(self.selection.page, Place::Before(_) | Place::Last) {
+        if matches!(self.selection.page, PagePosition::Before(_) | PagePosition::Last) {
             self.results.reverse();
         }
         let fin = self.query.iq.result(Some(&self.fin()));
@@ -77,8 +79,8 @@ impl<'a> Found<'a> {
         self.results.into_iter().map(|(_, stanza)| stanza).chain([fin]).collect()
     }
 
-    /// A search that has stopped before any match gives an empty page that is not complete. Its first and last id name the place
-    /// where it stopped, so the client pages on as from any other page (XEP-0313 §4.3).
+    /// The `<fin/>` element. A search that stops before its first match yields an empty, incomplete page. Its first and last id
+    /// then name the last scanned message, so the client can continue paging as usual (XEP-0313 §4.3).
     fn fin(&self) -> Element {
         let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);
         let reached = self.reached.as_ref().filter(|_| !self.complete);
@@ -91,19 +93,19 @@ impl<'a> Found<'a> {
     }
 }
 
-/// Visits up to `max` messages in the direction of the query, until `visit` returns false. Returns whether it took all that are
-/// wanted, and the id of the last one that was read.
-fn search<S: Source>(
+/// Visits up to `max` messages in the direction of the query, until `visit` returns false. Returns whether `visit` accepted every
+/// message within the bounds, and the id of the last message read.
+fn search<S: MessageSource>(
     mut wanted: Wanted,
     max: usize,
     source: &Retained<S>,
-    mut visit: impl FnMut(&Kept) -> bool,
+    mut visit: impl FnMut(&ArchivedMessage) -> bool,
 ) -> Result<(bool, Option<CompactString>), S::Damage> {
     let (mut left, mut bytes) = (max, 0);
     loop {
         wanted.max = left.min(SCANNED_AT_ONCE);
         left -= wanted.max;
-        let Page { mut messages, complete } = source.page(&wanted)?;
+        let MessagePage { mut messages, complete } = source.page(&wanted)?;
         wanted.pass(&messages);
         if wanted.newest {
             messages.reverse();

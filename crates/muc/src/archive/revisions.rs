@@ -1,5 +1,5 @@
-//! A message and its corrections (XEP-0308) are one message to the people who read it, so a retraction wipes them all. Each of them
-//! is a revision. The room's state has only the newest messages, so the home looks the others up in the archive first.
+//! Revisions: a message and its corrections (XEP-0308). Readers see them as one message, so a retraction wipes them all. The
+//! room's state holds only the newest messages, so the home first looks up the other revisions in the archive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,52 +8,54 @@ use compact_str::CompactString;
 use conclave_xmpp::{BareJid, ns};
 
 use super::source::scan;
-use super::{Kept, LOOKED_AT_MAX, Source, Wanted, place_of};
+use super::{ArchivedMessage, LOOKED_AT_MAX, MessageSource, Wanted, place_of};
 use crate::change::Retracted;
-use crate::effect::Message;
+use crate::effect::GroupchatMessage;
 
-/// Messages among which a retraction by the sender's own id finds its target, at most. Such an id may name nothing, and any occupant
-/// can send one.
+/// How many of the newest messages are searched when a retraction names its target by a client-assigned id. The limit is low
+/// because any occupant can send an id that matches nothing.
 const RECENT_MAX: usize = 1000;
 
-/// Revisions that one retraction wipes, at most: their ids have to fit into one log entry. Retracting again wipes the next ones.
+/// The maximum number of revisions that one retraction wipes, so that their ids fit into one log entry. Another retraction wipes
+/// the next ones.
 const REVISIONS_MAX: usize = 100;
 
-/// The message whose revisions a room needs.
+/// A request to find the revisions of a message in the archive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Lookup {
     /// The room.
     pub room: BareJid,
-    /// Its archive.
+    /// The id of the room's archive.
     pub archive: u64,
     /// The id that the retraction names.
     pub id: CompactString,
-    /// If that is no stanza id, but one that the sender gave: the occupant id of the sender.
+    /// The sender's occupant id, if `id` is client-assigned; `None` if `id` is a stanza id.
     pub given_by: Option<Arc<str>>,
 }
 
-/// A message without its text.
+/// The metadata of a message or of one of its corrections.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Revision {
-    /// What its tombstone keeps.
+    /// The fields that its tombstone keeps.
     pub(crate) message: Retracted,
     origin_id: Option<CompactString>,
     /// The id of the message that it corrects.
     corrects: Option<CompactString>,
-    /// Whether a tombstone stands in its place.
+    /// Whether a tombstone has already replaced it.
     pub(crate) is_wiped: bool,
     /// Whether it retracts another message.
     pub(crate) is_retraction: bool,
 }
 
-/// The revisions that an archive has of a message. Retention hides none here: a hidden message can be shown again.
+/// Finds the revisions of a message in the archive. This ignores retention limits, because raising a limit makes hidden messages
+/// visible again.
 ///
 /// # Errors
-/// Those of the source.
-pub fn look_up<S: Source>(lookup: &Lookup, source: &S) -> Result<Vec<Revision>, S::Damage> {
+/// Fails if the source cannot be read.
+pub fn look_up<S: MessageSource>(lookup: &Lookup, source: &S) -> Result<Vec<Revision>, S::Damage> {
     let read = |wanted: &Wanted| source.page(wanted);
     let mut all = Vec::new();
-    let mut note = |sender: &Option<Arc<str>>, kept: &Kept| {
+    let mut note = |sender: &Option<Arc<str>>, kept: &ArchivedMessage| {
         all.extend((sender.is_some() && kept.message.occupant_id == *sender).then(|| Revision::of(&kept.message)));
     };
     if lookup.given_by.is_some() {
@@ -70,9 +72,10 @@ pub fn look_up<S: Source>(lookup: &Lookup, source: &S) -> Result<Vec<Revision>, 
 }
 
 impl Lookup {
-    /// The revisions among some messages: the named one first, then the others from the newest on. Empty if the named one is not there.
+    /// Picks the target's revisions from `all`: the named one first, then the others, newest first. Empty if `all` lacks the
+    /// named one.
     pub(crate) fn among(&self, mut all: Vec<Revision>) -> Vec<Revision> {
-        // Stanza ids are in the order of the log.
+        // Stanza ids sort in log order.
         all.sort_by(|one, other| one.message.stanza_id.cmp(&other.message.stanza_id));
         all.dedup_by(|one, other| one.message.stanza_id == other.message.stanza_id);
         let is_named = |revision: &Revision| match &self.given_by {
@@ -83,14 +86,14 @@ impl Lookup {
         let originals = originals(&all);
         let is_other = |place: &usize| *place != named && originals[*place] == originals[named];
         let mut others: Vec<usize> = (0..all.len()).rev().filter(is_other).collect();
-        // Tombstones only link the others, so they are the first to be left out.
+        // Wiped revisions only link the others together, so the limit drops them first.
         others.sort_by_key(|place| all[*place].is_wiped);
         std::iter::once(named).chain(others).take(REVISIONS_MAX).map(|place| all[place].clone()).collect()
     }
 }
 
-/// For each message, the place of its first revision. A correction names the original or an earlier correction, by any of its ids.
-/// Clients reuse ids, so an id means the sender's latest message that has it.
+/// For each message in `all`, the position of its original. A correction refers to the original or to an earlier correction, by
+/// any of its ids. Clients reuse ids, so an id refers to the sender's latest message with that id.
 fn originals(all: &[Revision]) -> Vec<usize> {
     let mut by_id = BTreeMap::new();
     let original = |(place, revision): (usize, &'_ Revision)| {
@@ -103,8 +106,8 @@ fn originals(all: &[Revision]) -> Vec<usize> {
 }
 
 impl Revision {
-    pub(crate) fn of(message: &Message) -> Revision {
-        let Message { stanza_id, nick, occupant_id, id, .. } = message.clone();
+    pub(crate) fn of(message: &GroupchatMessage) -> Revision {
+        let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = message.clone();
         let has = |name, namespace| message.content.start_tag(name, namespace).is_some();
         let id_of = |name, namespace| message.content.start_tag(name, namespace)?.attribute("id").map(Into::into);
         Revision {

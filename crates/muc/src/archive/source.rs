@@ -4,81 +4,81 @@ use std::convert::Infallible;
 
 use conclave_xmpp::Timestamp;
 
-use super::Kept;
+use super::ArchivedMessage;
 
-/// The limits within which an archive shows messages.
+/// The retention limits of an archive. Queries do not see messages beyond them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Retention {
-    /// None from before this time.
+    /// Hides messages before this time.
     pub since: Option<Timestamp>,
-    /// Only the newest so many.
+    /// Hides all but this number of the newest messages.
     pub messages_max: Option<u64>,
 }
 
-/// The messages within a [`Retention`].
+/// The part of an archive that a [`Retention`] leaves visible.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Extent {
-    /// The place of the last message that is hidden.
+    /// The log index of the newest hidden message; `None` if no message is hidden.
     pub after: Option<u64>,
-    /// How many follow it; `None` if the source lacks a part of the archive.
+    /// The number of visible messages; `None` if the source lacks a part of the archive.
     pub count: Option<u64>,
 }
 
-/// Messages that a source is asked for.
+/// The range of messages to read from a source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Wanted {
-    /// Only those behind this place in the log.
+    /// Only messages after this log index.
     pub after: Option<u64>,
-    /// Only those in front of this place in the log.
+    /// Only messages before this log index.
     pub before: Option<u64>,
-    /// None from before this time.
+    /// Excludes messages before this time.
     pub since: Option<Timestamp>,
-    /// None from after this time.
+    /// Excludes messages after this time.
     pub until: Option<Timestamp>,
-    /// Whether the newest of them are wanted, not the oldest.
+    /// Whether to return the newest messages in the range instead of the oldest.
     pub newest: bool,
-    /// How many, at most.
+    /// The maximum number of messages to return.
     pub max: usize,
 }
 
-/// The answer of a source.
+/// A page of messages from a source.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Page {
+pub struct MessagePage {
     /// The messages, the oldest first.
-    pub messages: Vec<Kept>,
-    /// Whether these are all that there are.
+    pub messages: Vec<ArchivedMessage>,
+    /// Whether the page holds all messages in the requested range.
     pub complete: bool,
 }
 
-/// Where the messages of an archive lie.
-pub trait Source {
-    /// What it says if it cannot read them.
+/// Read access to the messages of one archive.
+pub trait MessageSource {
+    /// The error if the messages cannot be read.
     type Damage;
-    /// Some of the messages.
-    fn page(&self, wanted: &Wanted) -> Result<Page, Self::Damage>;
-    /// The message at this place in the log.
-    fn at(&self, index: u64) -> Result<Option<Kept>, Self::Damage>;
-    /// Where the messages begin that are within these limits, and how many they are.
+    /// Reads a page of the messages in the range `wanted`.
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Self::Damage>;
+    /// The message with this log index.
+    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Self::Damage>;
+    /// The start and the number of the messages that `retention` leaves visible.
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
 }
 
-/// Messages of one archive that are in memory, in their order.
-pub struct InMemory<'a>(pub &'a [Kept]);
+/// An in-memory source: the messages of one archive, oldest first.
+pub struct InMemory<'a>(pub &'a [ArchivedMessage]);
 
-impl Source for InMemory<'_> {
+impl MessageSource for InMemory<'_> {
     type Damage = Infallible;
 
-    fn page(&self, wanted: &Wanted) -> Result<Page, Infallible> {
-        let mut found: Vec<&Kept> = self.0.iter().filter(|kept| wanted.takes(kept)).collect();
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Infallible> {
+        let mut found: Vec<&ArchivedMessage> = self.0.iter().filter(|kept| wanted.takes(kept)).collect();
         let complete = found.len() <= wanted.max;
         if !complete {
             let left = if wanted.newest { found.len() - wanted.max } else { 0 };
             found = found[left..left + wanted.max].to_vec();
         }
-        Ok(Page { messages: found.into_iter().cloned().collect(), complete })
+        Ok(MessagePage { messages: found.into_iter().cloned().collect(), complete })
     }
 
-    fn at(&self, index: u64) -> Result<Option<Kept>, Infallible> {
+    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Infallible> {
         Ok(self.0.iter().find(|kept| kept.index == index).cloned())
     }
 
@@ -90,8 +90,8 @@ impl Source for InMemory<'_> {
 }
 
 impl Wanted {
-    /// Narrows the bounds to the page that follows these messages.
-    pub(super) fn pass(&mut self, messages: &[Kept]) {
+    /// Narrows the range so that the next page continues after `messages`.
+    pub(super) fn pass(&mut self, messages: &[ArchivedMessage]) {
         if self.newest {
             self.before = messages.first().map(|kept| kept.index).or(self.before);
         } else {
@@ -100,7 +100,7 @@ impl Wanted {
     }
 
     /// Whether a message is within the bounds.
-    pub fn takes(&self, kept: &Kept) -> bool {
+    pub fn takes(&self, kept: &ArchivedMessage) -> bool {
         let time = kept.message.time;
         self.after.is_none_or(|after| kept.index > after)
             && self.before.is_none_or(|before| kept.index < before)
@@ -109,19 +109,19 @@ impl Wanted {
     }
 }
 
-/// Messages that a scan reads at once. It holds no more of them in memory.
+/// The batch size of a scan, in messages. It bounds the scan's memory.
 pub(super) const SCANNED_AT_ONCE: usize = 100;
 
-/// Visits the wanted messages page by page, up to about `max` of them. Returns whether those were all.
+/// Visits up to about `max` messages in the range `wanted`, page by page. Returns whether it visited the whole range.
 pub(super) fn scan<E>(
     mut wanted: Wanted,
     max: usize,
-    read: impl Fn(&Wanted) -> Result<Page, E>,
-    mut visit: impl FnMut(&Kept),
+    read: impl Fn(&Wanted) -> Result<MessagePage, E>,
+    mut visit: impl FnMut(&ArchivedMessage),
 ) -> Result<bool, E> {
     wanted.max = SCANNED_AT_ONCE;
     for _ in 0..max.div_ceil(SCANNED_AT_ONCE) {
-        let Page { messages, complete } = read(&wanted)?;
+        let MessagePage { messages, complete } = read(&wanted)?;
         messages.iter().for_each(&mut visit);
         if complete {
             return Ok(true);
@@ -131,18 +131,18 @@ pub(super) fn scan<E>(
     Ok(false)
 }
 
-/// A source without the messages that are hidden.
+/// A source that omits the messages which retention hides.
 pub(super) struct Retained<'a, S> {
     pub all: &'a S,
     pub extent: Extent,
 }
 
-impl<S: Source> Retained<'_, S> {
-    pub fn page(&self, wanted: &Wanted) -> Result<Page, S::Damage> {
+impl<S: MessageSource> Retained<'_, S> {
+    pub fn page(&self, wanted: &Wanted) -> Result<MessagePage, S::Damage> {
         self.all.page(&Wanted { after: wanted.after.max(self.extent.after), ..*wanted })
     }
 
-    pub fn at(&self, index: u64) -> Result<Option<Kept>, S::Damage> {
+    pub fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, S::Damage> {
         if Some(index) > self.extent.after { self.all.at(index) } else { Ok(None) }
     }
 }

@@ -3,41 +3,41 @@
 use conclave_xmpp::{BareJid, FullJid, Nick};
 
 use crate::affiliation::Affiliation;
-use crate::clock::End;
+use crate::clock::Expiry;
 use crate::role::Role;
 
 /// Changes of roles and affiliations: §8.2-8.5, §9, and §7.10 for members that unregister.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Moderation {
-    /// The occupant or account that made the changes; `None` if the account concerned did so itself, or if the service did.
+    /// Who made the changes; `None` if the affected account made them itself, or if the service did.
     pub actor: Option<Actor>,
     /// The changes, in the order in which they apply.
     pub items: Vec<Item>,
-    /// Whether the room notes them in its list of moderations. Since feature level 4.
+    /// Whether the room records the changes in its moderation log. Since feature level 4.
     pub is_noted: bool,
 }
 
-/// A loss of voice that ends by itself.
+/// A timed mute: an occupant loses voice until a deadline.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Mute {
-    /// When it ends.
-    pub until: End,
-    /// Whether the account gets its voice back then. Otherwise it has one only if everybody of its affiliation has.
+    /// When the mute expires.
+    pub until: Expiry,
+    /// Whether the account had voice, and so regains it on expiry. If false, the default role of its affiliation decides.
     pub had_voice: bool,
     /// The other nicks of the same account, which lose their voice, too.
     pub others: Vec<Nick>,
 }
 
-/// The end of a loss of voice.
+/// The expiry of a timed mute.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unmute {
     /// The account.
     pub jid: BareJid,
-    /// Its nicks that get their voice back.
+    /// The account's nicks that regain voice.
     pub heard: Vec<Nick>,
 }
 
-/// The author of a change of roles or affiliations.
+/// The user who changes a role or an affiliation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Actor {
     /// Its nick, if it is in the room.
@@ -57,7 +57,7 @@ pub enum Item {
         role: Role,
         /// The reason that the moderator gave.
         reason: Option<String>,
-        /// Present if the occupant loses its voice for a time. Since feature level 4.
+        /// Present for a timed mute. Since feature level 4.
         mute: Option<Mute>,
     },
     /// An account or a whole domain gets an affiliation.
@@ -70,11 +70,11 @@ pub enum Item {
         nick: Option<Nick>,
         /// The reason. The room keeps it and shows it in lists.
         reason: Option<String>,
-        /// An occupant of another account that bears that nick and is removed for it.
+        /// The occupant of another account that uses the newly reserved nick, and is therefore removed.
         evicted: Option<Nick>,
-        /// The new roles of all occupants that this concerns. The role `None` removes the occupant.
+        /// The new roles of all affected occupants. The role `None` removes the occupant.
         roles: Vec<(Nick, Role)>,
-        /// When a ban ends by itself. Since feature level 4.
-        until: Option<End>,
+        /// When a timed ban expires. Since feature level 4.
+        until: Option<Expiry>,
     },
 }

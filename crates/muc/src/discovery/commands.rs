@@ -1,7 +1,8 @@
-//! XEP-0050, the commands of the service: its admins destroy rooms and set affiliations without entering. The commands and their
-//! fields have the names that Prosody gives them, because clients and scripts know those.
+//! XEP-0050, the service's ad-hoc commands: service admins destroy rooms and set affiliations without joining. The commands and
+//! their fields use Prosody's names, because clients and scripts know those.
 //!
-//! The service keeps nothing between two steps, so a client may send the form with its first request. The rooms judge the rest.
+//! The service keeps no state between the steps of a command, so a client may send the form with its first request. Each room
+//! makes the remaining checks itself.
 
 use conclave_xmpp::{
     BareJid, Condition, DataForm, Element, Encoded, ErrorKind, Field, FieldKind, FormKind, Iq, IqKind, Stanza, StanzaError, ns,
@@ -14,12 +15,13 @@ use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::service_request::ServiceRequest;
 
-/// Rooms that one command destroys, at most. The admin's session is not read until the last of them has answered.
+/// The maximum number of rooms that one command destroys. The node stops reading from the admin's session until the last room has
+/// replied.
 const ROOMS_MAX: usize = 100;
 
-/// The account that asks, and the service that it asks.
+/// The account that runs a command, and the service that it runs on.
 #[derive(Debug)]
-pub struct Caller<'a> {
+pub struct CommandCaller<'a> {
     /// The account.
     pub account: &'a BareJid,
     /// The settings of the service.
@@ -28,12 +30,12 @@ pub struct Caller<'a> {
     pub domain: &'a BareJid,
 }
 
-/// The work that follows from a stanza about commands.
+/// What the node must do to execute a command.
 #[derive(Debug)]
-pub struct Plan {
-    /// The node sends these in the caller's name, one after the other, until [`check_answer`] fails.
+pub struct CommandPlan {
+    /// The node sends these requests on the caller's behalf, one at a time. It stops when [`check_answer`] fails.
     pub requests: RoomRequests,
-    /// The answer for the client if none fails.
+    /// The reply to the client if all requests succeed.
     pub result: Encoded,
 }
 
@@ -41,11 +43,11 @@ pub struct Plan {
 pub type RoomRequests = Vec<(BareJid, ServiceRequest)>;
 
 struct Command {
-    /// The name by which clients call it, and the FORM_TYPE of its form.
+    /// The command's `node` attribute, which is also the FORM_TYPE of its form.
     node: &'static str,
     name: &'static str,
     fields: fn() -> Vec<Field>,
-    read: fn(&DataForm, &Caller) -> Result<RoomRequests, Refusal>,
+    read: fn(&DataForm, &CommandCaller) -> Result<RoomRequests, Refusal>,
 }
 
 const COMMANDS: &[Command] = &[
@@ -58,14 +60,15 @@ const COMMANDS: &[Command] = &[
     },
 ];
 
-/// Judges a stanza to the service; `None` if it is not about commands. `fresh_id` names an execution that has no id yet.
-pub fn plan(stanza: &Stanza, caller: &Caller, fresh_id: &str) -> Option<Result<Plan, StanzaError>> {
+/// Plans the response to a stanza for the service; `None` if the stanza is not about commands. `fresh_id` becomes the `sessionid`
+/// if the client sent none.
+pub fn plan(stanza: &Stanza, caller: &CommandCaller, fresh_id: &str) -> Option<Result<CommandPlan, StanzaError>> {
     let Stanza::Iq(iq) = stanza else { return None };
     let asked = iq.payload()?;
     let node = asked.attribute("node").unwrap_or_default();
     let shown = |content: Vec<Element>| {
         let query = Element::new("query", asked.namespace()).with("node", node).with_children(content);
-        Plan { requests: Vec::new(), result: iq.result(Some(&query)) }
+        CommandPlan { requests: Vec::new(), result: iq.result(Some(&query)) }
     };
     let plan = match (iq.kind, asked.name(), asked.namespace()) {
         (IqKind::Set, "command", ns::COMMANDS) => caller.find(node).and_then(|command| command.run(iq, asked, caller, fresh_id)),
@@ -79,7 +82,8 @@ pub fn plan(stanza: &Stanza, caller: &Caller, fresh_id: &str) -> Option<Result<P
     Some(plan.map_err(|refusal| refusal.to_error(caller.domain)))
 }
 
-/// Turns a room's refusal into the error of the command. `done` rooms have carried out their requests before.
+/// Checks a room's reply, and turns a refusal into the command's error. `done` is the number of rooms that have already
+/// succeeded.
 pub fn check_answer(room: &BareJid, answer: &[u8], done: usize) -> Result<(), StanzaError> {
     let answer = Stanza::from_text(answer).ok();
     if matches!(answer, Some(Stanza::Iq(Iq { kind: IqKind::Result, .. }))) {
@@ -95,7 +99,7 @@ pub fn check_answer(room: &BareJid, answer: &[u8], done: usize) -> Result<(), St
     Err(StanzaError::new(condition).text(format!("{room}: {why}{others}")))
 }
 
-impl Caller<'_> {
+impl CommandCaller<'_> {
     fn find(&self, node: &str) -> Result<&'static Command, Refusal> {
         match COMMANDS.iter().find(|command| command.node == node) {
             None => Err(Refusal::item_not_found("the service has no such command")),
@@ -127,7 +131,7 @@ fn description(kind: &str, name: &str) -> Vec<Element> {
 }
 
 impl Command {
-    fn run(&self, iq: &Iq, asked: &Element, caller: &Caller, fresh_id: &str) -> Result<Plan, Refusal> {
+    fn run(&self, iq: &Iq, asked: &Element, caller: &CommandCaller, fresh_id: &str) -> Result<CommandPlan, Refusal> {
         let part = |name| Element::new(name, ns::COMMANDS);
         let id = given_session_id(asked)?.unwrap_or(fresh_id);
         let status = |status| part("command").with("node", self.node).with("sessionid", id).with("status", status);
@@ -151,7 +155,7 @@ impl Command {
                 return Err(refusal.specifically(if other == "prev" { "bad-action" } else { "malformed-action" }, ns::COMMANDS));
             }
         };
-        Ok(Plan { requests, result: iq.result(Some(&said)) })
+        Ok(CommandPlan { requests, result: iq.result(Some(&said)) })
     }
 }
 
@@ -163,13 +167,13 @@ fn destroy_fields() -> Vec<Field> {
     ]
 }
 
-fn destroy(form: &DataForm, caller: &Caller) -> Result<RoomRequests, Refusal> {
+fn destroy(form: &DataForm, caller: &CommandCaller) -> Result<RoomRequests, Refusal> {
     let rooms = form.get("rooms")?.map(|field| field.values.as_slice()).unwrap_or_default();
     if !(1..=ROOMS_MAX).contains(&rooms.len()) {
         return Err(Refusal::bad_request(format!("the field \"rooms\" must have 1 to {ROOMS_MAX} addresses")));
     }
     let alternate = optional(form, "alternate")?.as_deref().map(address).transpose()?;
-    let end = Destruction { alternate, password: None, reason: optional(form, "reason")?, grave_until: None };
+    let end = Destruction { alternate, password: None, reason: optional(form, "reason")?, tombstone_until: None };
     REASON.check(end.reason.as_deref().unwrap_or_default())?;
     let request = ServiceRequest::Destroy { end, idle_days: None };
     rooms.iter().map(|room| Ok((caller.room(room)?, request.clone()))).collect()
@@ -185,7 +189,7 @@ fn affiliate_fields() -> Vec<Field> {
     ]
 }
 
-fn affiliate(form: &DataForm, caller: &Caller) -> Result<RoomRequests, Refusal> {
+fn affiliate(form: &DataForm, caller: &CommandCaller) -> Result<RoomRequests, Refusal> {
     let required = |var| optional(form, var)?.ok_or_else(|| Refusal::bad_request(format!("the field \"{var}\" needs a value")));
     let (room, jid) = (caller.room(&required("room")?)?, address(&required("jid")?)?);
     let (affiliation, reason) = (required("affiliation")?, optional(form, "reason")?);

@@ -1,29 +1,29 @@
-//! Who may see a room's talk from outside: its archive, its subject in discovery, and copies of messages that mention them.
+//! Who may read a room's messages without being in it: its archive, its subject in service discovery, and forwarded mentions.
 
 use crate::affiliation::Affiliation;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
 
-/// Somebody who wants to see the talk.
+/// A user who wants to read the room's messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Viewer {
-    /// A session in the room, or an admin of the service. Neither has a password to show.
+    /// An occupant or a service admin. Neither needs the password.
     Admitted,
-    /// Anybody else, with this affiliation.
+    /// Any other user, with its affiliation.
     Outside(Affiliation),
 }
 
 impl Viewer {
-    pub(crate) fn of(room: &Room, existing: &Existing, request: &Request, context: &Context) -> Viewer {
+    pub(crate) fn of(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> Viewer {
         let jid = request.session.jid.to_bare();
         let is_admitted = room.occupant_of(&request.session).is_some() || context.service.is_run_by(&jid);
         if is_admitted { Viewer::Admitted } else { Viewer::Outside(existing.affiliation(&jid)) }
     }
 }
 
-/// XEP-0313 §6.1.2: only those who could enter now. Only a join carries a password, so a password keeps out those who have not
-/// joined. Owners pass, because the configuration form shows it to them.
+/// XEP-0313 §6.1.2: only users who could join now may read. Only a join can carry a password, so a password-protected room
+/// refuses non-occupants. Owners are exempt, because they can read the password in the configuration form.
 pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
         Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),

@@ -1,8 +1,8 @@
-//! XEP-0502, how much people talk in a room. The room counts nothing for this: the messages that it keeps for newcomers tell enough.
+//! XEP-0502, a room's message rate. The room estimates it from its history, so it needs no counter.
 
 use conclave_xmpp::{Field, FieldKind, Timestamp, ns};
 
-use crate::effect::Message;
+use crate::effect::GroupchatMessage;
 use crate::features::history;
 use crate::room::Existing;
 
@@ -10,13 +10,13 @@ const VAR: &str = "{urn:xmpp:muc-activity}message-activity";
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// Older messages do not count. The standard allows up to 72 hours.
+/// The period over which messages are counted. XEP-0502 allows up to 72 hours.
 const COUNTED_MS: u64 = 24 * HOUR_MS;
 
-/// The messages are spread over at least so much time, or a quick exchange would look like a busy day.
+/// The minimum period over which messages are averaged. Without it, a short burst would look like a busy day.
 const COUNTED_MS_MIN: u64 = HOUR_MS / 6;
 
-/// The messages per hour. Only persistent rooms that are in the public list and open to everybody may tell (§4.1, §11).
+/// The field with the messages per hour. Only public, persistent rooms that anyone may join publish it (§4.1, §11).
 pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
     let config = &existing.config;
     let tells = config.public && config.persistent && config.is_open_to_all() && config.history_length > 0;
@@ -26,7 +26,7 @@ pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
     })
 }
 
-/// If the room has forgotten messages of the last day, the time that counts begins with the oldest one that it still has.
+/// The average over the last day. If the history no longer covers a whole day, the period starts at its oldest message.
 fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     let day_ago = now.minus(COUNTED_MS);
     let oldest = existing.history.peek().filter(|_| history::is_full(existing));
@@ -36,9 +36,8 @@ fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     counted as f64 / hours
 }
 
-/// Whether a message has a text, and corrects no earlier one (§5). Text in the content cannot look like an element, because it is
-/// escaped.
-fn is_new_text(message: &Message) -> bool {
+/// Whether a message has a body and is not a correction (§5). A substring search is safe, because text in the content is escaped.
+fn is_new_text(message: &GroupchatMessage) -> bool {
     let content = message.content.as_str();
     let corrects = content.contains(&format!("<replace xmlns='{}'", ns::CORRECT));
     (content.contains("<body>") || content.contains("<body ")) && !corrects

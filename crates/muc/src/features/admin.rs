@@ -1,5 +1,4 @@
-//! The namespace muc#admin (§8, §9): clients read lists here, and a set of items becomes one change, which applies as a whole or
-//! not at all.
+//! The namespace muc#admin (§8, §9). An IQ get reads a list. The items of an IQ set become one atomic change.
 
 use std::collections::BTreeMap;
 
@@ -7,45 +6,45 @@ use conclave_xmpp::{BareJid, Element, ErrorKind, Iq, IqKind, Limit, Nick, ns, re
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
-use crate::clock::End;
+use crate::clock::Expiry;
 use crate::effect::Effect;
 use crate::features::{affiliation_change, role_change, timed};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request, Service};
+use crate::request::{Context, RoomRequest, Service};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// A set is one entry of the log.
+/// All items of a request must fit into one log entry.
 const ITEMS: Limit = Limit::items("the request", 200, "items");
-/// Each such item sends the occupant's presence to all, and may send it those of all others. A role, an affiliation and that of
-/// the domain make three.
+/// Each item broadcasts the occupant's presence, and may resend all other presences to that occupant. A legitimate request needs
+/// three: for the role, the account's affiliation and the domain's affiliation.
 const ITEMS_PER_OCCUPANT: Limit = Limit::items("the request", 4, "items that concern the same occupant");
-/// A reason is kept with an affiliation or in the archive, or goes to many people.
+/// A reason is limited because it is stored with an affiliation or in the archive, or is broadcast.
 pub const REASON: Limit = Limit::chars("a reason", 1000);
 
-/// Affiliates of a room, at most, of all ranks together: they are in memory for as long as the room lives, and a list of them is
-/// one stanza.
+/// The maximum number of affiliates in a room, of all kinds together. They stay in memory while the room exists, and a list of
+/// them is one stanza.
 const AFFILIATES_MAX: usize = 20_000;
 /// The affiliation slots that only admins and owners can fill, so that members cannot block bans by filling the lists.
 const AFFILIATES_RESERVE: usize = 200;
-/// Bytes of all addresses, nicks and reasons, at most, so that the stanza of a list fits into the queue of a session.
+/// The maximum total bytes of the affiliates' JIDs, nicks and reasons, so that a list fits into a session's queue.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The same reserve in bytes.
+/// The part of that size that only admins and owners can fill.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
 
 /// The feature level from which nodes can read [`Change::Reaffirm`].
 const REAFFIRM_SINCE: u32 = 6;
 
-/// The sender of an admin request. Its authority counts even if it is not in the room; its role counts only in the room.
+/// The sender of an admin request. Its authority applies even outside the room; it has a role only as an occupant.
 pub(crate) struct Asker<'a> {
     pub jid: BareJid,
     pub authority: Affiliation,
     pub occupant: Option<&'a Occupant>,
     /// Whether this is the service itself. It moderates without being in the room.
     pub is_the_service: bool,
-    /// The service, whose admins may have authority in the room, too.
+    /// The service's settings, which say whether its admins have authority in the room.
     pub service: &'a Service,
 }
 
@@ -59,7 +58,7 @@ impl Asker<'_> {
 }
 
 /// The session that sent a request, with its rights in the room.
-pub(crate) fn asker<'a>(room: &'a Room, existing: &Existing, request: &Request, service: &'a Service) -> Asker<'a> {
+pub(crate) fn asker<'a>(room: &'a Room, existing: &Existing, request: &RoomRequest, service: &'a Service) -> Asker<'a> {
     let jid = request.session.jid.to_bare();
     let occupant = room.occupant_of(&request.session).map(|(_, occupant)| occupant.as_ref());
     let is_the_service = room.is_asked_by_its_service(request);
@@ -71,7 +70,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     query: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let asker = asker(room, existing, request, &context.service);
@@ -95,18 +94,18 @@ pub(crate) fn decide(
     }))
 }
 
-/// A set of items that no rule refuses.
+/// The items of a request that passed all checks.
 struct Judged {
-    /// The items that the room carries out and announces.
+    /// The items that the room applies and announces.
     news: Moderation,
-    /// The items that repeat an affiliation as it is.
+    /// The items that only repeat a current affiliation.
     repeated: Vec<Item>,
 }
 
 /// The refusal of a set of items.
 struct RefusedSet<'a> {
     why: Refusal,
-    /// The items at fault; none if the set as a whole is.
+    /// The offending items; empty if the request as a whole is refused.
     items: Vec<&'a Element>,
 }
 
@@ -126,29 +125,34 @@ impl From<Refusal> for RefusedSet<'_> {
     }
 }
 
-/// Judges a set of items that no client sent as such. All of them last.
+/// Checks items that the room built itself, for example from a form or an invitation. None of them expires.
 pub(crate) fn decide_items(room: &Room, asker: &Asker, actor: Actor, items: &[&Element]) -> Result<Moderation, Refusal> {
     let lasting: Vec<_> = items.iter().map(|item| (*item, None)).collect();
     judge(room, asker, actor, &lasting).map(|judged| judged.news).map_err(|refused| refused.why)
 }
 
-/// Judges each item, which may have an end, in the room as the items before it leave it. The sender keeps the authority and the role that it had before
-/// the set. A refused item does not end the judgement, so that the sender learns of all items at fault.
-fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Option<End>)]) -> Result<Judged, RefusedSet<'a>> {
+/// Checks each item, with its optional expiry, against the room as the earlier items leave it. The sender keeps the authority and
+/// role that it had before the request. Checking continues after a refused item, so that the error can list all offending items.
+fn judge<'a>(
+    room: &Room,
+    asker: &Asker,
+    actor: Actor,
+    items: &[(&'a Element, Option<Expiry>)],
+) -> Result<Judged, RefusedSet<'a>> {
     ITEMS.check_len(items.len()).map_err(Refusal::from)?;
     let mut concerned = BTreeMap::new();
-    let mut folded = room.clone();
+    let mut applied = room.clone();
     let mut moderation = Moderation { actor: Some(actor), items: Vec::new(), is_noted: true };
     let mut repeated = Vec::new();
     let mut refused: Option<RefusedSet> = None;
     for (element, end) in items {
-        let Some(existing) = folded.existing.as_deref() else { break };
+        let Some(existing) = applied.existing.as_deref() else { break };
         match decide_item(existing, asker, element, *end) {
             Ok(item) if affiliation_change::is_no_news(existing, &item) => repeated.push(item),
             Ok(item) => {
                 count_occupants(&item, &mut concerned)?;
                 let alone = Moderation { items: vec![item.clone()], actor: moderation.actor.clone(), is_noted: false };
-                apply(&mut folded, &alone);
+                apply(&mut applied, &alone);
                 moderation.items.push(item);
             }
             Err(why) => refused.get_or_insert_with(|| why.into()).items.push(element),
@@ -157,11 +161,11 @@ fn judge<'a>(room: &Room, asker: &Asker, actor: Actor, items: &[(&'a Element, Op
     if let Some(refused) = refused {
         return Err(refused);
     }
-    check_whole(room, &folded)?;
+    check_whole(room, &applied)?;
     Ok(Judged { news: moderation, repeated })
 }
 
-/// Adds an item to the counts of the occupants that it concerns.
+/// Counts the item for each occupant that it affects, and enforces the limit per occupant.
 fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<(), Refusal> {
     let nicks: Vec<&Nick> = match item {
         Item::Role { nick, mute, .. } => std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others)).collect(),
@@ -175,11 +179,11 @@ fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<()
     Ok(())
 }
 
-/// Checks what no single item can break.
+/// Checks the rules that apply to the result of the whole request: the size limits, and that an owner remains.
 fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let (before, after) = (before.existing.as_deref(), after.existing.as_deref());
     let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
-    // A room from an older version may be above the limit. Its admins can do all that does not make the list longer.
+    // A room from an older version may exceed the limit. Its admins may still make changes that do not grow the list.
     if size(after) > AFFILIATES_MAX.max(size(before)) {
         return Err(Refusal::not_acceptable(format!("a room may have at most {AFFILIATES_MAX} affiliations; remove some first")));
     }
@@ -200,7 +204,8 @@ fn has_owner(existing: &Existing) -> bool {
     existing.index.owners > 0
 }
 
-/// Refuses `members` new members if they would use reserved slots. This applies to members that no admin has added.
+/// Refuses to add `members` members if they would use the slots reserved for admins. Callers check this for members that no admin
+/// adds.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if is_long || existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {
@@ -209,12 +214,12 @@ pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Re
     Ok(())
 }
 
-/// The refusal of an item that nobody could carry out. Its type is `cancel`, because a retry would not help.
+/// The refusal of a malformed item. Its type is `cancel`, because a retry would not help.
 fn bad_item(text: impl Into<std::borrow::Cow<'static, str>>) -> Refusal {
     Refusal::bad_request(text).kind(ErrorKind::Cancel)
 }
 
-fn decide_item(existing: &Existing, asker: &Asker, item: &Element, end: Option<End>) -> Result<Item, Refusal> {
+fn decide_item(existing: &Existing, asker: &Asker, item: &Element, end: Option<Expiry>) -> Result<Item, Refusal> {
     let mut decided = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
             let role = Role::parse(role).ok_or_else(|| Refusal::bad_request(format!("unknown role \"{role}\"")))?;
@@ -234,19 +239,18 @@ fn parse_affiliation(text: &str) -> Result<Affiliation, Refusal> {
         .ok_or_else(|| Refusal::bad_request(format!("unknown affiliation \"{text}\"; use owner, admin, member, outcast or none")))
 }
 
-/// The reason that is given in an item.
 pub(crate) fn reason(item: &Element) -> Result<Option<String>, Refusal> {
     let reason = item.child("reason", ns::MUC_ADMIN).map(Element::text).filter(|reason| !reason.is_empty());
     REASON.check(reason.as_deref().unwrap_or_default())?;
     Ok(reason)
 }
 
-/// The nick that an item names.
 pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
     item.attribute("nick").map(Nick::parse).transpose().map_err(super::nickname::refusal)
 }
 
-/// A client that limits the size of a stanza can ask for a list of affiliates in pages, by a `set` (XEP-0059).
+/// The list that an IQ get asks for. A client can page through a list of affiliates with `set` (XEP-0059), to limit the stanza
+/// size.
 fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
     let [item] = items else { return Err(bad_item("a list request must have exactly one item")) };
     let listed = match (item.attribute("role"), item.attribute("affiliation")) {
@@ -278,7 +282,7 @@ pub(crate) fn apply_item(room: &BareJid, existing: &mut Existing, item: &Item, a
         Item::Role { nick, role, reason, mute } => {
             timed::note_role(existing, nick, *role, mute.as_ref());
             let nicks = std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others));
-            nicks.flat_map(|nick| role_change::apply(room, existing, (nick, *role, Status::Kicked), reason, actor)).collect()
+            nicks.flat_map(|nick| role_change::apply(room, existing, (nick, *role, StatusCode::Kicked), reason, actor)).collect()
         }
         Item::Affiliation { .. } => affiliation_change::apply(room, existing, item, actor),
     }

@@ -1,4 +1,4 @@
-//! Changes of affiliations: ban (§9.1-9.2), member (§9.3-9.5), admin and owner (§10.3-10.8). All take the same path.
+//! Changes of affiliations: ban (§9.1-9.2), member (§9.3-9.5), admin and owner (§10.3-10.8). They share one code path.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::role::Role;
 use crate::room::Existing;
-use crate::status::Status;
+use crate::status::StatusCode;
 
 pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affiliation: Affiliation) -> Result<Item, Refusal> {
     // Check this first: the errors below would tell a sender without authority which nicks are in the room.
@@ -24,7 +24,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     if affiliation == Affiliation::Outcast {
         check_ban(asker, &jid)?;
     }
-    // The affiliation in the room counts here. `check_ban` protects the admins of the service.
+    // This compares the target's real affiliation, not its authority. `check_ban` already protects service admins.
     asker.authority.may_change(existing.affiliation(&jid), affiliation)?;
     check_domain(&jid, affiliation)?;
     let nick = nick_after(existing, asker, item, &jid, affiliation)?;
@@ -34,9 +34,9 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     Ok(with_consequences(existing, asker.service, jid, affiliation, nick, reason))
 }
 
-/// Whether an item leaves the affiliation as it is, and nobody needs to hear of it. Some clients set `none` before each invitation,
-/// and an announcement of that would tell of a membership that nobody has lost. If an occupant is given an affiliation that it has,
-/// its presence is sent again, as on other servers: clients wait for it.
+/// Whether an item changes nothing and needs no announcement. Some clients set `none` before each invitation, and announcing that
+/// would report the loss of a membership that never existed. Repeating any other affiliation of an occupant does resend its
+/// presence, as on other servers, because clients wait for it.
 pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return false };
     let after = Affiliate { affiliation: *affiliation, nick: nick.clone(), reason: reason.clone(), until: *until };
@@ -56,8 +56,8 @@ fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The item, with the roles that occupants have after it. A ban gives the role `None` to all occupants that it concerns, and so
-/// removes them.
+/// Builds the item for an affiliation change, including the new roles of the affected occupants. A ban gives them the role
+/// `None`, which removes them.
 pub(crate) fn with_consequences(
     existing: &Existing,
     service: &Service,
@@ -81,8 +81,8 @@ pub(crate) fn with_consequences(
     Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None }
 }
 
-/// The role after a change of affiliation (§5.1.2). A lower affiliation brings its default role, a higher one never lowers the
-/// role, and the same one leaves the role as it is.
+/// The role after a change of affiliation (§5.1.2). A demotion resets the role to the new affiliation's default. A promotion
+/// never lowers the role. An unchanged affiliation keeps it.
 fn role_after(existing: &Existing, role: Role, old: Affiliation, new: Affiliation) -> Role {
     let usual = existing.default_role(new);
     match new.cmp(&old) {
@@ -103,8 +103,7 @@ fn target(existing: &Existing, item: &Element) -> Result<BareJid, Refusal> {
     Ok(occupant.jid.clone())
 }
 
-/// A whole domain can be a member or an outcast, but no admin or owner. Accounts of the domain that have an affiliation of their
-/// own keep it.
+/// A whole domain can be a member or an outcast, but not an admin or owner. Accounts of the domain keep their own affiliations.
 fn check_domain(jid: &BareJid, affiliation: Affiliation) -> Result<(), Refusal> {
     if jid.local().is_none() && affiliation > Affiliation::Member {
         return Err(Refusal::not_allowed("§5.2: only accounts can be admins or owners"));
@@ -171,9 +170,9 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation)
     Ok(existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation).map(item).collect())
 }
 
-/// Removes the occupant that bears a nick now reserved for another account, stores the new affiliation, and shows it: by
-/// presences of the occupants concerned, or by a notice if there are none. The affiliation is stored before the presences of
-/// leaving occupants are made, so that these show it.
+/// Evicts any occupant whose nick is now reserved for another account, stores the new affiliation, and announces it. The
+/// announcement is the presences of the affected occupants, or a notice if there are none. The affiliation is stored first, so
+/// that the presences of removed occupants show it.
 pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
@@ -185,24 +184,24 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
         effects.extend(show_absent(room, existing, jid, former.as_deref()));
     }
     // §9.1 and §9.4 have different status codes for a ban and for a lost affiliation.
-    let removed = if *affiliation == Affiliation::Outcast { Status::Banned } else { Status::AffiliationLost };
+    let removed = if *affiliation == Affiliation::Outcast { StatusCode::Banned } else { StatusCode::AffiliationLost };
     for (nick, role) in roles {
         effects.extend(role_change::apply(room, existing, (nick, *role, removed), &reason, actor));
     }
     effects
 }
 
-/// §5.2.2: if the room shows affiliates who are not in it, the others see a change of such an affiliate at once. `former` is the
-/// record from before the change.
+/// §5.2.2: broadcasts the change of an absent affiliate, if the room shows absent affiliates. `former` is the affiliate's record
+/// before the change.
 pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
     let is_present = || existing.occupants.values().any(|occupant| occupant.jid == *jid);
-    // A domain is not a person who could enter.
+    // A domain cannot join, so it has no presence.
     if !existing.config.presence_broadcast.none || jid.local().is_none() || is_present() {
         return Vec::new();
     }
     let shown = |affiliate: &&Affiliate| affiliate.affiliation > Affiliation::None;
     let now = existing.affiliates.get(jid).map(Arc::as_ref).filter(shown);
-    // The others may know the affiliate by a nick that is no longer reserved for it. They must see that nick leave.
+    // Occupants may know the affiliate by a nick that is no longer reserved for it. They must see that nick leave.
     let is_gone = |former: &&Affiliate| now.is_none_or(|now| former.nick.is_some() && former.nick != now.nick);
     let left_with = if now.is_some() { Affiliation::None } else { existing.affiliation(jid) };
     let gone = former.filter(shown).filter(is_gone).map(|former| (left_with, former.nick.clone()));
@@ -214,17 +213,17 @@ pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, fo
     gone.into_iter().chain(now).map(show).collect()
 }
 
-/// §7.10: removes the occupant that bears a nick now reserved for another account. The presence names no actor.
+/// §7.10: removes the occupant whose nick is now reserved for another account. The presence names no actor.
 fn evict(room: &BareJid, existing: &mut Existing, nick: &Nick) -> Vec<Effect> {
     let Some(bearer) = existing.occupants.get(nick).cloned() else { return Vec::new() };
     let reason = Some("This nickname is reserved".to_owned());
-    leave::depart(existing, Shown { codes: vec![Status::Kicked], reason, ..Shown::leaving(room, existing, &bearer) })
+    leave::depart(existing, Shown { codes: vec![StatusCode::Kicked], reason, ..Shown::leaving(room, existing, &bearer) })
 }
 
 fn notice(room: &BareJid, existing: &Existing, jid: &BareJid, affiliation: Affiliation, reason: Option<String>) -> Effect {
     let status = match affiliation {
-        Affiliation::Outcast => Some(Status::Banned),
-        Affiliation::None if existing.default_role(Affiliation::None) == Role::None => Some(Status::AffiliationLost),
+        Affiliation::Outcast => Some(StatusCode::Banned),
+        Affiliation::None if existing.default_role(Affiliation::None) == Role::None => Some(StatusCode::AffiliationLost),
         _ => None,
     };
     let what = What::Notice { room: room.clone(), jid: jid.clone(), affiliation, status, reason };

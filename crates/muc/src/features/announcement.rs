@@ -1,28 +1,28 @@
-//! Messages of the room itself, which the service sends for the people who run it. They come from the bare JID of the room.
+//! Announcements: groupchat messages that the service sends on behalf of operators. They come from the room's bare JID.
 
 use std::sync::Arc;
 
 use conclave_xmpp::{Element, Fragment, Iq, Limit, ns};
 
 use crate::change::{Announcement, Change, Entry};
-use crate::effect::{Audience, Effect, Message, What};
+use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::{by_service, history, message};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// The ids of announcements that a room remembers, at most. Programs repeat a request within seconds or minutes.
+/// How many announcement ids a room remembers to detect retries. Programs retry within seconds or minutes.
 const REMEMBERED_MAX: usize = 64;
 
-/// Such an id. In UTF-8 it fits the limit for ids of stanzas.
+/// The limit for an announcement's id. Even in UTF-8, such an id fits the byte limit for the ids of stanzas.
 pub const ID: Limit = Limit::chars("a message id", 255);
 
-/// If the room remembers the id, everything is done already.
+/// An announcement with a remembered id is a retry: it succeeds without being broadcast again.
 pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     asked: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
@@ -43,7 +43,7 @@ pub(crate) fn decide(
 pub(crate) fn apply(room: &mut Room, announcement: &Announcement, entry: &Entry) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
-    let message = Arc::new(Message {
+    let message = Arc::new(GroupchatMessage {
         room: address,
         nick: None,
         occupant_id: None,

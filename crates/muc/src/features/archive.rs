@@ -1,4 +1,4 @@
-//! XEP-0313, the archive: which messages go into it, and who may read it.
+//! XEP-0313, the archive: which messages it stores, and who may read it.
 
 use conclave_xmpp::stanza::ID_BYTES_MAX;
 use conclave_xmpp::{
@@ -6,31 +6,33 @@ use conclave_xmpp::{
 };
 
 use crate::affiliation::Affiliation;
-use crate::archive::{self, Archived, Asked, InMemory, Kept, Place, Query, Selection, Sender, place_of};
+use crate::archive::{
+    self, ArchiveRequest, Archived, ArchivedMessage, InMemory, PagePosition, Query, Selection, Sender, place_of,
+};
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{message, retention, retraction};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
 
 /// The feature level since which rooms have archives.
 pub const SINCE_LEVEL: u32 = 4;
 
-/// Messages of a page if the client does not say, and at most. A screen shows some tens, and programs that copy a whole archive take
-/// long pages.
+/// The default and the maximum page size, in messages. A screen shows a few dozen, while programs that copy a whole archive want
+/// large pages.
 const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 250;
 
-/// Each message of the answer repeats it. Some clients use the id of their IQ.
+/// Every result message repeats the `queryid`. Some clients reuse their IQ's id for it, so it has the same limit.
 const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
 
 /// The disco features of a room with an archive.
 pub(crate) const FEATURES: [&str; 3] = [ns::MAM, "urn:xmpp:mam:2#extended", "urn:xmpp:message-retract:1#tombstone"];
 
-/// Whether the room has an archive, or would have one with its next message.
+/// Whether the room has an archive, or would start one with its next message.
 pub(crate) fn is_there(existing: &Existing, context: &Context) -> bool {
     context.service.feature_level >= SINCE_LEVEL && (existing.config.archiving || existing.archive.is_some())
 }
@@ -40,7 +42,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     payload: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if !is_there(existing, context) {
@@ -48,9 +50,9 @@ pub(crate) fn decide(
     }
     access::check(existing, Viewer::of(room, existing, request, context))?;
     let asked = match (payload.name(), iq.kind) {
-        ("metadata", IqKind::Get) => Asked::Metadata,
+        ("metadata", IqKind::Get) => ArchiveRequest::Metadata,
         ("query", IqKind::Get) => return Ok(answer(request, iq.result(Some(&offered())))),
-        ("query", IqKind::Set) => Asked::Messages(Box::new(selection(existing, payload)?)),
+        ("query", IqKind::Set) => ArchiveRequest::Messages(Box::new(selection(existing, payload)?)),
         _ => {
             return Err(Refusal::bad_request(
                 "an archive request must be an IQ set with a query, or an IQ get for the form or metadata",
@@ -77,7 +79,7 @@ pub(crate) fn decide(
     if existing.archive.is_some() {
         return Ok(Outcome::Archive(Box::new(query)));
     }
-    // Nothing was said yet.
+    // The room has archived no message yet.
     let Ok(stanzas) = archive::answer(&query, &InMemory(&[]));
     Ok(Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect()))
 }
@@ -105,7 +107,7 @@ fn offered() -> Element {
 fn selection(existing: &Existing, query: &Element) -> Result<Selection, Refusal> {
     QUERY_ID.check(query.attribute("queryid").unwrap_or_default())?;
     let form = query.child("x", ns::DATA).map(|x| DataForm::submitted(x, ns::MAM)).transpose()?;
-    // §4.1.5: an answer that ignored a filter would look like one that obeys it.
+    // §4.1.5: refuse unknown filters, because the client could not tell that one was ignored.
     let is_unknown =
         |field: &&Field| field.var != "FORM_TYPE" && field.var != "ids" && FILTERS.iter().all(|(var, ..)| *var != field.var);
     if let Some(unknown) = form.iter().flat_map(|form| &form.fields).find(is_unknown) {
@@ -133,7 +135,7 @@ fn selection(existing: &Existing, query: &Element) -> Result<Selection, Refusal>
     let (max, page) = page(query.child("set", ns::RSM))?;
     let (after_id, before_id) = (text("after-id")?, text("before-id")?);
     ids.iter().chain(&after_id).chain(&before_id).try_for_each(|id| message::ID.check(id))?;
-    let paged_from = if let Place::After(id) | Place::Before(id) = &page { Some(id) } else { None };
+    let paged_from = if let PagePosition::After(id) | PagePosition::Before(id) = &page { Some(id) } else { None };
     let bounds = [after_id.as_ref(), before_id.as_ref(), paged_from].into_iter().flatten();
     Ok(Selection {
         queryid: query.attribute("queryid").map(str::to_owned),
@@ -150,8 +152,8 @@ fn selection(existing: &Existing, query: &Element) -> Result<Selection, Refusal>
     })
 }
 
-/// XEP-0059: how many, and where.
-fn page(set: Option<&Element>) -> Result<(usize, Place), Refusal> {
+/// Parses the page size and position from an RSM `<set/>` (XEP-0059).
+fn page(set: Option<&Element>) -> Result<(usize, PagePosition), Refusal> {
     let text = |name| set.and_then(|set| set.child(name, ns::RSM)).map(Element::text);
     let max = text("max").map(|max| max.trim().parse::<usize>());
     let max = max.transpose().map_err(|_| Refusal::bad_request("max in the result set is not a number"))?;
@@ -167,16 +169,16 @@ fn page(set: Option<&Element>) -> Result<(usize, Place), Refusal> {
         (Some(_), Some(_)) => {
             return Err(Refusal::bad_request("before and after cannot be combined in a result set; use before-id and after-id"));
         }
-        (Some(after), None) if after.is_empty() => Place::First,
-        (Some(after), None) => Place::After(after),
-        (None, Some(before)) if before.is_empty() => Place::Last,
-        (None, Some(before)) => Place::Before(before),
-        (None, None) => Place::First,
+        (Some(after), None) if after.is_empty() => PagePosition::First,
+        (Some(after), None) => PagePosition::After(after),
+        (None, Some(before)) if before.is_empty() => PagePosition::Last,
+        (None, Some(before)) => PagePosition::Before(before),
+        (None, None) => PagePosition::First,
     };
     Ok((max.unwrap_or(PAGE_DEFAULT).min(PAGE_MAX), place))
 }
 
-/// Whether a change brings something for the archive.
+/// Whether a change produces a message for the archive.
 fn is_for_ever(change: &Change) -> bool {
     match change {
         Change::Message(said) => said.historic,
@@ -186,7 +188,7 @@ fn is_for_ever(change: &Change) -> bool {
 }
 
 impl Existing {
-    /// The archive begins with the first message for it.
+    /// Starts the archive if `entry` is the first one to be archived. The entry's index becomes the archive's id.
     pub(crate) fn note_archive(&mut self, entry: &Entry) {
         if entry.archives && self.config.archiving && self.archive.is_none() && is_for_ever(&entry.change) {
             self.archive = Some(entry.index);
@@ -195,7 +197,7 @@ impl Existing {
 }
 
 impl Room {
-    /// The archive of the room, if it has one.
+    /// The id of the room's archive, if it has one.
     pub fn archive(&self) -> Option<u64> {
         self.existing.as_deref()?.archive
     }
@@ -212,7 +214,7 @@ impl Room {
     }
 
     /// The message that an entry with these effects adds to the archive.
-    fn kept(&self, entry: &Entry, effects: &[Effect]) -> Option<Kept> {
+    fn kept(&self, entry: &Entry, effects: &[Effect]) -> Option<ArchivedMessage> {
         let existing = self.existing.as_deref().filter(|existing| entry.archives && existing.config.archiving)?;
         let archive = existing.archive.filter(|_| is_for_ever(&entry.change))?;
         let message = effects.iter().find_map(|effect| match effect {
@@ -228,25 +230,26 @@ impl Room {
             role: occupant.role,
             shown: existing.config.non_anonymous,
         });
-        Some(Kept { archive, index: entry.index, message, sender })
+        Some(ArchivedMessage { archive, index: entry.index, message, sender })
     }
 
-    /// Begins the archive of a room that had none, with the messages that the room keeps for newcomers. Their senders are not known any more.
-    pub fn begin_archive(&mut self) -> Vec<Kept> {
+    /// Starts the archive of a room that has none, and returns the history as its first messages. Their real senders are no
+    /// longer known.
+    pub fn begin_archive(&mut self) -> Vec<ArchivedMessage> {
         let Some(existing) = self.existing.as_deref_mut().filter(|existing| existing.config.archiving) else { return Vec::new() };
         if existing.archive.is_some() || existing.history.is_empty() {
             return Vec::new();
         }
         let mut places = existing.history.iter().filter_map(|message| Some((place_of(&message.stanza_id)?, message)));
-        // No other room has anything at that place, so no other archive begins there.
+        // A log index belongs to one room only, so it is unique as an archive id.
         let Some((archive, first)) = places.next() else { return Vec::new() };
-        let kept = |(index, message)| Kept { archive, index, message: std::sync::Arc::clone(message), sender: None };
+        let kept = |(index, message)| ArchivedMessage { archive, index, message: std::sync::Arc::clone(message), sender: None };
         let kept = std::iter::once((archive, first)).chain(places).map(kept).collect();
         existing.archive = Some(archive);
         kept
     }
 
-    /// Whether the room keeps messages and has no archive yet.
+    /// Whether the room has archiving enabled and a history, but no archive yet.
     pub fn lacks_archive(&self) -> bool {
         let existing = self.existing.as_deref();
         existing.is_some_and(|existing| existing.archive.is_none() && existing.config.archiving && !existing.history.is_empty())

@@ -1,5 +1,5 @@
-//! Who moderated what: the room keeps the last changes of roles and affiliations, for its admins and owners. A client asks for them
-//! with `<moderations xmlns='urn:conclave:moderation:1'/>`.
+//! The moderation log: the latest changes of roles and affiliations, which admins and owners may read. A client requests it with
+//! `<moderations xmlns='urn:conclave:moderation:1'/>`.
 
 use std::sync::Arc;
 
@@ -10,17 +10,18 @@ use crate::change::{Actor, Entry, Item, Moderation};
 use crate::effect::Effect;
 use crate::features::{admin, timed};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// Changes that a room keeps, at most: as many as one set can have. They are in memory for as long as the room lives.
+/// The maximum length of the moderation log, which equals the maximum number of items in one request. The log stays in memory
+/// while the room exists.
 const KEPT_MAX: usize = 200;
 
 /// One moderation action.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Moderated {
-    /// Its number among all changes in this room, from 1 on.
+    /// Its sequence number in this room, starting at 1.
     pub number: u64,
     /// When it was decided.
     pub time: Timestamp,
@@ -31,23 +32,23 @@ pub struct Moderated {
     /// The nick of the occupant whose role changed.
     pub nick: Option<Nick>,
     /// The new role or affiliation.
-    pub given: Given,
+    pub given: Granted,
     /// The reason.
     pub reason: Option<String>,
-    /// When it ends by itself.
+    /// When a timed ban or mute expires.
     pub until: Option<Timestamp>,
 }
 
 /// What the target of the action was given.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Given {
+pub enum Granted {
     /// A role; `None` is a kick.
     Role(Role),
     /// An affiliation; `Outcast` is a ban.
     Affiliation(Affiliation),
 }
 
-pub(crate) fn decide(existing: &Existing, iq: &Iq, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(existing: &Existing, iq: &Iq, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     if iq.kind != IqKind::Get {
         return Err(Refusal::bad_request("the moderation log is read-only"));
     }
@@ -59,7 +60,7 @@ pub(crate) fn decide(existing: &Existing, iq: &Iq, request: &Request, context: &
 }
 
 impl Moderated {
-    /// The number as text of one length, so that later changes have greater ids.
+    /// The number as fixed-width hexadecimal, so that ids sort chronologically.
     pub fn id(&self) -> String {
         format!("{:016x}", self.number)
     }
@@ -69,8 +70,8 @@ impl Moderated {
             .with("jid", self.jid.as_str())
             .with_some("nick", self.nick.as_ref().map(Nick::as_str));
         let item = match self.given {
-            Given::Role(role) => item.with("role", role.as_str()),
-            Given::Affiliation(affiliation) => item.with("affiliation", affiliation.as_str()),
+            Granted::Role(role) => item.with("role", role.as_str()),
+            Granted::Affiliation(affiliation) => item.with("affiliation", affiliation.as_str()),
         };
         let reason = self.reason.as_deref().map(|reason| Element::new("reason", ns::MUC_ADMIN).with_text(reason));
         Element::new("moderation", ns::MODERATION)
@@ -82,12 +83,13 @@ impl Moderated {
     }
 }
 
-/// Applies the changes, and notes them if the entry says so: entries of a feature level below 4 do not.
+/// Applies the changes, and adds them to the moderation log if `is_noted` is set. Entries from before feature level 4 never set
+/// it.
 pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> Vec<Effect> {
     let address = room.jid().clone();
     let actor = moderation.actor.as_ref().filter(|_| moderation.is_noted);
     let (Some(actor), Some(existing)) = (actor, room.existing.as_deref_mut()) else { return admin::apply(room, moderation) };
-    // The room never forgets the newest one.
+    // The moderation log never drops its newest record, so numbers are never reused.
     let mut last = existing.moderated.iter().last().map_or(0, |last| last.number);
     let mut effects = Vec::new();
     for item in &moderation.items {
@@ -99,7 +101,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
             last = news.number;
             existing.moderated.enqueue_mut(Arc::new(news));
         }
-        // The next item may repeat or undo this one.
+        // Apply each item before the next is compared, because the next may repeat or undo it.
         effects.extend(admin::apply_item(&address, existing, item, Some(actor)));
     }
     while existing.moderated.len() > KEPT_MAX {
@@ -108,8 +110,8 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
     effects
 }
 
-/// What an item changes; `None` if it repeats what is so already, as submitted lists do (§9.8).
-fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Given) -> Moderated) -> Option<Moderated> {
+/// The moderation log's record for an item; `None` if the item changes nothing, as is common in submitted lists (§9.8).
+fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -> Moderated) -> Option<Moderated> {
     match item {
         Item::Role { nick, role, reason, mute } => {
             let occupant = existing.occupants.get(nick)?;
@@ -117,7 +119,7 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Given) -> 
             let is_new =
                 occupant.role != *role || until.is_some() && until != existing.muted.get(&occupant.jid).map(|muted| muted.until);
             let (nick, reason, until) = (Some(nick.clone()), reason.clone(), until.map(|until| until.shown));
-            is_new.then(|| Moderated { nick, reason, until, ..begin(occupant.jid.clone(), Given::Role(*role)) })
+            is_new.then(|| Moderated { nick, reason, until, ..begin(occupant.jid.clone(), Granted::Role(*role)) })
         }
         Item::Affiliation { jid, affiliation, nick, reason, until, .. } => {
             let (affiliation, nick, reason, until) = (*affiliation, nick.clone(), reason.clone(), *until);
@@ -127,7 +129,7 @@ fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Given) -> 
                 None => affiliation != Affiliation::None,
             };
             let until = until.map(|until| until.shown);
-            is_new.then(|| Moderated { nick, reason, until, ..begin(jid.clone(), Given::Affiliation(affiliation)) })
+            is_new.then(|| Moderated { nick, reason, until, ..begin(jid.clone(), Granted::Affiliation(affiliation)) })
         }
     }
 }

@@ -1,4 +1,4 @@
-//! XEP-0486, the picture of a room: its owners keep it in the room's vCard (XEP-0054), and the room tells everybody its hash.
+//! XEP-0486, room avatars: owners store the picture in the room's vCard (XEP-0054), and the room broadcasts its hash.
 
 use std::sync::Arc;
 
@@ -10,9 +10,9 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, answer};
-use crate::status::Status;
+use crate::status::StatusCode;
 
 /// The feature level from which nodes can read vCards of rooms.
 pub(crate) const SINCE: u32 = 4;
@@ -21,10 +21,11 @@ pub(crate) const SINCE: u32 = 4;
 /// size still fits into the default stanza size limit.
 const PICTURES_BYTES_MAX: usize = 128 * 1024;
 
-/// Pictures of one vCard, at most. All show the same in other formats, and everybody who asks what the room is gets their hashes.
+/// The maximum number of pictures in a vCard. They are one image in different formats, and every disco#info reply lists their
+/// hashes.
 const PICTURES_MAX: usize = 5;
 
-/// Bytes of everything else in the vCard, at most: names, descriptions and addresses.
+/// The maximum bytes of a vCard without its pictures: names, descriptions and addresses.
 const TEXT_BYTES_MAX: usize = 8 * 1024;
 
 /// The vCard of a room.
@@ -40,7 +41,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     vcard: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if iq.kind == IqKind::Get {
@@ -62,7 +63,7 @@ pub(crate) fn decide(
     Ok(Outcome::Log(Change::VCard(vcard)))
 }
 
-/// XEP-0486 §3.2: an empty vCard takes the picture away.
+/// Validates a submitted vCard. An empty one yields `None`, which removes the avatar (XEP-0486 §3.2).
 fn read(vcard: &Element) -> Result<Option<VCard>, Refusal> {
     let mut kept = Element::new("vCard", ns::VCARD);
     let (mut hashes, mut pictures, mut bytes) = (Vec::new(), 0, 0);
@@ -104,14 +105,14 @@ pub(crate) fn apply(room: &mut Room, vcard: &Option<Arc<VCard>>, entry: &Entry) 
     let former = existing.avatar().unwrap_or_default().to_owned();
     existing.vcard = vcard.clone();
     let to_everyone = |what| Effect::Send { to: Audience::Everyone, what };
-    let codes = What::Codes { room: jid.clone(), codes: vec![Status::Configured] };
+    let codes = What::Codes { room: jid.clone(), codes: vec![StatusCode::Configured] };
     let hash = Some(existing.avatar().unwrap_or_default()).filter(|hash| *hash != former);
     let update = hash.map(|hash| to_everyone(What::Stanza(presence(&jid, hash))));
     result.into_iter().chain([to_everyone(codes)]).chain(update).collect()
 }
 
 impl Existing {
-    /// The hash of the room's picture. If there are several, they show the same in other formats.
+    /// The hash of the room's first picture. Any others are the same image in different formats.
     pub(crate) fn avatar(&self) -> Option<&str> {
         self.vcard.as_ref()?.hashes.first().map(String::as_str)
     }
@@ -131,8 +132,8 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
     Some(Field::multi(FieldKind::TextMulti, "muc#roominfo_avatarhash", hashes).label("Hash of the room's picture"))
 }
 
-/// XEP-0153 §4.1: the presence of an occupant that says nothing of its picture gets an empty update. Below feature level 4 it gets
-/// none, because a home of an older version would take the client's return for a change of presence.
+/// XEP-0153 §4.1: adds an empty `vcard-temp:x:update` element to a presence that lacks one. Below feature level 4 it adds
+/// nothing, because an older home would mistake the client's rejoin for a change of presence.
 pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
     if context.service.feature_level < SINCE || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
         return content;

@@ -1,19 +1,25 @@
-//! Requests that only the service itself can make, for the people who run it (`service_request`). Clients that send them are told
-//! that a room does not do that.
+//! Requests that only the service itself can make, on behalf of operators (see `service_request`). A client that sends one gets
+//! `service-unavailable`.
 
 use conclave_xmpp::{Element, Iq, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{admin, affiliation_change, announcement, create, idle, invitation, role_change};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// The feature level from which nodes can read what these requests log.
+/// The feature level from which nodes can read the log entries of these requests.
 const SINCE: u32 = 3;
 
-pub(crate) fn decide(room: &Room, iq: &Iq, asked: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(
+    room: &Room,
+    iq: &Iq,
+    asked: &Element,
+    request: &RoomRequest,
+    context: &Context,
+) -> Result<Outcome, Refusal> {
     if asked.name() == "create" {
         return create::decide_whole(room, asked, request, context);
     }
@@ -30,12 +36,12 @@ pub(crate) fn decide(room: &Room, iq: &Iq, asked: &Element, request: &Request, c
     }
 }
 
-/// All affiliations, or all occupants, as they are at one moment.
+/// Lists all affiliations, or all occupants, in one consistent reply.
 fn list(
     room: &Room,
     existing: &Existing,
     asked: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Vec<Element>, Refusal> {
     let asker = admin::asker(room, existing, request, &context.service);
@@ -52,7 +58,7 @@ fn list(
     Ok(lists?.into_iter().flatten().collect())
 }
 
-/// Refuses what older nodes could not read in the log.
+/// Refuses the request if older nodes could not read its log entry.
 pub(crate) fn check_level(context: &Context) -> Result<(), Refusal> {
     context.check_level(SINCE)
 }

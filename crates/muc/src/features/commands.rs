@@ -1,8 +1,8 @@
-//! XEP-0050, commands: a client asks for one, fills in a form, and sends it back. A command stands in the file of its feature, and
-//! in the list here.
+//! XEP-0050, ad-hoc commands: a client requests a command, fills in its form, and submits it. Each command is defined with its
+//! feature, and listed here.
 //!
-//! The room keeps nothing between the two steps, so a client may also send the form with its first request, and a change of the
-//! home ends no execution.
+//! The room keeps no state between the two steps. So a client may submit the form with its first request, and an execution
+//! survives a failover.
 
 use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Iq, IqKind, Limit, StanzaName, StanzaWriter, keyed_hash, ns};
 
@@ -12,25 +12,25 @@ use crate::effect::Effect;
 use crate::features::admin::{self, Asker};
 use crate::features::hat_commands;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// A client may choose it, and the log keeps it.
+/// A `sessionid` is limited because the client may choose it and the log stores it.
 const SESSION_ID: Limit = Limit::chars("a sessionid", 200);
 
-/// A command that a room has.
+/// An ad-hoc command of a room.
 pub(crate) struct Command {
-    /// The name by which clients call it.
+    /// The command's `node` attribute.
     pub node: &'static str,
     /// The name that people see.
     pub name: &'static str,
-    /// The feature level from which nodes can read what it logs.
+    /// The feature level from which nodes can read the command's log entries.
     pub since: u32,
     /// The lowest affiliation that may run it.
     pub for_whom: Affiliation,
     /// The FORM_TYPE of its form.
     pub form_type: &'static str,
-    /// Takes one step. The form is missing in a first request, unless the client knows the fields already.
+    /// Runs one step. The form is `None` in a first request, unless the client already knows the fields.
     pub run: fn(&Call, Option<&DataForm>) -> Result<Step, Refusal>,
 }
 
@@ -54,11 +54,11 @@ pub(crate) struct Call<'a> {
 pub(crate) enum Step {
     /// Shows a form, which the client is to send back.
     Ask(DataForm),
-    /// It is done, and this is what the user wanted to know.
+    /// The command is complete, with this result for the user.
     Show(Element),
-    /// It is done, and nothing had to change.
+    /// The command is complete, and changed nothing.
     Nothing,
-    /// The change is logged. When it is committed, [`completed`] makes the result.
+    /// Log this change. Once it is committed, [`completed`] builds the result.
     Log(Change),
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     asked: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if iq.kind != IqKind::Set {
@@ -94,7 +94,7 @@ pub(crate) fn decide(
     if is_cancelled(asked)? {
         return Ok(answer(request, iq.result(Some(&execution.to_element("canceled")))));
     }
-    // §3.5.1: a form of type `cancel` counts as submitted. It is the action that cancels.
+    // §3.5.1: only the action cancels a command. A form of type `cancel` counts as submitted.
     let form = asked.child("x", ns::DATA).map(|x| DataForm::submitted(x, command.form_type)).transpose();
     let form = form.map_err(|error| bad_payload(error.into()))?;
     let call = Call { existing, execution };
@@ -126,7 +126,7 @@ fn is_cancelled(asked: &Element) -> Result<bool, Refusal> {
     }
 }
 
-/// §4.4: a request that makes no sense has a payload that the command does not take.
+/// §4.4: adds the condition `bad-payload` to a `bad-request`.
 fn bad_payload(refusal: Refusal) -> Refusal {
     match refusal.condition() {
         Condition::BadRequest => refusal.specifically("bad-payload", ns::COMMANDS),
@@ -134,8 +134,8 @@ fn bad_payload(refusal: Refusal) -> Refusal {
     }
 }
 
-/// §4.1: the id that the client sent, or a new one that no other request has.
-fn session_id(existing: &Existing, asked: &Element, request: &Request) -> Result<String, Refusal> {
+/// §4.1: the `sessionid` that the client sent, or else a new, unique one.
+fn session_id(existing: &Existing, asked: &Element, request: &RoomRequest) -> Result<String, Refusal> {
     match given_session_id(asked)? {
         Some(id) => Ok(id.to_owned()),
         None => {
@@ -145,7 +145,7 @@ fn session_id(existing: &Existing, asked: &Element, request: &Request) -> Result
     }
 }
 
-/// The id that the client sent, if any.
+/// The `sessionid` that the client sent, if any.
 pub(crate) fn given_session_id(asked: &Element) -> Result<Option<&str>, Refusal> {
     let id = asked.attribute("sessionid").unwrap_or_default();
     SESSION_ID.check(id).map_err(|long| Refusal::bad_request(long.to_string()).specifically("bad-sessionid", ns::COMMANDS))?;
@@ -180,7 +180,7 @@ pub(crate) fn items(room: &Room, asker: &Asker) -> Element {
     Element::new("query", ns::DISCO_ITEMS).with("node", ns::COMMANDS).with_children(offered(asker).map(item))
 }
 
-/// §2.2: the list of commands, or one command; `None` if the node is neither.
+/// §2.2: the disco#info of the command list or of one command; `None` if `node` names neither.
 pub(crate) fn info(node: &str, asker: &Asker) -> Option<Result<Element, Refusal>> {
     let described = |kind: &str, name: &str, features: &[&str]| {
         let identity =

@@ -8,18 +8,17 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Configuration, Destruction, Entry, Moderation};
 use crate::config::{ConfigField, PresenceBroadcast, RoomConfig, fully_named, show_boolean, text_of};
 use crate::effect::{Audience, Effect, SeatChange, What};
-use crate::features::{admin, audit, destroy, grave, history, members_only, presence, rank_lists, role_change};
+use crate::features::{admin, audit, destroy, history, members_only, presence, rank_lists, role_change, room_tombstone};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request, Service};
+use crate::request::{Context, RoomRequest, Service};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// Characters of a room's name, at most: it is shown in lists.
+/// The maximum length of a room's name, which must fit into lists.
 const NAME_CHARS_MAX: usize = 100;
-/// Characters of a description, at most.
 const DESCRIPTION_CHARS_MAX: usize = 2000;
-/// Characters of a language tag, at most (RFC 5646 §4.4.1 asks for 35 or more).
+/// RFC 5646 §4.4.1 requires support for language tags of at least 35 characters.
 const LANG_CHARS_MAX: usize = 64;
 
 const NAME_VAR: &str = "muc#roomconfig_roomname";
@@ -104,8 +103,7 @@ pub(crate) const ARCHIVING: ConfigField = ConfigField {
     },
 };
 
-/// The service keeps no public logs. It accepts a client's wish for none. It refuses a wish for logs, so that the client does not
-/// believe that there are some.
+/// The service keeps no public logs. It accepts `false` and refuses `true`, so that a client never believes that logging is on.
 pub(crate) const LOGGING: ConfigField = ConfigField {
     var: LOGGING_VAR,
     since: 1,
@@ -121,7 +119,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     query: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if existing.authority(&request.session.jid.to_bare(), &context.service) != Affiliation::Owner {
@@ -133,7 +131,7 @@ pub(crate) fn decide(
     if iq.kind == IqKind::Get {
         let mut form = existing.config.form(&context.service);
         if !room.is_asked_by_its_service(request) {
-            // The people who run the service have commands for affiliations.
+            // Operators have separate commands for affiliations, so only clients get these fields.
             form.fields.extend(rank_lists::fields(existing, context));
         }
         return Ok(answer(request, iq.result(Some(&Element::new("query", ns::MUC_OWNER).with_child(form.to_element())))));
@@ -152,8 +150,8 @@ pub(crate) fn decide(
     Ok(Outcome::Log(Change::Configure(with_consequences(room, config, ranks, context))))
 }
 
-/// The new configuration, with what follows from it for the occupants. The affiliations change first, so a new admin may stay in
-/// a room that closes to strangers.
+/// Builds the change for a new configuration, including its consequences for occupants. Affiliations change first, so a new admin
+/// stays in a room that becomes members-only.
 fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>, context: &Context) -> Configuration {
     let mut room = room.clone();
     ranks.iter().for_each(|ranks| drop(admin::apply(&mut room, ranks)));
@@ -164,7 +162,7 @@ fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>,
     Configuration { config: Box::new(config), removed, roles, ranks }
 }
 
-/// The service may leave it to its admins to make rooms that stay, or that all see. Rooms that are so already keep it.
+/// The service may allow only its admins to make a room persistent or public. A room that already has the property keeps it.
 fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Service) -> Result<(), FormError> {
     let is_admin = || service.admins.contains(owner);
     if service.persistence_restricted && new.persistent && !old.persistent && !is_admin() {
@@ -176,7 +174,7 @@ fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Ser
     Ok(())
 }
 
-/// Gives visitors voice when the room is no longer moderated, because no moderator would think of doing it by hand.
+/// Gives visitors voice when the room stops being moderated, because no moderator would think of doing that manually.
 fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
@@ -184,15 +182,15 @@ fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nic
     silent.map(|occupant| (occupant.nick.clone(), Role::Participant))
 }
 
-/// §10.1.3: if an owner cancels the first configuration of a new room, the room is destroyed. If an admin of the service cancels
-/// it without being an owner, the room stays. So does a room that is open: others may be in it.
-fn cancelled(existing: &Existing, iq: &Iq, request: &Request, context: &Context) -> Outcome {
+/// §10.1.3: if an owner cancels the first configuration of a new room, the room is destroyed. It stays if a service admin who is
+/// not an owner cancels. An unlocked room also stays, because it may have other occupants.
+fn cancelled(existing: &Existing, iq: &Iq, request: &RoomRequest, context: &Context) -> Outcome {
     let is_its_own = existing.affiliation(&request.session.jid.to_bare()) == Affiliation::Owner;
     if is_its_own && existing.is_locked(context) {
-        // The room may have got a kept archive, which only a grave keeps for the next one.
+        // The room may have inherited a destroyed room's archive. Only a room tombstone preserves that for the next room.
         let keeps_archive = existing.config.keeps_archive && existing.archive.is_some();
-        let grave_until = grave::until(existing, context).filter(|_| keeps_archive);
-        Outcome::Log(Change::Destroy(Destruction { grave_until, ..Destruction::default() }))
+        let tombstone_until = room_tombstone::until(existing, context).filter(|_| keeps_archive);
+        Outcome::Log(Change::Destroy(Destruction { tombstone_until, ..Destruction::default() }))
     } else {
         answer(request, iq.result(None))
     }
@@ -216,7 +214,7 @@ pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entr
     }
     effects.extend(presence::rebroadcast(&jid, existing, &old.presence_broadcast));
     for (nick, role) in &configuration.roles {
-        effects.extend(role_change::apply(&jid, existing, (nick, *role, Status::MembersOnly), &None, None));
+        effects.extend(role_change::apply(&jid, existing, (nick, *role, StatusCode::MembersOnly), &None, None));
     }
     effects.extend(result);
     let codes = codes(&old, config);
@@ -227,26 +225,26 @@ pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entr
     effects
 }
 
-/// §10.2.1: status 104 does not announce a change that has a status code of its own. Status 102 or 103 comes only if 104 does
-/// not: other servers send 104 alone, and scripts compare the codes of one message with theirs.
-fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<Status> {
+/// §10.2.1: the status codes that announce a change of configuration. 104 covers only changes that have no code of their own. 102
+/// and 103 are sent only without 104: other servers send 104 alone, and test scripts expect the same codes.
+fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<StatusCode> {
     let anonymity = match (old.non_anonymous, new.non_anonymous) {
-        (false, true) => Some(Status::NonAnonymous),
-        (true, false) => Some(Status::SemiAnonymous),
+        (false, true) => Some(StatusCode::NonAnonymous),
+        (true, false) => Some(StatusCode::SemiAnonymous),
         _ => None,
     };
-    // Public logs come before the archive: nobody may hear that logging has ended while they go on.
+    // For 170 and 171, public logs take precedence over the archive: the room must not announce 171 while public logs continue.
     let published = (!old.logs.is_empty(), !new.logs.is_empty());
     let tells_of_archive = published == (false, false) || (!published.1 && !old.archiving && new.archiving);
     let logged = if tells_of_archive { (old.archiving, new.archiving) } else { published };
     let logging = match logged {
-        (false, true) => Some(Status::Logging),
-        (true, false) => Some(Status::NoLogging),
+        (false, true) => Some(StatusCode::Logging),
+        (true, false) => Some(StatusCode::NoLogging),
         _ => None,
     };
     let absent = match (old.presence_broadcast.none, new.presence_broadcast.none) {
-        (false, true) => Some(Status::AbsentShown),
-        (true, false) => Some(Status::AbsentHidden),
+        (false, true) => Some(StatusCode::AbsentShown),
+        (true, false) => Some(StatusCode::AbsentHidden),
         _ => None,
     };
     let with_codes = RoomConfig {
@@ -256,6 +254,6 @@ fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<Status> {
         presence_broadcast: PresenceBroadcast { none: new.presence_broadcast.none, ..old.presence_broadcast },
         ..old.clone()
     };
-    let others = if with_codes == *new { absent } else { Some(Status::Configured) };
+    let others = if with_codes == *new { absent } else { Some(StatusCode::Configured) };
     others.into_iter().chain(logging).chain(anonymity).collect()
 }

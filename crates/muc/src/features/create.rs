@@ -1,5 +1,5 @@
-//! §10.1, creating a room: an account that enters an address without a room creates the room and becomes its owner. The room is
-//! locked until the owner configures it or it opens by itself.
+//! §10.1, creating a room: an account that joins a nonexistent room creates it and becomes its owner. The room is locked until
+//! the owner configures it or the lock times out.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::features::hats::Hats;
 use crate::features::{admin, by_service, join, nickname, password};
 use crate::occupant::Seat;
 use crate::refusal::{By, Refusal};
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room};
 
 pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, context: &Context) -> Result<Join, Refusal> {
@@ -45,8 +45,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     ))
 }
 
-/// A room that gets a kept archive must neither show it to everybody, nor wipe it when its creator leaves. It ignores the
-/// defaults of the service, which could hide the archive or show its real JIDs.
+/// The initial configuration. A room that inherits a destroyed room's archive must not expose it, nor wipe it when the creator
+/// leaves. Such a room ignores the service's defaults, which could hide the archive or reveal its real JIDs.
 fn first_config(room: &Room, creator: &BareJid, context: &Context) -> RoomConfig {
     let service = &context.service;
     match room.kept_archive(context.now) {
@@ -73,9 +73,9 @@ fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
     room.kept_archive(context.now).map_or_else(new, |kept| kept.occupant_key)
 }
 
-/// The service makes a room with its configuration and affiliations at once, or nothing. The rules judge the affiliations in the
-/// room as it would be without them.
-pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+/// Decides the service's request to create a room atomically, with its configuration and affiliations. The affiliations are
+/// checked against an empty draft of the room.
+pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     if !room.is_absent() {
         return Err(Refusal::conflict("the room already exists"));
@@ -100,7 +100,7 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &Request, cont
     Ok(Outcome::Log(Change::Create(Box::new(WholeRoom { config, occupant_key, items, notes_time: true }))))
 }
 
-/// Nobody is in the room yet, so nobody is told of the affiliations.
+/// Returns no effects, because the new room has no occupants to notify.
 pub(crate) fn apply_whole(room: &mut Room, whole: &WholeRoom, entry: &Entry) -> Vec<Effect> {
     let created = whole.notes_time.then_some(entry.time);
     room.existing = Some(Box::new(Existing { created, ..empty(&whole.config, whole.occupant_key) }));
@@ -108,7 +108,7 @@ pub(crate) fn apply_whole(room: &mut Room, whole: &WholeRoom, entry: &Entry) -> 
     Vec::new()
 }
 
-/// An open room that has nothing but its configuration.
+/// An unlocked room with this configuration and no other state.
 fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
     Existing {
         config: Arc::new(config.clone()),
@@ -154,8 +154,8 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
     existing
 }
 
-/// The list of rooms has no clock, and leaves out a room until its lock is gone from the state. Only the defaults of feature level 6
-/// make a room public while it is locked, so entries of earlier levels are not affected.
+/// Clears the expired lock of a public room, because the room directory has no clock and omits every room whose `locked` is set.
+/// Only the defaults of feature level 6 can make a locked room public, so entries of earlier levels are not affected.
 pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
     if existing.config.public && !existing.is_locked_at(now) {
         existing.locked = None;

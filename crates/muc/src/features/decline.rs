@@ -6,21 +6,21 @@ use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, 
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
-use crate::features::{admin, invited, private_message, timed};
+use crate::features::{admin, inviters, private_message, timed};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room};
 
 pub(crate) fn decide(
     room: &Room,
     decline: &Element,
     stanza: &MessageStanza,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let existing = room.visible_to(&request.session, context)?;
     let decliner = request.session.jid.to_bare();
-    // Those who could not have been invited have no say in the room.
+    // Users who could not have been invited may not decline.
     match existing.authority(&decliner, &context.service) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.2.7: you are banned from this room")),
         Affiliation::None if existing.config.members_only => {
@@ -33,11 +33,11 @@ pub(crate) fn decide(
     let reason = decline.child("reason", ns::MUC_USER).map(Element::text);
     admin::REASON.check(reason.as_deref().unwrap_or_default())?;
     let inviters = inviters(room, existing, &decliner, &to, context);
-    // The audience names sessions, because a nick may change its bearer before the decline leaves.
+    // Address sessions, not a nick: the nick may pass to another user before the decline is sent.
     let present = existing.occupants.values().filter(|occupant| inviters.contains(&occupant.jid));
     let sessions: Vec<_> = present.flat_map(|occupant| &occupant.seats).map(|seat| seat.session.clone()).collect();
     if sessions.is_empty() {
-        // Strangers may not learn who is in the room, so they get no error if the inviter is not.
+        // Send no error if the inviter is absent, because outsiders must not learn who is in the room.
         return Ok(Outcome::Nothing);
     }
     // If several accounts have invited under the same nick, the room cannot tell for whom the reason is meant.
@@ -52,11 +52,12 @@ pub(crate) fn decide(
     Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }]))
 }
 
-/// A decline can be repeated, so a reason is as good as a private message. The room passes it on only if an occupant of the
-/// sender's rank could send one. A password keeps out the reasons of strangers whom nobody has invited.
+/// Whether the room forwards the reason of a decline. Declines can be repeated, so their reasons could serve as private messages.
+/// The sender must therefore have a rank that may send those. In a password-protected room, an outsider must also be affiliated
+/// or invited.
 fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -> bool {
     let authority = existing.authority(decliner, &context.service);
-    let is_invited = || invited::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
+    let is_invited = || inviters::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
     let could_enter = existing.config.secret.is_none() || authority >= Affiliation::Member || is_invited();
     let on_entry = could_enter.then(|| timed::role_of(existing, decliner, existing.default_role(authority)));
     let role = existing.occupants_of(decliner).iter().map(|occupant| occupant.role).max().or(on_entry);
@@ -66,12 +67,12 @@ fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -
 /// The accounts that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real
 /// JID in others. A nick resolves to the accounts that sent an invitation under it, not to its present holder.
 fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
-    let mut invitations = invited::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
+    let mut invitations = inviters::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
     let account = to.to_bare();
     if account == *room.jid() {
         let nick = Nick::of(to).and_then(Result::ok);
-        if context.service.feature_level < invited::SINCE {
-            // The room remembers no invitation, and the nick's bearer is nearly always the inviter.
+        if context.service.feature_level < inviters::SINCE {
+            // At this level the room remembers no invitations. The nick's current holder is nearly always the inviter.
             return nick.and_then(|nick| existing.occupants.get(&nick)).map(|bearer| bearer.jid.clone()).into_iter().collect();
         }
         return invitations

@@ -5,14 +5,14 @@ use conclave_xmpp::BareJid;
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Moderation};
-use crate::features::{hats, invited, timed};
+use crate::features::{hats, inviters, timed};
 use crate::role::Role;
 use crate::room::Room;
 
 impl Room {
-    /// The next change that a deleted account needs. One ends its loss of voice, the next takes its affiliation, reserved nick and
-    /// seats, and lifts its ban, the next takes its hats, and the last forgets the invitations by and for it. `None` if the room
-    /// does not know the account.
+    /// The next change that removes a deleted account from the room; `None` when nothing is left. Successive changes (1) end its
+    /// timed mute, (2) remove its affiliation or ban, its reserved nick and its seats, (3) remove its hats, and (4) forget the
+    /// invitations from and to it.
     pub fn forgetting(&self, account: &BareJid) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         if existing.muted.contains_key(account) {
@@ -21,7 +21,7 @@ impl Room {
         let seated = existing.occupants.values().filter(|occupant| occupant.jid == *account);
         let roles: Vec<_> = seated.map(|occupant| (occupant.nick.clone(), Role::None)).collect();
         if roles.is_empty() && !existing.affiliates.contains_key(account) {
-            return hats::forgetting(existing, account).or_else(|| invited::forgetting(existing, account));
+            return hats::forgetting(existing, account).or_else(|| inviters::forgetting(existing, account));
         }
         let reason = Some("the account was deleted".to_owned());
         let item = Item::Affiliation {

@@ -1,4 +1,4 @@
-//! §10.9, the end of a room.
+//! §10.9, destroying a room.
 
 use std::sync::Arc;
 
@@ -7,24 +7,24 @@ use conclave_xmpp::{Condition, Element, Jid, ns};
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Destruction};
 use crate::effect::{Audience, Effect, SeatChange, Shown, What};
-use crate::features::grave;
+use crate::features::room_tombstone;
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::room::{Existing, Outcome, Room};
 
-/// Characters of the reason, and of the password of the other room, at most.
+/// The maximum length of the reason, and of the alternate room's password.
 const TEXT_CHARS_MAX: usize = 1000;
 
-/// The caller has checked that the sender is an owner.
+/// Decides a request to destroy the room. The caller must have checked that the sender is an owner.
 pub(crate) fn decide(existing: &Existing, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
     let text = |name| bounded(element.child(name, ns::MUC_OWNER).map(Element::text).filter(|text| !text.is_empty()));
-    // Clients whose user names no other room send an empty address, and some add a nick.
+    // Clients send an empty `jid` if the user names no alternate room, and some clients append a nick.
     let alternate = element.attribute("jid").filter(|jid| !jid.is_empty()).map(Jid::parse).transpose();
     let alternate = alternate.map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()))?.map(|jid| jid.to_bare());
     let (password, reason) = (text("password")?, text("reason")?);
-    let grave_until = grave::until(existing, context);
-    Ok(Outcome::Log(Change::Destroy(Destruction { alternate, password, reason, grave_until })))
+    let tombstone_until = room_tombstone::until(existing, context);
+    Ok(Outcome::Log(Change::Destroy(Destruction { alternate, password, reason, tombstone_until })))
 }
 
 /// Limits the length of a text, because every occupant gets it.
@@ -38,7 +38,7 @@ fn bounded(text: Option<String>) -> Result<Option<String>, Refusal> {
 }
 
 impl Destruction {
-    /// The element by which an owner asks for this.
+    /// The `<destroy/>` element of an owner's request.
     pub(crate) fn to_element(&self) -> Element {
         let text = |name: &'static str, text: &Option<String>| {
             text.as_ref().map(|text| Element::new(name, ns::MUC_OWNER).with_text(text))
@@ -50,16 +50,16 @@ impl Destruction {
     }
 }
 
-/// An occupant as it leaves with the room.
+/// Turns an occupant's unavailable presence into the one that announces the room's destruction.
 pub(crate) fn shown(leaving: Shown, destruction: &Destruction) -> Shown {
     Shown { destroyed: Some(Box::new(destruction.clone())), affiliation: Affiliation::None, ..leaving }
 }
 
-/// Every occupant is told that it leaves itself, but not that the others leave.
+/// Each occupant gets only its own unavailable presence, not those of the others.
 pub(crate) fn apply(room: &mut Room, destruction: &Destruction) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.take() else { return Vec::new() };
-    room.grave = grave::of(&existing, destruction);
+    room.tombstone = room_tombstone::of(&existing, destruction);
     let farewell = |occupant: &Arc<Occupant>| {
         let shown = shown(Shown::leaving(&jid, &existing, occupant), destruction);
         let to = Audience::Occupant(occupant.nick.clone());

@@ -1,5 +1,5 @@
-//! Detached sessions, which have lost their connection. The standard has no such state. They keep their seats for a while, and
-//! then come back unnoticed or leave like any other session. The caller decides how long the while is.
+//! Detached sessions: sessions that have lost their connection. XEP-0045 has no such state. They keep their seats for a grace
+//! period, which the caller times. They either return unnoticed, or leave like any other session.
 
 use std::sync::Arc;
 
@@ -12,10 +12,9 @@ use crate::features::presence;
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::room::{Existing, Room};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// One life of a node has ended, and all its sessions are detached. A session that was detached before keeps the index of the
-/// earlier entry.
+/// Detaches all sessions of a node incarnation that has ended. A session that is already detached keeps its earlier log index.
 pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> Vec<Effect> {
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     for occupant in with_seats_at(existing, attachment) {
@@ -28,8 +27,8 @@ pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> 
     Vec::new()
 }
 
-/// A session's connection is back, or is now at another node. This does nothing if the session is not in the room, or if the room
-/// already knows it.
+/// Records that a session has reconnected, or has moved to another node. Does nothing if the session is not in the room, or is
+/// already attached there.
 pub(crate) fn reattach(room: &mut Room, session: &Session, attachment: Attachment) -> Vec<Effect> {
     let Some((_, occupant)) = room.occupant_of(session) else { return Vec::new() };
     let moved = occupant.with_each_seat(|seat| {
@@ -57,15 +56,15 @@ pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effe
     let jid = room.jid().clone();
     match (occupant.filter(waits), room.existing.as_deref_mut()) {
         (Some(occupant), Some(existing)) => {
-            let parting = Parting { own: vec![Status::Failure], ..Parting::default() };
+            let parting = Parting { own: vec![StatusCode::Failure], ..Parting::default() };
             leave::vacate(&jid, existing, &occupant, std::slice::from_ref(&session.jid), parting)
         }
         _ => Vec::new(),
     }
 }
 
-/// All sessions of one life of a node leave, because stanzas to them were lost. Each is addressed separately, because the node no
-/// longer knows the seating.
+/// Removes all sessions of a node incarnation, because stanzas to them were lost. Each is addressed separately, because that node
+/// no longer knows the seating.
 pub(crate) fn lose(room: &mut Room, attachment: Attachment) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
@@ -83,9 +82,9 @@ fn with_seats_at(existing: &Existing, attachment: Attachment) -> Vec<Arc<Occupan
     existing.occupants.values().filter(sits_there).cloned().collect()
 }
 
-/// The session whose seat under `nick` an entering session of the same account takes over. If the full JID of the entering
-/// session already has a seat there, it can only take over this one, and only if the seat is detached or belongs to an earlier
-/// session. Otherwise it takes over the seat that has been detached for longest.
+/// The full JID of the seat under `nick` that a joining session of the same account takes over, if any. If the session's own full
+/// JID has a seat there, only that seat qualifies, and only if it is detached or belongs to an earlier session. Otherwise the
+/// seat that has been detached the longest is taken.
 pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) -> Option<FullJid> {
     let occupant = existing.occupants.get(nick)?;
     let seat = match occupant.seat(&session.jid) {
@@ -95,8 +94,8 @@ pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) ->
     Some(seat.session.jid.clone())
 }
 
-/// Tells a session that another one has taken over its seat. It may be the session of another device, or an earlier one of the
-/// same full JID. Nobody else is told.
+/// Tells the replaced session that `join` has taken over its seat. That session may be on another device, or be an earlier one of
+/// the same full JID. No other occupant is notified.
 pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
     let replaced = join.replaces.as_ref().and_then(|jid| occupant.seat(jid));
     let Some(seat) = replaced.filter(|seat| seat.session != join.seat.session) else { return Vec::new() };
@@ -108,7 +107,7 @@ pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<O
     vec![farewell, left]
 }
 
-/// The news for the others when a session takes a seat.
+/// What the other occupants must learn when a session takes a seat.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum News {
     /// The occupant is new, or its presence has changed (§7.7).
@@ -120,7 +119,7 @@ pub(crate) enum News {
 }
 
 impl News {
-    /// Compares the occupant with `former`, its state from before, if it was in the room.
+    /// Compares the occupant after the join with `former`, its state before. `former` is `None` for a new occupant.
     pub fn of(former: Option<&Occupant>, join: &Join, shown: &Shown) -> News {
         let came_back = |former: &&Occupant| join.replaces.as_ref().is_some_and(|replaced| former.seat(replaced).is_some());
         match former.filter(came_back) {
@@ -131,7 +130,7 @@ impl News {
         }
     }
 
-    /// Sends the news to the others whom it concerns.
+    /// Sends the occupant's presence to those other occupants who can see the change.
     pub fn to_others(self, existing: &Existing, shown: &Shown, former: Option<&Occupant>) -> Vec<Effect> {
         match self {
             News::Presence => {

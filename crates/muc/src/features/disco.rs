@@ -1,4 +1,4 @@
-//! §6.4-6.6 and §7.12, discovery: a client can find out these things about a room without entering it.
+//! §6.4-6.6 and §7.12, service discovery: what a client can learn about a room without joining it.
 
 use conclave_xmpp::{Element, Iq, IqKind, ns, result_set};
 
@@ -6,13 +6,13 @@ use crate::config::{ConfigField, show_boolean};
 use crate::features::access::Viewer;
 use crate::features::{admin, archive, commands, nickname, room_info};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request, Service};
+use crate::request::{Context, RoomRequest, Service};
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// §7.12: a client asks this node for its own reserved nick.
+/// §7.12: the disco node that returns the client's own reserved nick.
 const OWN_NICK: &str = "x-roomuser-item";
 
-/// Occupants on one page of the list, at most. A page is one stanza.
+/// The maximum number of occupants on a page, which must fit into one stanza.
 const PAGE_OCCUPANTS_MAX: usize = 200;
 
 const OCCUPANTS_VAR: &str = "muc#roomconfig_showoccupants";
@@ -32,7 +32,7 @@ pub(crate) fn info(
     existing: &Existing,
     iq: &Iq,
     query: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     check_get(iq)?;
@@ -41,14 +41,15 @@ pub(crate) fn info(
         Some(OWN_NICK) => own_nick(existing, request),
         Some(node) => {
             let of_command = commands::info(node, &admin::asker(room, existing, request, &context.service));
-            // §18.1.1: to a client that asks which traffic the room lets pass, exactly this error means all traffic.
+            // §18.1.1: a client may query a node for the room's allowable traffic. This exact error means that all traffic is
+            // allowed.
             of_command.ok_or_else(|| Refusal::service_unavailable("the room has no such node"))??
         }
     };
     Ok(answer(request, iq.result(Some(&payload))))
 }
 
-/// §6.6: a client outside the room may not ask what an occupant can do. The standard has a condition of its own for this.
+/// §6.6: refuses a non-occupant's discovery request to an occupant. XEP-0045 prescribes `bad-request` for it.
 pub(crate) fn check_occupant(iq: &Iq, is_occupant: bool) -> Result<(), Refusal> {
     let is_discovery = iq.payload().is_some_and(|query| matches!(query.namespace(), ns::DISCO_INFO | ns::DISCO_ITEMS));
     if is_discovery && iq.is_request() && !is_occupant {
@@ -57,14 +58,14 @@ pub(crate) fn check_occupant(iq: &Iq, is_occupant: bool) -> Result<(), Refusal> 
     Ok(())
 }
 
-/// §6.5: the list is empty unless an owner lets the room show its occupants. It has the nicks of those whose presence is shown in
-/// the room. The list of commands is another node.
+/// §6.5: answers disco#items with the occupants whose presence the room broadcasts. The list is empty unless an owner has enabled
+/// it. The commands node lists the commands instead.
 pub(crate) fn items(
     room: &Room,
     existing: &Existing,
     iq: &Iq,
     query: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     check_get(iq)?;
@@ -92,7 +93,7 @@ fn check_get(iq: &Iq) -> Result<(), Refusal> {
 }
 
 /// The nick that the client has registered, not the one that it uses now.
-fn own_nick(existing: &Existing, request: &Request) -> Element {
+fn own_nick(existing: &Existing, request: &RoomRequest) -> Element {
     let identity = |name: &str| {
         Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("name", name).with("type", "text")
     };
@@ -101,7 +102,7 @@ fn own_nick(existing: &Existing, request: &Request) -> Element {
     query.with_children(nick.map(|nick| identity(nick.as_str())))
 }
 
-fn of_room(room: &Room, existing: &Existing, request: &Request, context: &Context) -> Element {
+fn of_room(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> Element {
     let archive: &[&str] = if archive::is_there(existing, context) { &archive::FEATURES } else { &[] };
     let identity = Element::new("identity", ns::DISCO_INFO)
         .with("category", "conference")
@@ -130,7 +131,7 @@ const SERVED: [&str; 11] = [
     ns::STANZA_ID,
 ];
 
-/// Below feature level 4, a room refuses what these features offer.
+/// The features that need feature level 4; empty below that level.
 fn since_level_4(service: &Service) -> &'static [&'static str] {
     const ALL: [&str; 10] = [
         ns::RETRACT,
@@ -147,7 +148,7 @@ fn since_level_4(service: &Service) -> &'static [&'static str] {
     if service.feature_level < 4 { &[] } else { &ALL }
 }
 
-/// §16.3: one feature of each pair.
+/// §16.3: the features that describe the room type, one from each pair of opposites.
 fn kind_of_room(existing: &Existing) -> [&'static str; 6] {
     let config = &existing.config;
     let either = |is: bool, yes, no| if is { yes } else { no };

@@ -1,5 +1,5 @@
-//! XEP-0317, hats: titles of the room's own, such as "Speaker", which admins give to people. Everybody sees them in presences.
-//! `hat_commands` has the commands.
+//! XEP-0317, hats: room-specific titles such as "Speaker", which admins assign to users. Presences show them to everybody. The
+//! commands are in `hat_commands`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,15 +12,15 @@ use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::{commands, presence};
 use crate::occupant::Occupant;
 use crate::room::{Existing, Room};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// Bytes of the hash that tells one list of hats from another, as many as in the examples of the standard.
+/// The length of the hash of a room's hat list. It matches the examples in XEP-0317.
 const HASH_BYTES: usize = 20;
 
 /// A hat, and who wears it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hat {
-    /// Its name for people.
+    /// The name that clients display.
     pub title: String,
     /// The angle of its colour in degrees (XEP-0392), as the admin wrote it.
     pub hue: Option<String>,
@@ -31,8 +31,8 @@ pub struct Hat {
 /// All hats of a room, by URI.
 pub type Hats = RedBlackTreeMapSync<String, Arc<Hat>>;
 
-/// Wearers get their presence anew, then the admin gets the result. If the list of hats is another one, everybody gets status 104
-/// (§3.2).
+/// Rebroadcasts the presences of the affected wearers, then sends the admin the result. If the list of hats changed, everybody
+/// gets status 104 (§3.2).
 pub(crate) fn apply(room: &mut Room, change: &HatChange, entry: &Entry) -> Vec<Effect> {
     let result = change.execution.as_ref().and_then(|execution| commands::completed(room, execution, entry));
     let jid = room.jid().clone();
@@ -44,7 +44,7 @@ pub(crate) fn apply(room: &mut Room, change: &HatChange, entry: &Entry) -> Vec<E
     let mut effects: Vec<Effect> = existing.occupants.values().filter(is_concerned).flat_map(announced).collect();
     effects.extend(result);
     if matches!(change.step, HatStep::Create { .. } | HatStep::Destroy { .. }) {
-        let codes = What::Codes { room: jid, codes: vec![Status::Configured] };
+        let codes = What::Codes { room: jid, codes: vec![StatusCode::Configured] };
         effects.push(Effect::Send { to: Audience::Everyone, what: codes });
     }
     effects
@@ -96,7 +96,7 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
     Some(Field::new(FieldKind::TextSingle, "hats#hash", &digits).label("Hash of the room's hats"))
 }
 
-/// The change that takes the hats of a deleted account; `None` if it wears none.
+/// The change that removes all hats from a deleted account; `None` if it wears no hat.
 pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
     worn(&existing.hats, account)?;
     Some(Change::Hat(HatChange { execution: None, step: HatStep::Forget { jid: account.clone() } }))

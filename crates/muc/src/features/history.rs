@@ -1,4 +1,4 @@
-//! §7.2.13-7.2.14, the messages from before a newcomer entered.
+//! §7.2.13-7.2.14, the discussion history that a newcomer gets.
 
 use std::sync::Arc;
 
@@ -6,13 +6,12 @@ use conclave_xmpp::{Field, FieldKind, FullJid, Presence, Timestamp, ns};
 
 use crate::change::{Change, HistoryWish};
 use crate::config::{ConfigField, RoomConfig, number_of};
-use crate::effect::{Effect, Message, View, What};
+use crate::effect::{Effect, GroupchatMessage, View, What};
 use crate::features::retention;
 use crate::request::Context;
 use crate::room::{Existing, Room};
 
-/// Bytes of all messages that a room keeps for newcomers, at most, because each newcomer gets them at once. Some thousand lines
-/// fit.
+/// The maximum size of a room's history in bytes, because each newcomer gets it in one burst. A few thousand lines fit.
 const HISTORY_BYTES_MAX: usize = 512 * 1024;
 
 const LENGTH_VAR: &str = "muc#roomconfig_historylength";
@@ -44,8 +43,8 @@ pub(crate) const DEFAULT: ConfigField = ConfigField {
     },
 };
 
-/// The history that an entering client asks for, with relative times resolved. It has no more messages than the service allows
-/// now, even if the room keeps more. The limits of the archive hold here, too.
+/// The history that a joining client requests, with relative times resolved. The service's current limit and the archive's
+/// retention limits cap it, even if the room keeps more.
 pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) -> HistoryWish {
     let wish = asked_for(stanza, config, context.now);
     let kept = retention::in_force(config, context);
@@ -53,7 +52,7 @@ pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) ->
     HistoryWish { stanzas: Some(wish.stanzas.map_or(max, |stanzas| stanzas.min(max))), since: wish.since.max(kept.since), ..wish }
 }
 
-/// An attribute that cannot be read counts as missing.
+/// Parses the `<history/>` of a join. An invalid attribute is ignored.
 fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryWish {
     let x = stanza.payloads.iter().find(|payload| payload.is("x", ns::MUC));
     let by_default = HistoryWish { stanzas: Some(u64::from(config.default_history)), ..HistoryWish::default() };
@@ -68,10 +67,10 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
 
 /// The last messages that satisfy every bound, oldest first.
 pub(crate) fn replay<'a>(existing: &'a Existing, wish: &HistoryWish, to: &FullJid) -> impl Iterator<Item = What> + use<'a> {
-    let kept: Vec<&Arc<Message>> = existing.history.iter().collect();
-    let recent = |message: &&&Arc<Message>| wish.since.is_none_or(|since| message.time >= since);
+    let kept: Vec<&Arc<GroupchatMessage>> = existing.history.iter().collect();
+    let recent = |message: &&&Arc<GroupchatMessage>| wish.since.is_none_or(|since| message.time >= since);
     let mut room_left = wish.chars;
-    let mut fits = |message: &&&Arc<Message>| match room_left.as_mut() {
+    let mut fits = |message: &&&Arc<GroupchatMessage>| match room_left.as_mut() {
         None => true,
         Some(left) => {
             let chars = chars(message, to);
@@ -82,27 +81,27 @@ pub(crate) fn replay<'a>(existing: &'a Existing, wish: &HistoryWish, to: &FullJi
     };
     let stanzas = usize::try_from(wish.stanzas.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
     let newest_first = kept.iter().rev().take_while(recent).take(stanzas);
-    let mut chosen: Vec<Arc<Message>> =
+    let mut chosen: Vec<Arc<GroupchatMessage>> =
         newest_first.take_while(|message| fits(message)).map(|message| Arc::clone(message)).collect();
     chosen.reverse();
     chosen.into_iter().map(|message| What::Message { message, delayed: true })
 }
 
 /// §7.2.14: `maxchars` counts the characters of the complete stanza, as its receiver gets it.
-fn chars(message: &Arc<Message>, to: &FullJid) -> u64 {
+fn chars(message: &Arc<GroupchatMessage>, to: &FullJid) -> u64 {
     let stanza = What::Message { message: message.clone(), delayed: true }.encode(View::Plain);
     String::from_utf8_lossy(&stanza.for_receiver(to.as_str())).chars().count() as u64
 }
 
 /// Keeps a message for newcomers, and forgets the oldest ones if the room has more than it may keep.
-pub(crate) fn keep(existing: &mut Existing, message: Arc<Message>) {
+pub(crate) fn keep(existing: &mut Existing, message: Arc<GroupchatMessage>) {
     existing.history_bytes += message.content.as_str().len();
     existing.history.enqueue_mut(message);
     trim(existing);
 }
 
 /// Forgets the messages for which `is_gone` is true.
-pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&Message) -> bool) {
+pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&GroupchatMessage) -> bool) {
     if existing.history.iter().any(|message| is_gone(message)) {
         existing.history = existing.history.iter().filter(|message| !is_gone(message)).cloned().collect();
         existing.history_bytes = existing.history.iter().map(|message| message.content.as_str().len()).sum();
@@ -110,7 +109,8 @@ pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&Message) -> bool
 }
 
 impl Room {
-    /// The change that deletes the history from before a time, if there is any. In a quiet room, no new message pushes it out.
+    /// The change that deletes history messages older than `before`; `None` if there are none. A quiet room needs this, because
+    /// no new messages push the old ones out.
     pub fn history_expiry(&self, before: Timestamp) -> Option<Change> {
         let oldest = self.existing.as_deref()?.history.peek()?;
         (oldest.time < before).then_some(Change::TrimHistory(before))
@@ -122,7 +122,7 @@ pub(crate) fn apply_trim(room: &mut Room, before: Timestamp) -> Vec<Effect> {
     Vec::new()
 }
 
-/// Whether the room has as many messages as it may keep, so that it has forgotten older ones.
+/// Whether the history is full enough that it may have dropped older messages.
 pub(crate) fn is_full(existing: &Existing) -> bool {
     existing.history.len() >= existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX / 2
 }

@@ -1,5 +1,5 @@
-//! Invitations that the room itself makes (XEP-0249), for the people who run the service. The service delivers them.
-//! [`membership`] is the rule for these and for those of occupants.
+//! Direct invitations (XEP-0249) that the room builds on behalf of operators. The service delivers them. [`membership`] applies
+//! both to these and to the invitations of occupants.
 
 use conclave_xmpp::{BareJid, Condition, Element, Iq, ns};
 
@@ -7,17 +7,17 @@ use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change};
 use crate::features::admin;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request, Service};
+use crate::request::{Context, RoomRequest, Service};
 use crate::room::{Existing, Outcome, Room, answer};
 
-/// An invitee who could not join a members-only room becomes a member first, and the answer is empty. The service then repeats
-/// the request and gets the invitation.
+/// Returns the invitation in the IQ result. If the invitee could not join a members-only room, this first grants membership and
+/// returns an empty result. The service then repeats the request to get the invitation.
 pub(crate) fn decide(
     room: &Room,
     existing: &Existing,
     iq: &Iq,
     asked: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let jid = BareJid::parse(asked.attribute("jid").unwrap_or_default());
@@ -39,7 +39,7 @@ pub(crate) fn decide(
     }
 }
 
-/// The item that makes the invited person a member, if it could not enter otherwise (§7.8.2).
+/// The admin item that makes the invitee a member; `None` if the invitee can join without it (§7.8.2).
 pub(crate) fn membership(existing: &Existing, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
     match existing.authority(jid, service) {
         Affiliation::Outcast => Err(Refusal::not_allowed("this user is banned from the room; lift the ban first")),

@@ -1,6 +1,7 @@
-//! Invite tokens (XEP-0488): whoever gives one as the password enters and becomes a member. People pass them on in links.
+//! Invite tokens (XEP-0488): a user who sends a token as the password joins and becomes a member. Users share tokens in links.
 //!
-//! A room with a password takes no tokens. The standard wants the password at every join, and a join has only one place for both.
+//! A password-protected room accepts no tokens. XEP-0045 requires the password in every join, and a join has only one password
+//! element.
 
 use std::sync::Arc;
 
@@ -13,17 +14,17 @@ use crate::effect::{Effect, What};
 use crate::features::admin::{self, Asker};
 use crate::features::{affiliation_change, join, password};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, answer};
 
 /// The feature level from which nodes can read tokens.
 pub(crate) const SINCE: u32 = 4;
-/// Valid tokens of a room, at most: they are in memory for as long as the room lives.
+/// The maximum number of valid tokens per room. They stay in memory while the room exists.
 const TOKENS_MAX: usize = 50;
-/// Seconds for which a token is valid if nobody says how long: a week.
+/// The default lifetime of a token in seconds: a week.
 const DELAY_DEFAULT: u32 = 7 * 86_400;
-/// Seconds for which a token is valid, at most: a month. A link that gets out does no harm for longer.
+/// The maximum lifetime of a token in seconds: a month. It limits the harm of a leaked link.
 const DELAY_MAX: u32 = 31 * 86_400;
 /// The size of a token before it is encoded, large enough that it cannot be guessed.
 const TOKEN_BYTES: usize = 16;
@@ -33,7 +34,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     asked: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let asker = admin::asker(room, existing, request, &context.service);
@@ -51,13 +52,19 @@ pub(crate) fn decide(
     }
 }
 
-/// A token makes members in open rooms, too. So only those may issue one who may make members, and members if the configuration
+/// A token grants membership, even in an open room. So only admins and owners may issue one, and members if the configuration
 /// lets them invite.
 fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
     authority >= Affiliation::Admin || (authority == Affiliation::Member && existing.config.allow_invites)
 }
 
-fn issue(existing: &Existing, asker: &Asker, asked: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+fn issue(
+    existing: &Existing,
+    asker: &Asker,
+    asked: &Element,
+    request: &RoomRequest,
+    context: &Context,
+) -> Result<Outcome, Refusal> {
     if existing.config.secret.is_some() {
         return Err(Refusal::not_allowed("a token cannot replace this room's password; send an invitation instead"));
     }
@@ -74,7 +81,7 @@ fn issue(existing: &Existing, asker: &Asker, asked: &Element, request: &Request,
     Ok(Outcome::Log(Change::Token(TokenChange::Issued(issued))))
 }
 
-/// A limit in a request.
+/// Parses an optional attribute that must be a positive integer.
 fn number(asked: &Element, name: &str) -> Result<Option<u32>, Refusal> {
     let number = |text: &str| text.parse::<u32>().ok().filter(|number| *number > 0);
     let wrong = || Refusal::bad_request(format!("{name} must be a positive integer"));
@@ -87,7 +94,7 @@ fn revoke(existing: &Existing, asker: &Asker, token: &str, context: &Context) ->
     Ok(Outcome::Log(Change::Token(TokenChange::Revoked(found.token.clone()))))
 }
 
-/// Moderators and admins may revoke all tokens, everybody else its own.
+/// Moderators and admins may revoke any token. Other users may revoke only their own.
 fn may_revoke(asker: &Asker, token: &InviteToken) -> bool {
     token.creator == asker.jid || asker.authority >= Affiliation::Admin || asker.role() == Role::Moderator
 }
@@ -129,7 +136,7 @@ pub(crate) fn admitted(existing: &Existing, token: &InviteToken, join: Join, con
     Change::Admit(Box::new(Admission { token: token.token.clone(), membership, join }))
 }
 
-/// Changes the tokens, and forgets those that have expired.
+/// Applies a change of the tokens, and drops the expired ones.
 pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec<Effect> {
     let result = match change {
         TokenChange::Issued(token) => issued(room, token, entry),
@@ -158,7 +165,7 @@ fn issued(room: &Room, token: &InviteToken, entry: &Entry) -> Option<Effect> {
     Some(Effect::to_session(&origin.session, What::Stanza(result)))
 }
 
-/// The membership comes first, so that everybody sees a member enter.
+/// Grants the membership before the join, so that the newcomer's presence already shows it as a member.
 pub(crate) fn apply_admission(room: &mut Room, admission: &Admission, entry: &Entry) -> Vec<Effect> {
     if let Some(existing) = room.existing.as_deref_mut() {
         use_up(Arc::make_mut(&mut existing.invite_tokens), &admission.token);

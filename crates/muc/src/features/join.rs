@@ -8,26 +8,26 @@ use conclave_xmpp::{BareJid, Condition, ErrorKind, FullJid, Limit, Nick, Presenc
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Creation, Entry, Join};
 use crate::effect::{Audience, Effect, SeatChange, Shown, What};
-use crate::features::detached::{self, News};
+use crate::features::detached_sessions::{self, News};
 use crate::features::leave::Parting;
-use crate::features::versions::{Follows, Named};
+use crate::features::versions::{Follows, NamedVersions};
 use crate::features::{
     avatar, capacity, create, history, invite_token, leave, members_only, message, nickname, password, presence, subject, timed,
 };
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
 use crate::render::cleaned;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, addressed_nick};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// The content of an occupant's presence. The room keeps it, and a newcomer gets those of all occupants at once. A status with
-/// capabilities and a signature takes about one kilobyte.
+/// The size limit for an occupant's presence. The room stores it, and a newcomer gets all occupants' presences at once. A status
+/// with capabilities and a signature takes about one kilobyte.
 const PRESENCE: Limit = Limit::xml_bytes("a presence in a room", 8 * 1024);
 
-/// Makes the admission checks. An address whose nick is not a valid resource never gets here. An invisible nick is refused first.
-pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+/// Runs the admission checks. An invisible nick is refused first. A nick that is not a valid resourcepart never reaches the room.
+pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let asked = addressed_nick(stanza.head.to.as_ref()).map_err(|refusal| refusal.by(By::Room))?.ok_or_else(no_nick)?;
     let jid = request.session.jid.to_bare();
     nickname::check_length(room.existing.as_deref(), &jid, &asked).map_err(|refusal| refusal.by(By::Room))?;
@@ -40,8 +40,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context:
     let authority = existing.authority(&jid, &context.service);
     let token = invite_token::given(existing, stanza, authority, context);
     if token.is_none() {
-        // Membership comes first. In a members-only room an outcast is one stranger among others: it learns how to become a member,
-        // and the request for membership tells it of the ban (§7.10).
+        // Check membership before the ban. A members-only room treats an outcast like any non-member, and the outcast learns of
+        // the ban only when it tries to register (§7.10).
         members_only::check(existing, authority)?;
         check_not_banned(existing, &jid, authority)?;
         password::check(existing, stanza, &jid, &context.service)?;
@@ -57,39 +57,39 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context:
         }
     };
     let renamed = nickname::is_changed(stanza, &nick);
-    let replaces = detached::comes_back(existing, &request.session, &nick);
+    let replaces = detached_sessions::comes_back(existing, &request.session, &nick);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let history = history::wish(stanza, &existing.config, context);
-    let join = Join { seat, nick, role, renamed, replaces, history, known: Named::of(stanza), creation: None };
+    let join = Join { seat, nick, role, renamed, replaces, history, known: NamedVersions::of(stanza), creation: None };
     Ok(match token {
         Some(token) => Outcome::Log(invite_token::admitted(existing, token, join, context)),
         None => joined(join),
     })
 }
 
-/// §7.2.1: a presence with the muc element asks to enter. XEP-0436 §2 has its version in the place of that element.
+/// Whether a presence is a join: it has the MUC `<x/>` (§7.2.1), or a presence version instead (XEP-0436 §2).
 pub(crate) fn is_asked_for(stanza: &Presence) -> bool {
     stanza.payloads.iter().any(|payload| payload.is("x", ns::MUC)) || Follows::of(stanza).presences
 }
 
-/// §17.3: an occupant that enters again has lost track of the room. The room sends it everything, even if it enters under another
-/// nick.
+/// §17.3: an occupant that joins again has lost track of the room. The room resends the full join sequence, even if the nick
+/// changes.
 pub(crate) fn decide_again(
     existing: &Existing,
     stanza: &Presence,
     occupant: &Occupant,
     nick: Nick,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let role = existing.occupants.get(&nick).map_or(occupant.role, |occupant| occupant.role);
     let history = history::wish(stanza, &existing.config, context);
     let seat = seat(stanza, request, context)?;
     let stays = nick == occupant.nick;
-    let replaces = detached::comes_back(existing, &request.session, &nick).filter(|_| stays);
+    let replaces = detached_sessions::comes_back(existing, &request.session, &nick).filter(|_| stays);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let renamed = nickname::is_changed(stanza, &nick);
-    Ok(joined(Join { seat, nick, role, renamed, replaces, history, known: Named::of(stanza), creation: None }))
+    Ok(joined(Join { seat, nick, role, renamed, replaces, history, known: NamedVersions::of(stanza), creation: None }))
 }
 
 fn joined(join: Join) -> Outcome {
@@ -97,7 +97,7 @@ fn joined(join: Join) -> Outcome {
 }
 
 /// The seat of the session, with the content of its presence.
-pub(crate) fn seat(stanza: &Presence, request: &Request, context: &Context) -> Result<Seat, Refusal> {
+pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Seat, Refusal> {
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
     PRESENCE.check_len(presence.as_str().len())?;
@@ -106,8 +106,8 @@ pub(crate) fn seat(stanza: &Presence, request: &Request, context: &Context) -> R
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }
 
-/// A seat from before feature level 4 lacks the element of [`avatar::with_update`]. A client that comes back with the same
-/// presence gets none either, so that the others see no change.
+/// Keeps the stored presence if a client rejoins with an unchanged one. A seat from before feature level 4 lacks the element that
+/// [`avatar::with_update`] adds, and adding it now would look like a change of presence.
 fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
     match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {
         Some(former) if former.presence == cleaned(&stanza.payloads) => Seat { presence: former.presence.clone(), ..seat },
@@ -137,7 +137,7 @@ pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> 
     let codes = codes(existing, join);
     let mut effects = leave_former_nick(&jid, existing, join);
     let former = existing.occupants.get(&join.nick).cloned();
-    effects.extend(former.iter().flat_map(|former| detached::give_way(&jid, existing, former, join)));
+    effects.extend(former.iter().flat_map(|former| detached_sessions::give_way(&jid, existing, former, join)));
     let occupant = take_seat(existing, join);
     effects.push(Effect::Seat(SeatChange::RealJidsForAll(existing.config.non_anonymous)));
     effects.push(Effect::taken(&occupant, &join.seat));
@@ -156,17 +156,17 @@ pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> 
 }
 
 /// §7.2.3, §10.1.1: the status codes for the newcomer, with 201 first.
-fn codes(existing: &Existing, join: &Join) -> Vec<Status> {
-    let created = join.creation.is_some().then_some(Status::Created);
-    let anonymity = existing.config.non_anonymous.then_some(Status::RealJidsForAll);
-    let renamed = join.renamed.then_some(Status::NickAssigned);
+fn codes(existing: &Existing, join: &Join) -> Vec<StatusCode> {
+    let created = join.creation.is_some().then_some(StatusCode::Created);
+    let anonymity = existing.config.non_anonymous.then_some(StatusCode::RealJidsForAll);
+    let renamed = join.renamed.then_some(StatusCode::NickAssigned);
     // §7.2.12 is about public logs, and the archive is not a public log.
-    let logging = (!existing.config.logs.is_empty()).then_some(Status::Logging);
+    let logging = (!existing.config.logs.is_empty()).then_some(StatusCode::Logging);
     [created, anonymity, logging, renamed].into_iter().flatten().collect()
 }
 
-/// Frees the seat that the JID may have under another nick. If the same session has that seat, it changes its nick by entering
-/// again. If an earlier session of the JID has it, that session is gone and leaves the room.
+/// Frees the seat that the joining full JID has under another nick, if any. If the seat belongs to the same session, the join is
+/// a change of nick. If it belongs to an earlier session, that session leaves the room.
 fn leave_former_nick(room: &BareJid, existing: &mut Existing, join: &Join) -> Vec<Effect> {
     let session = &join.seat.session;
     let Some(nick) = existing.sessions.get(&session.jid).filter(|nick| **nick != join.nick).cloned() else { return Vec::new() };
@@ -208,8 +208,7 @@ pub(crate) fn occupant_list<'a>(
         .map(move |occupant| Effect::to_session(to, What::Presence(Box::new(Shown::of(room, existing, occupant)))))
 }
 
-/// §7.2.4: sends the newcomer the affiliates who are not in the room, as far as the room shows them and the newcomer may see
-/// them.
+/// §7.2.4: sends the newcomer the absent affiliates, if the room shows them, except those that the newcomer may not see.
 fn absent_list(room: &BareJid, existing: &Existing, occupant: &Occupant, to: &Session) -> Vec<Effect> {
     let sees_jids = existing.shows_jids_to(occupant.role);
     let is_for = |what: &What| sees_jids || presence::absent_audience(what) == Audience::Everyone;
@@ -217,7 +216,7 @@ fn absent_list(room: &BareJid, existing: &Existing, occupant: &Occupant, to: &Se
 }
 
 /// The newcomer always gets its own presence. The other sessions of the nick get it only if something has changed.
-fn own_presence(shown: &Shown, newcomer: &Session, id: Option<CompactString>, codes: Vec<Status>, news: News) -> Vec<Effect> {
+fn own_presence(shown: &Shown, newcomer: &Session, id: Option<CompactString>, codes: Vec<StatusCode>, news: News) -> Vec<Effect> {
     if news != News::Nothing {
         return presence::to_itself(shown, newcomer, id, codes);
     }
@@ -234,12 +233,12 @@ pub(crate) fn creation((nick, renamed): (Nick, bool), seat: Seat, creation: Crea
         renamed,
         replaces: None,
         history: Default::default(),
-        known: Named::default(),
+        known: NamedVersions::default(),
         creation,
     }
 }
 
-/// The refusal of a newcomer because there is no place left.
+/// The refusal of a join because the room is full.
 pub(crate) fn full(text: &'static str) -> Refusal {
     Refusal::new(Condition::ServiceUnavailable, text).kind(ErrorKind::Wait).by(By::Room)
 }

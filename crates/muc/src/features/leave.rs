@@ -11,31 +11,31 @@ use crate::effect::{Audience, Effect, SeatChange, Shown, What};
 use crate::features::{destroy, message, presence};
 use crate::occupant::{Occupant, Seat};
 use crate::render::cleaned;
-use crate::request::{Asked, Request};
+use crate::request::{RequestBody, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// A session sends an unavailable presence to its own occupant JID, or to the bare JID of the room, as some clients do. From a
-/// session that is not in the room it does nothing.
-pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Outcome {
+/// Handles an unavailable presence to the sender's occupant JID, or to the room's bare JID, as some clients send it. It is
+/// ignored if the session is not in the room.
+pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> Outcome {
     gone(room, request, &stanza.payloads, stanza.head.lang.as_ref())
 }
 
 /// The session has ended, or leaves all rooms at once.
-pub(crate) fn gone(room: &Room, request: &Request, presence: &[Element], lang: Option<&CompactString>) -> Outcome {
-    // A session can always leave. If the content of its last presence is too long, the room does not pass it on.
+pub(crate) fn gone(room: &Room, request: &RoomRequest, presence: &[Element], lang: Option<&CompactString>) -> Outcome {
+    // Leaving must never fail, so oversized presence content is dropped instead of refused.
     let presence = Some(cleaned(presence)).filter(|presence| presence.as_str().len() <= PARTING.max()).unwrap_or_default();
     let lang = lang.filter(|_| !presence.is_empty()).cloned();
     leave(room, Leave { session: request.session.clone(), presence, lang, failed: false })
 }
 
-/// Removes the session if its error shows that stanzas no longer reach it. An error presence always does: a client that takes part
-/// in a room may refuse a message, but no presence.
-pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &Request) -> Outcome {
+/// Removes the session if its error shows that it is unreachable. An error presence always counts: a client in a room may reject
+/// a message, but never a presence.
+pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &RoomRequest) -> Outcome {
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let condition = error.map_or(Condition::UndefinedCondition, StanzaError::condition_of);
-    if !is_final(condition) && !matches!(request.what, Asked::Stanza(Stanza::Presence(_))) {
+    if !is_final(condition) && !matches!(request.what, RequestBody::Stanza(Stanza::Presence(_))) {
         return Outcome::Nothing;
     }
     let text = error.and_then(|error| error.child("text", ns::STANZA_ERRORS));
@@ -46,8 +46,8 @@ pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &Request) -> O
     leave(room, Leave { session: request.session.clone(), presence: Fragment::of([&status]), lang: None, failed: true })
 }
 
-/// Whether all occupants may read the text of an error. Servers like to name the address that they cannot reach, which only
-/// a non-anonymous room shows to everybody.
+/// Whether the text of an error may be shown to all occupants. Servers often include the unreachable JID, which only a
+/// non-anonymous room may reveal.
 fn may_be_told(room: &Room, text: &str, session: &Session) -> bool {
     let shows_jids = room.existing.as_deref().is_some_and(|existing| existing.config.non_anonymous);
     let lower = text.to_lowercase();
@@ -56,7 +56,7 @@ fn may_be_told(room: &Room, text: &str, session: &Session) -> bool {
     !text.trim().is_empty() && PARTING.check(text).is_ok() && (shows_jids || !names_address)
 }
 
-/// Whether a text has this word, and not only as a part of a longer one.
+/// Whether `text` contains `word` as a whole word.
 fn has_word(text: &str, word: &str) -> bool {
     text.match_indices(word).any(|(at, _)| {
         let before = text[..at].chars().next_back();
@@ -65,10 +65,10 @@ fn has_word(text: &str, word: &str) -> bool {
     })
 }
 
-/// Removes the session if its error, in answer to a message from `nick`, shows that the session is gone. If the message was for
-/// all, `service-unavailable` is how another server says that the session is gone. If the message was private, the client may
-/// send this error because it accepts no private messages, so the session stays.
-pub(crate) fn bounced_message(room: &Room, stanza: &Message, nick: &Nick, request: &Request) -> Outcome {
+/// Handles an error in reply to a message from `nick`, and removes the session if it is unreachable. For a groupchat message,
+/// `service-unavailable` is how another server reports that the session is gone. For a private message, it may only mean that the
+/// client accepts none, so the session stays.
+pub(crate) fn bounced_message(room: &Room, stanza: &Message, nick: &Nick, request: &RoomRequest) -> Outcome {
     let error = stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let refuses = error.is_some_and(|error| StanzaError::condition_of(error) == Condition::ServiceUnavailable);
     if refuses && !message::is_answered_by(room, nick, stanza) {
@@ -110,33 +110,33 @@ pub(crate) fn apply(room: &mut Room, leave: &Leave, entry: &Entry) -> Vec<Effect
     occupant.map_or_else(Vec::new, |occupant| vacate(&jid, existing, &occupant, std::slice::from_ref(session), parting))
 }
 
-/// How sessions leave a nick.
+/// The details of the unavailable presences that are sent when sessions leave.
 #[derive(Clone, Default)]
 pub(crate) struct Parting {
     /// The content of their last presence.
     pub presence: Fragment,
     /// `xml:lang` of that presence.
     pub lang: Option<CompactString>,
-    /// The `id` of the unavailable presence, if a single session leaves by one.
+    /// The `id` of the client's unavailable presence, if a single session leaves by sending one.
     pub id: Option<CompactString>,
-    /// Whether the room was never configured. Such a room ends with its last occupant, which is told that the room is destroyed
-    /// (§10.1.3).
+    /// Whether the room still awaits its first configuration. Such a room is destroyed when its last occupant leaves, and that
+    /// occupant is told so (§10.1.3).
     pub never_opened: bool,
     /// The status codes for the sessions that leave.
-    pub own: Vec<Status>,
+    pub own: Vec<StatusCode>,
     /// The status codes for the others, if no session of the nick stays.
-    pub others: Vec<Status>,
+    pub others: Vec<StatusCode>,
 }
 
 impl Parting {
-    /// Stanzas no longer reach the sessions (status 333).
+    /// The parting of sessions that have become unreachable (status 333).
     pub fn failed() -> Parting {
-        Parting { own: vec![Status::Failure], others: vec![Status::Failure], ..Parting::default() }
+        Parting { own: vec![StatusCode::Failure], others: vec![StatusCode::Failure], ..Parting::default() }
     }
 }
 
-/// Some sessions of a nick leave. If no session stays, the occupant leaves the room. Otherwise everybody gets the presence of the
-/// occupant with the sessions that stay.
+/// Removes some sessions of a nick. If none remains, the occupant leaves the room. Otherwise everybody gets the occupant's
+/// presence with the remaining sessions.
 pub(crate) fn vacate(
     room: &BareJid,
     existing: &mut Existing,
@@ -163,8 +163,8 @@ pub(crate) fn vacate(
     effects
 }
 
-/// Does the same as [`vacate`], but addresses each leaving session separately, even if all sessions of the nick leave. The edge
-/// that sends the stanzas may have lost track of the seating.
+/// Like [`vacate`], but addresses each leaving session separately, even if all sessions of the nick leave. This is for an edge
+/// that may have lost track of the seating.
 pub(crate) fn vacate_untracked(
     room: &BareJid,
     existing: &mut Existing,
@@ -183,7 +183,7 @@ pub(crate) fn vacate_untracked(
     if all_leave { effects.into_iter().flat_map(one_by_one).collect() } else { effects }
 }
 
-/// Tells one session of a nick that it leaves, and frees its seat. Nobody else is told.
+/// The effects that tell one session that it has left, and free its seat. No other session is notified.
 pub(crate) fn farewell(room: &BareJid, existing: &Existing, occupant: &Occupant, seat: &Seat, parting: &Parting) -> [Effect; 2] {
     let only = Arc::new(Occupant { seats: vec![seat.clone()], ..occupant.clone() });
     let Parting { presence, lang, id, own: codes, .. } = parting.clone();

@@ -7,24 +7,24 @@ use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Limit, Message as Me
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
 use crate::features::admin::{self, Asker};
-use crate::features::{invitation, invited};
+use crate::features::{invitation, inviters};
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
-/// The thread of the chat that an invitation continues. The letter has it twice.
+/// The limit for the thread id of the chat that an invitation continues. The letter contains it twice.
 const THREAD: Limit = Limit::bytes("a thread id", ID_BYTES_MAX);
 
 /// One invitation, as the occupant wrote it.
 struct Invitation<'a> {
     to: Jid,
-    /// §7.8.2: optional. The room sends an empty element if there is none, because clients look for it.
+    /// §7.8.2: the optional reason. If it is empty, the room still sends the element, because clients look for it.
     reason: String,
-    /// §7.9: the chat that goes on in the room.
+    /// §7.9: the `<continue/>` element, if the invitation continues a one-to-one chat.
     continued: Option<&'a Element>,
 }
 
@@ -32,21 +32,21 @@ pub(crate) fn decide(
     room: &Room,
     invites: &[&Element],
     stanza: &MessageStanza,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let (existing, inviter) = room.must_be_occupant(&request.session)?;
     check_inviter(existing, inviter, context)?;
     INVITATIONS.check_len(invites.len())?;
     let invitations = invites.iter().map(|invite| read(invite, request)).collect::<Result<Vec<_>, _>>()?;
-    // §9.2: only admins and owners may know who is banned. For other inviters, a banned person seems not to be online.
+    // §9.2: only admins and owners may know who is banned. To other inviters, a banned user appears to be offline.
     let authority = |jid: &BareJid| existing.authority(jid, &context.service);
     let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
     let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
     let sent: Vec<&Invitation> = invitations.iter().filter(|invitation| !is_withheld(invitation)).collect();
     let memberships = memberships(room, existing, inviter, &sent, request, context)?;
     let invitees = sent.iter().map(|invitation| invitation.to.to_bare()).collect();
-    let first = invited::decide(existing, inviter, invitees, memberships, context);
+    let first = inviters::decide(existing, inviter, invitees, memberships, context);
     let letter = |invitation: &Invitation| {
         let error = undelivered(invitation, stanza, request);
         let (message, undelivered) = match is_withheld(invitation) {
@@ -58,8 +58,8 @@ pub(crate) fn decide(
     Ok(Outcome::Letters { first, letters: invitations.iter().map(letter).collect() })
 }
 
-/// Into a room for members only, an invitation brings a membership. So only those may invite who may make members, and members if
-/// the configuration lets them.
+/// An invitation to a members-only room grants membership. So only admins and owners may invite there, unless the configuration
+/// lets members do so.
 fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> Result<(), Refusal> {
     if inviter.role < Role::Participant {
         return Err(Refusal::forbidden("§7.8.2: you need voice in this room to invite others"));
@@ -71,10 +71,10 @@ fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> 
     Ok(())
 }
 
-fn read<'a>(invite: &'a Element, request: &Request) -> Result<Invitation<'a>, Refusal> {
+fn read<'a>(invite: &'a Element, request: &RoomRequest) -> Result<Invitation<'a>, Refusal> {
     let to = invite.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: an invitation must name the invitee in `to`"))?;
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
-    // All accounts are at the domain of the inviter's, since there is no way to other servers.
+    // There is no federation, so every invitee must be on the inviter's domain.
     if to.local().is_none() || to.domain() != request.session.jid.domain() {
         return Err(Refusal::new(Condition::ItemNotFound, format!("\"{to}\" is not an account on this server")));
     }
@@ -85,13 +85,13 @@ fn read<'a>(invite: &'a Element, request: &Request) -> Result<Invitation<'a>, Re
     Ok(Invitation { to, reason, continued })
 }
 
-/// The change that makes members of those who could not enter otherwise. It comes before the invitations.
+/// The change that grants membership to the invitees who need it to join. It is committed before the invitations are sent.
 fn memberships(
     room: &Room,
     existing: &Existing,
     inviter: &Occupant,
     invitations: &[&Invitation],
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Option<Moderation>, Refusal> {
     let membership = |invitation: &Invitation| invitation::membership(existing, &invitation.to.to_bare(), &context.service);
@@ -109,18 +109,18 @@ fn memberships(
     let asker = Asker { authority: asker.authority.max(Affiliation::Admin), ..asker };
     let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
     let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
-    // Members must not be able to push the deeds of moderators out of the list of moderations.
+    // Log only the invitations of admins, so that members cannot push moderators' actions out of the moderation log.
     Ok(Some(Moderation { is_noted: is_admin, ..moderation }))
 }
 
-/// The invitation as the invited person gets it. Clients that do not know §7.8.2 show the body or the older element.
+/// The invitation that the invitee receives. Clients that do not support §7.8.2 show its body or its XEP-0249 element.
 fn message(
     room: &Room,
     existing: &Existing,
     inviter: &Occupant,
     invitation: &Invitation,
     stanza: &MessageStanza,
-    request: &Request,
+    request: &RoomRequest,
 ) -> MessageStanza {
     let (jid, reason) = (room.jid().as_str(), &invitation.reason);
     let from = match existing.config.non_anonymous {
@@ -145,9 +145,9 @@ fn message(
     MessageStanza { head: head(invitation.to.clone(), stanza.head.id.clone()), kind: MessageKind::Normal, payloads }
 }
 
-/// What the inviter hears if nobody gets the invitation. It is the same if there is no such account, so that nobody can find out
-/// which accounts there are.
-fn undelivered(invitation: &Invitation, stanza: &MessageStanza, request: &Request) -> MessageStanza {
+/// The error for the inviter if the invitation is not delivered. It is the same for an offline and a nonexistent account, which
+/// prevents account enumeration.
+fn undelivered(invitation: &Invitation, stanza: &MessageStanza, request: &RoomRequest) -> MessageStanza {
     let text = format!("the invitation did not reach {}: there is no such account, or it is not online", invitation.to);
     let error = StanzaError::new(Condition::RecipientUnavailable).text(text).to_element();
     let to = Jid::from(request.session.jid.clone());

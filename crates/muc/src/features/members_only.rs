@@ -13,11 +13,11 @@ use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::role::Role;
 use crate::room::Existing;
-use crate::status::Status;
+use crate::status::StatusCode;
 
 const VAR: &str = "muc#roomconfig_membersonly";
 const INVITES_VAR: &str = "muc#roomconfig_allowinvites";
-/// The older name of the same choice, which clients still send.
+/// An older name for `INVITES_VAR`, which clients still send.
 const MEMBER_INVITES_VAR: &str = "{http://prosody.im/protocol/muc}roomconfig_allowmemberinvites";
 const LIST_VAR: &str = "muc#roomconfig_getmemberlist";
 
@@ -72,7 +72,7 @@ pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
     },
 };
 
-/// Nobody but a member gets in, so this also refuses an outcast.
+/// Refuses non-members, including outcasts, if the room is members-only.
 pub(crate) fn check(existing: &Existing, authority: Affiliation) -> Result<(), Refusal> {
     if existing.config.members_only && authority <= Affiliation::None {
         return Err(Refusal::registration_required("§7.2.6: this room is for members only").at_the_door());
@@ -91,7 +91,7 @@ pub(crate) fn strangers(existing: &Existing, config: &RoomConfig, service: &Serv
 pub(crate) fn remove(room: &BareJid, existing: &mut Existing, nicks: &[Nick]) -> Vec<Effect> {
     let leaving: Vec<_> = nicks.iter().filter_map(|nick| existing.occupants.get(nick)).cloned().collect();
     let remove = |occupant: &Arc<Occupant>| {
-        let shown = Shown { codes: vec![Status::MembersOnly], ..Shown::leaving(room, existing, occupant) };
+        let shown = Shown { codes: vec![StatusCode::MembersOnly], ..Shown::leaving(room, existing, occupant) };
         leave::depart(existing, shown)
     };
     leaving.iter().flat_map(remove).collect()

@@ -5,7 +5,7 @@ use conclave_xmpp::{BareJid, Element, Head, Jid, Message as MessageStanza, Messa
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::config::{ConfigField, show_boolean};
-use crate::effect::{Message, View, What};
+use crate::effect::{GroupchatMessage, View, What};
 use crate::features::access::{self, Viewer};
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Existing, Room};
@@ -23,9 +23,9 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 };
 
 impl Room {
-    /// The copies of a message for absent members whom it mentions (XEP-0372). The room must have the message already, because the
-    /// copies have its stanza id.
-    pub fn copies_for_mentioned(&self, message: &std::sync::Arc<Message>) -> Vec<Letter> {
+    /// The copies of a message for the absent members that it mentions (XEP-0372). The message must already be applied, because
+    /// the copies include its stanza id.
+    pub fn copies_for_mentioned(&self, message: &std::sync::Arc<GroupchatMessage>) -> Vec<Letter> {
         let wanted = self.existing.as_deref().filter(|existing| existing.config.forward_mentions);
         let Some(existing) = wanted.filter(|_| message.content.as_str().contains(ns::REFERENCE)) else { return Vec::new() };
         let sent = What::Message { message: message.clone(), delayed: false }.encode(View::Plain);
@@ -74,7 +74,7 @@ fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option
     (wants_copies && may_see && account.local().is_some() && is_absent()).then_some(account)
 }
 
-/// The text of a URI without its percent signs (RFC 3986 §2.1).
+/// Percent-decodes a part of a URI (RFC 3986 §2.1).
 fn decoded(text: &str) -> Option<String> {
     let mut parts = text.split('%');
     let mut bytes = parts.next()?.as_bytes().to_vec();

@@ -1,4 +1,4 @@
-//! §7.4, messages to all.
+//! §7.4, groupchat messages.
 
 use std::sync::Arc;
 
@@ -7,20 +7,20 @@ use conclave_xmpp::{Condition, Element, Fragment, Limit, Message as MessageStanz
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
-use crate::effect::{Audience, Effect, Message, What};
-use crate::features::slow_mode::Speaker;
+use crate::effect::{Audience, Effect, GroupchatMessage, What};
+use crate::features::slow_mode::SlowedSender;
 use crate::features::{history, retraction, slow_mode, subject};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::render::{cleaned_message, is_senders_stamp, occupant_id};
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// An id by which a client names a message. A retraction holds those of thousands of messages while it looks for corrections.
+/// The limit for a client-assigned message id. A retraction keeps thousands of them in memory while it searches for corrections.
 pub(crate) const ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
 
-pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let mut said = said(existing, occupant, stanza, context);
     check_size(&said.content, context)?;
@@ -41,7 +41,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, con
     Ok(Outcome::Log(Change::Message(said)))
 }
 
-/// The id in a payload, if the room reads it.
+/// The message id in a payload, for those namespaces whose ids the room uses.
 fn message_id(payload: &Element) -> Option<&str> {
     payload.attribute("id").filter(|_| matches!(payload.namespace(), ns::STANZA_ID | ns::CORRECT | ns::RETRACT | ns::FASTEN))
 }
@@ -81,7 +81,8 @@ pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageSta
     }
 }
 
-/// Whether a message is only a marker, a receipt or a reaction. Every reader sends some, so they would push the talk out of the history.
+/// Whether a message is only a chat marker, a receipt or a reaction. Every reader sends those, so they would push the
+/// conversation out of the history.
 fn is_signal(stanza: &MessageStanza) -> bool {
     let is_signal = |payload: &Element| {
         matches!(payload.namespace(), ns::CHAT_MARKERS | ns::RECEIPTS | ns::REACTIONS) && payload.attribute("id").is_some()
@@ -89,8 +90,8 @@ fn is_signal(stanza: &MessageStanza) -> bool {
     !stanza.is_talk() && stanza.payloads.iter().any(is_signal)
 }
 
-/// Whether the room keeps the message. It does if the message has a text, encrypted or not, or a chat marker, or if its sender asks
-/// to store it. It never does if its sender asks not to store it (XEP-0334).
+/// Whether the room stores the message: it has a body, encrypted content, a chat marker or a `store` hint. A hint against storing
+/// overrides all of these (XEP-0334).
 fn is_historic(stanza: &MessageStanza) -> bool {
     let has = |name, namespace| stanza.payloads.iter().any(|payload| payload.is(name, namespace));
     let kept = has("body", ns::CLIENT)
@@ -100,8 +101,8 @@ fn is_historic(stanza: &MessageStanza) -> bool {
     kept && !has("no-store", ns::HINTS) && !has("no-permanent-store", ns::HINTS)
 }
 
-/// Whether an error answers a message that `nick` sent to all. Such an error has the id of that message, or repeats the stanza id
-/// that the room put into it.
+/// Whether `error` is the reply to a groupchat message from `nick`. Such an error has that message's id, or echoes the stanza id
+/// that the room added.
 pub(crate) fn is_answered_by(room: &Room, nick: &Nick, error: &MessageStanza) -> bool {
     let Some(existing) = room.existing.as_deref() else { return false };
     let repeated = |payload: &Element| {
@@ -134,16 +135,16 @@ pub(crate) fn apply(room: &mut Room, said: &Said, entry: &Entry) -> Vec<Effect> 
     }
     let speaker = message.occupant_id.clone().zip(said.slowed);
     if let (Some((id, spoke)), Some(existing)) = (speaker, room.existing.as_deref_mut()) {
-        slow_mode::note(existing, Speaker { id, spoke });
+        slow_mode::note(existing, SlowedSender { id, spoke });
     }
     vec![Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } }]
 }
 
-/// The message as the room keeps and sends it. Its id derives from its place in the log.
-pub(crate) fn record(room: &Room, said: &Said, entry: &Entry) -> Option<Arc<Message>> {
+/// Builds the message that the room stores and sends. Its stanza id derives from the entry's log index.
+pub(crate) fn record(room: &Room, said: &Said, entry: &Entry) -> Option<Arc<GroupchatMessage>> {
     let existing = room.existing.as_deref()?;
     let occupant = existing.occupants.get(&said.nick)?;
-    Some(Arc::new(Message {
+    Some(Arc::new(GroupchatMessage {
         room: room.jid().clone(),
         nick: Some(said.nick.clone()),
         occupant_id: Some(occupant.id.clone()),

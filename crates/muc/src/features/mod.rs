@@ -1,11 +1,11 @@
-//! One file per use case. Each names the paragraphs of the standard, then has its form field if there is one, then `decide`, then
+//! One file per use case. Each file cites its sections of the standard, then defines its form fields, if any, then `decide` and
 //! `apply`.
 //!
 //! | section | use case | file |
 //! |---|---|---|
 //! | §6.4-6.6, §7.12 | discovery | `disco` |
-//! | §16.5.4 | what a room tells of itself | `room_info` |
-//! | XEP-0502 | how much people talk | `activity` |
+//! | §16.5.4 | the room information form | `room_info` |
+//! | XEP-0502 | the message rate | `activity` |
 //! | §7.2 | entering: every admission check, in order | `join` |
 //! | §7.2.5 | passwords | `password` |
 //! | §7.2.6 | members only | `members_only` |
@@ -13,39 +13,39 @@
 //! | §7.2.9 | full rooms | `capacity` |
 //! | §7.2.13-7.2.14 | history | `history` |
 //! | §7.2.15, §7.3, §8.1 | the subject | `subject` |
-//! | §7.4 | messages to all | `message` |
+//! | §7.4 | groupchat messages | `message` |
 //! | XEP-0500 | slow mode | `slow_mode` |
 //! | §7.5 | private messages | `private_message` |
 //! | §7.2.2-7.2.4, §7.7 | presence, and which presences each viewer sees | `presence` |
 //! | §7.8.2, §7.13, §8.6 | messages to the room itself | `to_room` |
 //! | §7.8.2, §7.9 | invitations by occupants | `mediated_invitation` |
-//! | §7.8.2 | who invited whom | `invited` |
-//! | XEP-0488 | tokens that let people in | `invite_token` |
-//! | §7.8.2 | the answer of a person who does not come | `decline` |
+//! | §7.8.2 | who invited whom | `inviters` |
+//! | XEP-0488 | invite tokens | `invite_token` |
+//! | §7.8.2 | declining an invitation | `decline` |
 //! | XEP-0452 | messages that mention absent members | `mention` |
 //! | §7.10 | registration | `register` |
 //! | §7.13, §8.6 | requests for voice | `voice_request` |
 //! | §7.14, §11.1 | leaving | `leave` |
 //! | §8.2-8.5, §9.6-9.8 | roles | `role_change` |
 //! | §9.1-9.5, §10.3-10.8 | affiliations | `affiliation_change` |
-//! | §8, §9 | the sets and lists that carry both | `admin` |
+//! | §8, §9 | admin requests for roles and affiliations | `admin` |
 //! | XEP-0313 | the archive | `archive` |
-//! | XEP-0313 §6.1.2 | who may see the talk from outside | `access` |
+//! | XEP-0313 §6.1.2 | who may read messages without joining | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
 //! | XEP-0424, 0425 | retracting messages | `retraction` |
-//! | none | bans and losses of voice that end by themselves | `timed` |
-//! | none | who moderated what | `audit` |
+//! | none | timed bans and mutes | `timed` |
+//! | none | the moderation log | `audit` |
 //! | none | accounts that were deleted | `deleted_account` |
-//! | none | what only the service itself can ask | `by_service` |
+//! | none | requests that only the service can make | `by_service` |
 //! | none | messages of the room itself | `announcement` |
 //! | XEP-0249 | invitations of the room itself | `invitation` |
-//! | none | rooms that nobody uses | `idle` |
+//! | none | idle rooms | `idle` |
 //! | §10.1 | creating a room | `create` |
 //! | §10.1.2-10.2 | configuration | `configure` |
 //! | §10.1.3, §10.2 | the lists of owners and admins in the form | `rank_lists` |
 //! | §10.9 | destroying a room | `destroy` |
-//! | §10.9 | the address of a destroyed room | `grave` |
-//! | none | connections that are gone, and come back | `detached` |
+//! | §10.9 | the tombstone of a destroyed room | `room_tombstone` |
+//! | none | sessions that have lost their connection | `detached_sessions` |
 //! | XEP-0486 | the picture of a room | `avatar` |
 //! | XEP-0050 | commands | `commands` |
 //! | XEP-0317 | hats, and the commands for them | `hats`, `hat_commands` |
@@ -69,16 +69,15 @@ pub(crate) mod create;
 pub(crate) mod decline;
 mod deleted_account;
 pub(crate) mod destroy;
-pub(crate) mod detached;
+pub(crate) mod detached_sessions;
 pub(crate) mod disco;
-pub mod grave;
 pub(crate) mod hat_commands;
 pub(crate) mod hats;
 pub(crate) mod history;
 pub(crate) mod idle;
 pub(crate) mod invitation;
 pub(crate) mod invite_token;
-pub(crate) mod invited;
+pub(crate) mod inviters;
 pub(crate) mod join;
 pub(crate) mod leave;
 pub(crate) mod mediated_invitation;
@@ -97,6 +96,7 @@ pub(crate) mod retention;
 pub(crate) mod retraction;
 pub(crate) mod role_change;
 pub(crate) mod room_info;
+pub mod room_tombstone;
 pub(crate) mod slow_mode;
 pub(crate) mod subject;
 pub(crate) mod timed;

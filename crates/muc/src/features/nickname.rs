@@ -9,15 +9,15 @@ use crate::effect::{Effect, Shown, What};
 use crate::features::{capacity, join, presence};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
-use crate::status::Status;
+use crate::status::StatusCode;
 
-/// Every stanza of an occupant repeats its nick, and each join compares its nick with all others.
+/// A nick is limited because every stanza of an occupant repeats it, and each join compares it with all other nicks.
 const NICK: Limit = Limit::chars("a nickname", 128);
 
-/// The refusal of a text that is not a valid nick.
+/// The refusal of an invalid nick.
 pub(crate) fn refusal(error: NickError) -> Refusal {
     match error {
         NickError::Malformed(error) => Refusal::new(Condition::JidMalformed, error.to_string()),
@@ -27,7 +27,7 @@ pub(crate) fn refusal(error: NickError) -> Refusal {
     }
 }
 
-/// The nick under which an account enters: its reserved nick if the room insists on that, otherwise the nick that it asks for.
+/// The nick under which an account joins: its reserved nick if the room enforces that, otherwise the requested one.
 pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
     own_reserved(existing, jid).filter(|_| existing.config.enforce_nick).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
 }
@@ -54,12 +54,12 @@ pub(crate) fn own_reserved<'a>(existing: &'a Existing, jid: &BareJid) -> Option<
     existing.affiliates.get(jid)?.nick.as_ref()
 }
 
-/// Whether this nick, or one that reads like it, is reserved for another account.
+/// Whether this nick, or a lookalike, is reserved for another account.
 pub(crate) fn is_reserved_for_others(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
     existing.reserved.iter().any(|(reserved, owner)| owner != jid && reserved.reads_like(nick))
 }
 
-/// The occupant of another account that bears this nick, or one that reads like it.
+/// The occupant of another account that uses this nick or a lookalike.
 pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
     existing.occupants.values().find(|occupant| occupant.jid != *jid && occupant.nick.reads_like(nick))
 }
@@ -84,14 +84,14 @@ pub(crate) fn is_changed(stanza: &Presence, nick: &Nick) -> bool {
     written.and_then(|to| to.split_once('/')).is_some_and(|(_, asked)| asked != nick.as_str())
 }
 
-/// An occupant sends a presence to another nick in order to take it. If the presence has the muc element, the occupant enters
-/// again and gets everything (§17.3).
+/// §7.6: an occupant changes its nick by sending a presence to the new one. If the presence has the MUC `<x/>`, it is a rejoin,
+/// and the room resends the full join sequence (§17.3).
 pub(crate) fn decide(
     existing: &Existing,
     stanza: &Presence,
     before: &Occupant,
     to: Nick,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let jid = request.session.jid.to_bare();
@@ -119,7 +119,7 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let Some(before) = existing.occupants.get(&rename.from).cloned() else { return Vec::new() };
     let Some(former) = before.seat(&rename.seat.session.jid) else { return Vec::new() };
-    // Keep what the seat says about the connection: a change of nick does not affect it.
+    // Keep the seat's connection state, which a change of nick does not affect.
     let seat = Seat { presence: rename.seat.presence.clone(), lang: rename.seat.lang.clone(), ..former.clone() };
     let mut effects = leave_for(&jid, existing, &before, &seat.session, &rename.to);
     let former_role = existing.occupants.get(&rename.to).map(|occupant| occupant.role);
@@ -128,13 +128,13 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
     effects.extend(new_sights(&jid, existing, &before, &after, &seat.session));
     let shown = Shown::of(&jid, existing, &after);
     effects.extend(presence::to_others(existing, shown.clone(), former_role));
-    let codes = rename.renamed.then_some(Status::NickAssigned).into_iter().collect();
+    let codes = rename.renamed.then_some(StatusCode::NickAssigned).into_iter().collect();
     effects.extend(presence::to_itself(&shown, &seat.session, entry.presence_id(&seat.session), codes));
     effects
 }
 
-/// A session leaves its nick for another one, and sees the old nick leave. The others see the old nick leave only if no session
-/// stays under it. Otherwise everybody else gets the presence of the old nick without this session.
+/// Removes a session from its old nick, and sends it the unavailable presence with status 303. The other occupants get that
+/// presence only if no session remains under the old nick. Otherwise they get the old nick's presence without this session.
 pub(crate) fn leave_for(
     room: &BareJid,
     existing: &mut Existing,
@@ -144,7 +144,7 @@ pub(crate) fn leave_for(
 ) -> Vec<Effect> {
     let alone = |seat: &&Seat| seat.session.jid == session.jid;
     let moving = Arc::new(Occupant { seats: before.seats.iter().filter(alone).cloned().collect(), ..Occupant::clone(before) });
-    let (codes, new_nick) = (vec![Status::NickChanged], Some(to.clone()));
+    let (codes, new_nick) = (vec![StatusCode::NickChanged], Some(to.clone()));
     let gone = Shown { codes, new_nick, role: before.role, ..Shown::leaving(room, existing, &moving) };
     let mut effects = vec![Effect::to_session(session, What::Presence(Box::new(gone.clone())))];
     existing.put(before.without(&session.jid));
@@ -159,16 +159,17 @@ pub(crate) fn leave_for(
     effects
 }
 
-/// The presences that look different to a session under its new nick. If the session becomes a moderator by the change, these are
-/// the presences of all others (§7.2.4). Otherwise it is the presence of the sessions that stay under its old nick.
+/// The presences to resend to a session after its change of nick. If the change makes it a moderator, it gets all other
+/// occupants' presences, now with real JIDs (§7.2.4). Otherwise it gets only the presence of its old nick, if sessions remain
+/// there.
 fn new_sights(room: &BareJid, existing: &Existing, before: &Occupant, after: &Occupant, session: &Session) -> Vec<Effect> {
     let sees_more = !existing.config.non_anonymous && after.role == Role::Moderator && before.role != Role::Moderator;
     let seen = |what: &Effect| sees_more || matches!(what, Effect::Send { what, .. } if what.shown_nick() == Some(&before.nick));
     join::occupant_list(room, existing, &after.nick, session).filter(seen).collect()
 }
 
-/// Seats the session under its new nick. If no session has this nick yet, it keeps the role of the old nick, even a role that a
-/// moderator gave.
+/// Seats the session under its new nick. If that nick is unoccupied, the session keeps its old role, even one that a moderator
+/// granted.
 fn arrive(existing: &mut Existing, before: &Occupant, rename: &Rename, seat: &Seat) -> Arc<Occupant> {
     let after = match existing.occupants.get(&rename.to) {
         Some(occupant) => occupant.with_seat(seat.clone()),

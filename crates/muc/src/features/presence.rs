@@ -13,10 +13,10 @@ use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::{hats, join, nickname};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, addressed_nick};
-use crate::status::Status;
+use crate::status::StatusCode;
 
 const WHOIS_VAR: &str = "muc#roomconfig_whois";
 const BROADCAST_VAR: &str = "muc#roomconfig_presencebroadcast";
@@ -65,11 +65,11 @@ pub(crate) const BROADCAST: ConfigField = ConfigField {
     },
 };
 
-/// A presence from an occupant: it enters again, changes its nick, or changes its presence.
-pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+/// Decides an occupant's available presence, which is a rejoin, a change of nick, or a change of presence.
+pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let nick: Nick = match addressed_nick(stanza.head.to.as_ref())? {
-        // As with its first join, the room may insist on the occupant's reserved nick.
+        // As on the first join, the room may enforce the occupant's reserved nick.
         Some(nick) if join::is_asked_for(stanza) => nickname::admitted(existing, &occupant.jid, &nick),
         Some(nick) => nickname::as_read(existing, &occupant.jid, &nick),
         None => occupant.nick.clone(),
@@ -89,7 +89,7 @@ pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> 
     let Some(occupant) = existing.sessions.get(&seat.session.jid).and_then(|nick| existing.occupants.get(nick)).cloned() else {
         return Vec::new();
     };
-    // Keep what the seat says about the connection: other entries change that.
+    // Keep the seat's connection state; only other kinds of entries change it.
     let Some(former) = occupant.seat(&seat.session.jid) else { return Vec::new() };
     let (presence, lang) = (seat.presence.clone(), seat.lang.clone());
     let occupant = Arc::new(occupant.with_seat(Seat { presence, lang, ..former.clone() }));
@@ -101,7 +101,7 @@ pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> 
 }
 
 impl Shown {
-    /// An occupant that is in the room, with its current presence.
+    /// The current presence of an occupant that is in the room.
     pub(crate) fn of(room: &BareJid, existing: &Existing, occupant: &Arc<Occupant>) -> Shown {
         let (presence, lang) = occupant.presence();
         Shown {
@@ -122,20 +122,20 @@ impl Shown {
         }
     }
 
-    /// An occupant as it leaves, without the content of its last presence.
+    /// The unavailable presence of a leaving occupant, without the content of its last presence.
     pub(crate) fn leaving(room: &BareJid, existing: &Existing, occupant: &Arc<Occupant>) -> Shown {
         Shown::of(room, existing, occupant).withdrawn()
     }
 
-    /// The same occupant, as it leaves.
+    /// Turns this presence into an unavailable one without content.
     fn withdrawn(self) -> Shown {
         Shown { unavailable: true, role: Role::None, presence: Fragment::default(), lang: None, hats: None, ..self }
     }
 }
 
-/// Sends the presence to all sessions of the occupant itself. Only the copy for `asker` has the `id` and the codes, because only
-/// `asker` sent the presence that they answer.
-pub(crate) fn to_itself(shown: &Shown, asker: &Session, id: Option<CompactString>, codes: Vec<Status>) -> Vec<Effect> {
+/// Sends the presence to all of the occupant's own sessions. Only the copy for `asker`, the session that caused it, has `id` and
+/// `codes`.
+pub(crate) fn to_itself(shown: &Shown, asker: &Session, id: Option<CompactString>, codes: Vec<StatusCode>) -> Vec<Effect> {
     let answer = Shown { id, codes, ..shown.clone() };
     let copy = |seat: &Seat| {
         let shown = if seat.session == *asker { &answer } else { shown };
@@ -190,7 +190,7 @@ pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -
         .affiliates
         .iter()
         .filter(move |(jid, affiliate)| shown && affiliate.affiliation > Affiliation::None && !present.contains(jid))
-        // A domain may have an affiliation, but it is not a person who could enter.
+        // A domain may have an affiliation, but it cannot join, so it has no presence.
         .filter(|(jid, _)| jid.local().is_some())
         .map(|(jid, affiliate)| What::Absent {
             room: room.clone(),
@@ -201,8 +201,8 @@ pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -
         })
 }
 
-/// §10.2: after a change of the configuration, the others see the occupants appear that the room now shows, and see those leave
-/// that it no longer shows.
+/// §10.2: the presences to send after the presence broadcast setting changes. Newly visible occupants appear to join, and newly
+/// hidden ones appear to leave.
 pub(crate) fn rebroadcast(room: &BareJid, existing: &Existing, old: &PresenceBroadcast) -> Vec<Effect> {
     let new = &existing.config.presence_broadcast;
     let changed = |occupant: &&Arc<Occupant>| old.shows(occupant.role) != new.shows(occupant.role);

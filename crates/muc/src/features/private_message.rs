@@ -13,7 +13,7 @@ use crate::occupant::Seat;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::cleaned_message;
-use crate::request::Request;
+use crate::request::RoomRequest;
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
@@ -49,7 +49,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     },
 };
 
-pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &Request) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Result<Outcome, Refusal> {
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     let Some(receiver) = existing.occupants.get(to) else {
         return Err(Refusal::item_not_found("§7.5: no occupant has that nickname"));
@@ -57,7 +57,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     if !may_send(existing, &sender.jid, sender.role) {
         return Err(Refusal::policy("private messages are not allowed here"));
     }
-    // Private messages are not in the history, so a receiver that comes back would never see this one.
+    // Private messages are not in the history, so a detached recipient would never see this one after it returns.
     if receiver.seats.iter().all(|seat| seat.detached.is_some()) {
         let text = "the recipient is temporarily disconnected; try again in a moment";
         return Err(Refusal::new(Condition::RecipientUnavailable, text).kind(ErrorKind::Wait));
@@ -72,9 +72,9 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     })))
 }
 
-/// Passes an error that answers a private message on to the sender of that message. An error of the service itself says that an
-/// invitation was not delivered, and comes from the room's own address. Nothing is logged.
-pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &Request) -> Outcome {
+/// Relays the error reply to a private message to that message's sender, without logging it. An error from the service itself
+/// reports an undelivered invitation, and is relayed from the room's bare JID.
+pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Outcome {
     let from = match room.nick_of(&request.session) {
         Some(nick) => room.jid().with_nick(nick).to_string(),
         None if room.is_asked_by_its_service(request) => room.jid().to_string(),
@@ -93,7 +93,7 @@ impl Room {
     }
 }
 
-/// The error for the sender of a private message if the receiver's connection broke and nobody knows whether the message arrived.
+/// The error for the sender of a private message whose delivery is uncertain, because the recipient's connection broke.
 pub fn private_undelivered(room: &BareJid, private: &Private) -> Encoded {
     let error = StanzaError::wait("the recipient has just disconnected; whether the stanza was delivered is not known");
     error_from(room.with_nick(&private.to).as_str(), private.id.as_deref(), &error.to_element())
@@ -127,7 +127,7 @@ pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
     vec![Effect::Send { to: Audience::Occupant(to), what }]
 }
 
-/// The next nick in the room after this one, in the order of nicks. The first follows the last.
+/// For a planted bug: the nick that follows `nick` in sort order, wrapping around.
 fn neighbour(room: &Room, nick: &Nick) -> Nick {
     let nicks = || room.existing.iter().flat_map(|existing| existing.occupants.keys());
     nicks().find(|other| *other > nick).or_else(|| nicks().next()).unwrap_or(nick).clone()

@@ -7,13 +7,13 @@ use conclave_xmpp::Presence;
 use crate::effect::{Effect, Shown, View, What};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::Request;
+use crate::request::RoomRequest;
 use crate::role::Role;
 use crate::room::{Outcome, Room, addressed_nick};
 
 /// Answers with the presence of the occupant, if the asker may see it. Otherwise, if the nick is reserved, the room answers that
 /// the account is absent. For any other nick there is no answer.
-pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> Result<Outcome, Refusal> {
     let (existing, asker) = room.must_be_occupant(&request.session)?;
     let Some(nick) = addressed_nick(stanza.head.to.as_ref())? else { return Ok(Outcome::Nothing) };
     // Moderators can list the occupants of every role anyway (§8.5).
@@ -24,7 +24,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &Request) -> Resul
     let what = match (existing.occupants.get(&nick).filter(is_seen), existing.reserved.get(&nick)) {
         (Some(occupant), _) => {
             let what = What::Presence(Box::new(Shown::of(room.jid(), existing, occupant)));
-            // Status 110 belongs to presences that the occupant has sent. The answer to a probe repeats an older one.
+            // Omit status 110: it marks the echo of a presence that the occupant just sent, and a probe's reply repeats an older
+            // one.
             if occupant.nick == asker.nick { What::Stanza(what.encode(View::RealJids)) } else { what }
         }
         (None, Some(jid)) => {

@@ -1,5 +1,5 @@
-//! §10.1.3, §10.2: the lists of owners and admins in the configuration form. Each list is complete, other than in the sets of
-//! items of §10.5 and §10.8, which name only what changes.
+//! §10.1.3, §10.2: the lists of owners and admins in the configuration form. Each list is complete, unlike the admin requests of
+//! §10.5 and §10.8, which contain only changes.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
 use crate::features::admin;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
 
 /// The feature level from which nodes can read a configuration that changes affiliations.
@@ -18,7 +18,7 @@ const SINCE: u32 = 4;
 const ADMINS_VAR: &str = "muc#roomconfig_roomadmins";
 const OWNERS_VAR: &str = "muc#roomconfig_roomowners";
 
-/// The two fields, with the present lists.
+/// The form fields with the current admins and owners.
 pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
     if context.service.feature_level < SINCE {
         return Vec::new();
@@ -30,13 +30,13 @@ pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
     vec![field(ADMINS_VAR, "Admins of the room", Affiliation::Admin), field(OWNERS_VAR, "Owners of the room", Affiliation::Owner)]
 }
 
-/// The changes that lead from the present lists to the submitted ones; `None` if nothing changes. The rules for sets of items
-/// judge them.
+/// The affiliation changes that turn the current lists into the submitted ones; `None` if the lists are equal. They are checked
+/// like the items of an admin request.
 pub(crate) fn decide(
     room: &Room,
     existing: &Existing,
     form: &DataForm,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Option<Moderation>, Refusal> {
     if context.service.feature_level < SINCE {
@@ -56,7 +56,7 @@ fn bearers(existing: &Existing, affiliation: Affiliation) -> BTreeSet<BareJid> {
     has_it.map(|(jid, _)| jid.clone()).collect()
 }
 
-/// A list as the owner sent it; `None` if the form leaves it out. §10.3: a full JID stands for its bare one.
+/// The list that the owner submitted; `None` if the form omits it. §10.3: a full JID is reduced to its bare JID.
 fn submitted(form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, FormError> {
     let Some(field) = form.get(var)? else { return Ok(None) };
     let read = |value: &str| match Jid::parse(value) {
@@ -68,8 +68,8 @@ fn submitted(form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, Fo
     values.map(read).collect::<Result<_, _>>().map(Some)
 }
 
-/// An item for each account that gets another affiliation. An account in both lists is an owner. An account that loses its place
-/// stays a member, so that it can still enter a members-only room and keeps its nick.
+/// One admin item for each account whose affiliation changes. An account in both lists is an owner. An account that is no longer
+/// in either list becomes a member, so that it can still join a members-only room and keeps its nick.
 fn items(existing: &Existing, owners: Option<BTreeSet<BareJid>>, admins: Option<BTreeSet<BareJid>>) -> Vec<Element> {
     let (present_owners, present_admins) = (bearers(existing, Affiliation::Owner), bearers(existing, Affiliation::Admin));
     let owners = owners.as_ref().unwrap_or(&present_owners);

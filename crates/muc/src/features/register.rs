@@ -8,7 +8,7 @@ use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
 use crate::features::{admin, affiliation_change, nickname, presence};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, answer};
 
 const NICK_VAR: &str = "muc#register_roomnick";
@@ -28,7 +28,7 @@ pub(crate) fn decide(
     existing: &Existing,
     iq: &Iq,
     query: &Element,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let jid = request.session.jid.to_bare();
@@ -49,7 +49,7 @@ pub(crate) fn decide(
     }
     nickname::check_length(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;
-    // A member by its domain gets a record of its own.
+    // An account that is a member only through its domain needs a new record, which counts against the limit.
     if !existing.affiliates.contains_key(&jid) {
         admin::check_places(existing, 1)?;
     }
@@ -57,7 +57,8 @@ pub(crate) fn decide(
     Ok(Outcome::Log(Change::Register { jid, nick, affiliation }))
 }
 
-/// A member loses its affiliation. Admins and owners keep theirs and only give up the nick.
+/// The change that unregisters an account. A member loses its affiliation. Admins and owners keep theirs, and only give up the
+/// nick.
 fn removal(existing: &Existing, jid: BareJid, context: &Context) -> Change {
     if existing.affiliation(&jid) >= Affiliation::Admin {
         return Change::Unregister { jid };
@@ -94,7 +95,7 @@ fn submitted_nick(query: &Element) -> Result<Option<Nick>, Refusal> {
     }
 }
 
-/// Refuses a nick that is reserved for another account, or that an occupant of another account bears.
+/// Refuses a nick that another account has reserved or is using.
 fn check_available(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if nickname::is_reserved_for_others(existing, jid, nick) || nickname::other_bearer(existing, jid, nick).is_some() {
         return Err(Refusal::new(Condition::Conflict, "§7.10: this nickname belongs to another user"));

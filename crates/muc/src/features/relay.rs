@@ -9,17 +9,17 @@ use conclave_xmpp::{
 use crate::features::disco;
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, addressed_nick, answer};
 
-/// Digits of the mark that leads an answer back to the session that asked.
+/// The length of the mark, a prefix on a relayed IQ's id that routes the reply back to the requesting session.
 const MARK_DIGITS: usize = 16;
 
-pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let is_ping = iq.payload().is_some_and(|payload| payload.is("ping", ns::PING));
     if is_ping && room.occupant_of(&request.session).is_none() {
-        // XEP-0410 §3.2: this error tells the client that it is not in the room. `item-not-found` would tell it that it is, under
-        // another nick.
+        // XEP-0410 §3.2: this error means that the client is not in the room. `item-not-found` would mean that it is in the room
+        // under another nick.
         return Err(Refusal::not_an_occupant());
     }
     room.check_visible_to(&request.session, context)?;
@@ -33,8 +33,8 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &Request, conte
     }
     let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
     if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
-        // The account must answer these requests, not the client. Accounts keep no PubSub nodes. For a vCard that the session
-        // may read, the home has gone by `Room::account_asked`.
+        // These requests are for the account, not its client. Accounts have no PubSub nodes. The home has already diverted
+        // permitted vCard requests, using `Room::account_asked`.
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
     }
     // A detached session could answer only after its connection is back, if ever.
@@ -56,8 +56,8 @@ fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, as
 }
 
 impl Room {
-    /// The same question to a connected session of the nick, if the room has chosen a parked one (XEP-0198). No log says which
-    /// sessions are parked, so the room cannot know. If no session is connected, the question waits for the chosen one.
+    /// Redirects an IQ from a parked session (XEP-0198) to a connected session of the same nick. The caller supplies `is_parked`,
+    /// because parking is not logged. `None` means that the IQ stays with the chosen session, and waits if that is parked.
     pub fn redirected(&self, iq: &Iq, chosen: &RelayedIq, is_parked: impl Fn(&Session) -> bool) -> Option<RelayedIq> {
         let (_, target) = self.occupant_of(&chosen.asked).filter(|_| is_parked(&chosen.asked))?;
         let seat = target.seats.iter().rfind(|seat| seat.detached.is_none() && !is_parked(&seat.session))?;
@@ -70,8 +70,8 @@ impl Room {
         self.occupant_of(session).is_some_and(|(_, occupant)| occupant.seats.len() > 1)
     }
 
-    /// The account of the occupant to whom another occupant sends a get. The account answers for its vCard, also while its client
-    /// is disconnected. If the session may not ask, the result is `None`, and [`Room::decide`] has the refusal.
+    /// The account of the occupant to whom `asker` sends an IQ get. The account answers vCard requests, even while its client is
+    /// disconnected. `None` if the request is not allowed; [`Room::decide`] then returns the refusal.
     pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {
         let nick = addressed_nick(iq.head.to.as_ref()).ok()?.filter(|_| iq.kind == IqKind::Get)?;
         self.check_visible_to(asker, context).ok()?;
@@ -87,7 +87,7 @@ pub struct RelayedIq {
     pub asker: Session,
     /// The session that is asked.
     pub asked: Session,
-    /// The id with which the asked session gets the IQ, and answers it.
+    /// The IQ's id as the recipient sees it. The reply carries the same id.
     pub id: String,
     /// The IQ, as the asked session gets it.
     pub stanza: Encoded,
@@ -95,9 +95,9 @@ pub struct RelayedIq {
     pub unanswered: Option<Encoded>,
 }
 
-/// Passes an answer to the session whose mark is in its id, even if either session has changed its nick since. Drops an answer
-/// without such a mark.
-fn lead_back(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker: &Nick, request: &Request) -> Outcome {
+/// Routes an IQ reply to the session whose mark starts its id, even if either session has since changed its nick. Drops a reply
+/// without a valid mark.
+fn lead_back(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker: &Nick, request: &RoomRequest) -> Outcome {
     let marked = iq.head.id.as_deref().unwrap_or_default();
     let Some((led_by, id)) = marked.split_at_checked(MARK_DIGITS) else { return Outcome::Nothing };
     let is_meant = |seat: &&Seat| mark(existing, &seat.session.jid, &request.session.jid) == led_by;
@@ -112,7 +112,7 @@ fn lead_back(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker
     }
 }
 
-/// Identifies the session that asked, without showing its real JID.
+/// The mark for an IQ from `asker` to `asked`. It identifies `asker` without revealing its real JID.
 fn mark(existing: &Existing, asker: &FullJid, asked: &FullJid) -> String {
     let hash = keyed_hash(&existing.occupant_key, &format!("iq {asker} {asked}"));
     hash.iter().take(MARK_DIGITS / 2).map(|byte| format!("{byte:02x}")).collect()

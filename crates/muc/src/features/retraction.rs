@@ -1,5 +1,5 @@
-//! XEP-0424 and XEP-0425: people retract their own messages, and moderators those of others. Newcomers are not shown a retracted message, and the archive
-//! forgets its content. Everybody who has it already is told.
+//! XEP-0424 and XEP-0425: users retract their own messages, and moderators retract those of others. A retracted message leaves
+//! the history, and the archive wipes its content. The occupants are notified.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use conclave_xmpp::{Condition, Element, Fragment, Iq, IqKind, Message as Message
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
 use crate::clock::ClockTime;
-use crate::effect::{Audience, Effect, Message, What};
+use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::{admin, archive, history, message};
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::occupant_id;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
@@ -30,7 +30,7 @@ fn target(payload: &Element) -> Option<&str> {
     payload.attribute("id").filter(|_| is_old || payload.is("retract", ns::RETRACT))
 }
 
-/// XEP-0425 §5: only the room says that a moderator has retracted something, and only its archive has tombstones.
+/// XEP-0425 §5: refuses a client's message that contains a moderation notice or a tombstone. Only the room may create those.
 pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
     let is_the_rooms = |element: &Element| match element.namespace() {
         ns::RETRACT | ns::RETRACT_OLD => element.name() == "retracted",
@@ -42,13 +42,14 @@ pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// A message that the room shows newcomers.
-fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<Message>> {
+/// The message with this stanza id, if it is in the history or is the subject.
+fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<GroupchatMessage>> {
     let subject = existing.subject.as_ref().map(|subject| &subject.message);
     existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
 }
 
-/// The message that an occupant retracts by this one, if any. Some clients name it by the id that they gave it, not by the room's.
+/// The lookup for the message that `stanza` retracts; `None` if it is not a retraction. Some clients name the message by their
+/// own id instead of the stanza id.
 pub(crate) fn named(
     room: &Room,
     existing: &Existing,
@@ -80,9 +81,9 @@ fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
     Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
-/// The revisions of a message, the named one first; `None` if the archive has to be read first. The history adds those that were
-/// not archived. If one of these is still in flight its id may be wrong, and then wipes nothing.
-fn revisions(existing: &Existing, lookup: &Lookup, request: &Request) -> Option<Vec<Revision>> {
+/// The revisions of a message, the named one first; `None` if an archive lookup is needed first. The history supplies revisions
+/// that were not archived. An uncommitted one may have a wrong stanza id here, which then wipes nothing.
+fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
     Some(lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect()))
@@ -93,28 +94,30 @@ fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
 }
 
-/// The bytes of content that a retraction keeps on a full disk: enough for the fallback text of clients.
+/// On a full disk, a retraction keeps its content only up to this size. That is enough for the fallback text of clients.
 const FULL_DISK_BYTES_MAX: usize = 1024;
 
-/// An occupant retracts its own message. `turn` says whether it could say something new now, and what slow mode would note of that.
+/// Decides an occupant's retraction of its own message. `turn` is the result of the voice and slow-mode checks for a new message:
+/// a refusal, or the time that slow mode would record.
 pub(crate) fn decide_own(
     existing: &Existing,
     lookup: Lookup,
     said: Said,
     turn: Result<Option<ClockTime>, Refusal>,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if context.service.feature_level < archive::SINCE_LEVEL {
         return Ok(Outcome::Log(Change::Message(Said { slowed: turn?, ..said })));
     }
     let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
-    // A client that was away has to learn of every retraction (XEP-0424 §5), also if the room does not find the message.
+    // Always archive the retraction, even if its target is not found: offline clients must learn of it (XEP-0424 §5).
     let mut said = Said { historic: true, skips_history: false, ..said };
     let named = revisions.first();
     said.retracts =
         named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
-    // Each message allows one retraction out of turn. If a retraction did, too, people could retract one by the next without end.
+    // Each message allows one retraction that bypasses the voice and slow-mode checks. A retraction itself allows none, or a user
+    // could post for ever by retracting each retraction.
     match (wipes_a_message(&revisions, context)?, turn) {
         (true, Ok(None)) if !context.disk_full || said.content.as_str().len() <= FULL_DISK_BYTES_MAX => {}
         (true, _) => said.content = without_text(&lookup.id),
@@ -124,7 +127,8 @@ pub(crate) fn decide_own(
     Ok(Outcome::Log(Change::Message(said)))
 }
 
-/// Whether the named revision is a message with its text. A full disk takes no other retraction, since each is archived.
+/// Whether the retraction's target is a message that is not yet wiped and not itself a retraction. On a full disk, any other
+/// retraction is refused, because it would only grow the archive.
 fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Refusal> {
     let wipes = revisions.first().is_some_and(|named| !named.is_wiped && !named.is_retraction);
     if context.disk_full && !wipes {
@@ -136,21 +140,28 @@ fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Re
     Ok(wipes)
 }
 
-/// A retraction in both versions of XEP-0424, without the body that clients add: by that, a sender could speak out of turn.
+/// A retraction in both versions of XEP-0424, without a fallback body. A body would let the sender bypass a mute or slow mode.
 fn without_text(id: &str) -> Fragment {
     let old = Element::new("apply-to", ns::FASTEN).with("id", id).with_child(Element::new("retract", ns::RETRACT_OLD));
     Fragment::of([&Element::new("retract", ns::RETRACT).with("id", id), &old])
 }
 
-/// Newcomers are no longer shown this message or its revisions, neither as history nor as the subject.
+/// Removes a message and its revisions from the history and from the subject.
 pub(crate) fn forget(existing: &mut Existing, id: &str, revisions: &[Retracted]) {
-    let is_gone = |message: &Message| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
+    let is_gone =
+        |message: &GroupchatMessage| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
     history::forget(existing, is_gone);
     existing.subject.take_if(|subject| is_gone(&subject.message));
 }
 
-/// Both versions of XEP-0425 ask in their own way.
-pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+/// Decides a moderator's retraction request, in either version of XEP-0425.
+pub(crate) fn decide(
+    room: &Room,
+    iq: &Iq,
+    payload: &Element,
+    request: &RoomRequest,
+    context: &Context,
+) -> Result<Outcome, Refusal> {
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let asked = if payload.name() == "apply-to" { payload.child("moderate", ns::MODERATE_OLD) } else { Some(payload) };
     let asked = asked.filter(|asked| asked.children().any(|child| child.name() == "retract"));
@@ -164,7 +175,7 @@ pub(crate) fn decide(room: &Room, iq: &Iq, payload: &Element, request: &Request,
         return Err(Refusal::forbidden("only moderators can retract the messages of others"));
     }
     let id = payload.attribute("id").unwrap_or_default();
-    // The archive of a room from before level 4 begins with ids that the room cannot check.
+    // A room from before feature level 4 has archived messages whose ids it cannot verify.
     let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
     if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
         return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
@@ -195,7 +206,7 @@ fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, ol
     ]
 }
 
-/// What everybody is told, in both versions of the standard.
+/// The moderation notice for the occupants, in both versions of XEP-0425.
 fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fragment {
     let retract = [Element::new("retract", ns::RETRACT).with("id", &retraction.id), Element::new("retract", ns::RETRACT_OLD)];
     let [new, old] = moderated(room, existing, retraction, retract);
@@ -204,7 +215,7 @@ fn announcement(room: &Room, existing: &Existing, retraction: &Retraction) -> Fr
 
 pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> Vec<Effect> {
     let Some(existing) = room.existing.as_deref() else { return Vec::new() };
-    let message = Arc::new(Message {
+    let message = Arc::new(GroupchatMessage {
         room: room.jid().clone(),
         nick: None,
         occupant_id: None,
@@ -223,8 +234,8 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
     effects
 }
 
-/// A client knows a corrected message by the id of its first revision or of its last, and the moderator may have named another. These
-/// announcements have no stanza id, because an entry archives one message.
+/// Additional notices for the first and the last revision. A client knows a corrected message by one of those ids, and the
+/// moderator may have named another. These notices have no stanza id, because an entry archives only one message.
 fn further_announcements(room: &Room, existing: &Existing, retraction: &Retraction) -> Vec<Effect> {
     let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
     let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
@@ -262,18 +273,20 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
     let content = Fragment::of(&content);
     let tombstone = |Retracted { stanza_id, nick, occupant_id, id }| {
         let (room, of, content) = (room.jid().clone(), place_of(&stanza_id)?, content.clone());
-        let message = Message { room, nick, occupant_id, id, stanza_id, lang: None, content, time: entry.time, dated: false };
+        let message =
+            GroupchatMessage { room, nick, occupant_id, id, stanza_id, lang: None, content, time: entry.time, dated: false };
         Some(Tombstone { archive: existing.archive?, index: entry.index, of, message: Arc::new(message) })
     };
     let unlisted = revisions.is_empty().then(|| as_remembered(existing, id));
     revisions.iter().cloned().chain(unlisted).filter_map(tombstone).collect()
 }
 
-/// For an entry that lists no revisions. All replicas must make the same tombstone, also those that lack a part of the archive. So it
-/// names the sender only if the room itself can tell: the message is recent, or its sender is in the room.
+/// The tombstone's fields for an entry that lists no revisions. All replicas must build the same tombstone, even those that lack
+/// a part of the archive. So it names the sender only if the room's state does: the message is recent, or its sender is an
+/// occupant.
 fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
-        let Message { stanza_id, nick, occupant_id, id, .. } = Message::clone(message);
+        let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
         return Retracted { stanza_id, nick, occupant_id, id };
     }
     let sender = existing.occupants.values().find(|occupant| existing.is_sent_by(id, &occupant.id));

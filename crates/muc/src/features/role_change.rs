@@ -14,7 +14,7 @@ use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::role::Role;
 use crate::room::Existing;
-use crate::status::Status;
+use crate::status::StatusCode;
 
 pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: Role) -> Result<Item, Refusal> {
     let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("§8: a role change must name a nickname"))?;
@@ -26,7 +26,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
     if role != target.role || timed::has_end(item) {
         check_rank(existing, asker, target, role)?;
     }
-    // A loss of voice for a time concerns the account under all its nicks.
+    // A timed mute affects the account under all its nicks.
     if role == Role::Visitor && timed::has_end(item) {
         existing.occupants_of(&target.jid).iter().try_for_each(|other| check_rank(existing, asker, other, role))?;
     }
@@ -69,7 +69,7 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec
 pub(crate) fn apply(
     room: &BareJid,
     existing: &mut Existing,
-    (nick, role, why_removed): (&Nick, Role, Status),
+    (nick, role, why_removed): (&Nick, Role, StatusCode),
     reason: &Option<String>,
     actor: Option<&Actor>,
 ) -> Vec<Effect> {

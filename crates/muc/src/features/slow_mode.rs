@@ -1,4 +1,4 @@
-//! Slow mode (XEP-0500): everybody waits for a while between two messages to all. Admins and owners of the room do not.
+//! Slow mode (XEP-0500): each user must wait between two groupchat messages. Admins and owners are exempt.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ use crate::room::Existing;
 
 const VAR: &str = "muc#roomconfig_slow_mode_duration";
 
-/// Seconds of the wait, at most: a day. With a longer one the room is better moderated.
+/// The maximum wait: a day. A room that needs a longer one should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
 
-/// People whose last message a room remembers, at most. This is as many as a room has by default. If more of them talk within one
-/// wait, the first may talk again too early.
+/// The maximum number of waiting senders that a room tracks. It equals the default occupant limit. If more users send within one
+/// wait, the earliest can send again too soon.
 const SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
@@ -36,14 +36,15 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 
 /// A sender who has to wait before the next message.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Speaker {
+pub struct SlowedSender {
     /// The occupant id, which an account keeps under every nick and in every session.
     pub id: Arc<str>,
     /// When it last spoke.
     pub spoke: ClockTime,
 }
 
-/// Refuses a message that comes too early. Returns the present time if the sender has to wait after this one. Only messages with a body count.
+/// Refuses a message that is sent too soon. Returns the current time if this message starts a new wait. Only messages with a body
+/// count.
 pub(crate) fn check(
     existing: &Existing,
     occupant: &Occupant,
@@ -70,7 +71,7 @@ fn milliseconds(existing: &Existing) -> u64 {
 }
 
 /// Records that a user has sent a message, and drops those whose wait is over.
-pub(crate) fn note(existing: &mut Existing, speaker: Speaker) {
+pub(crate) fn note(existing: &mut Existing, speaker: SlowedSender) {
     let (now, wait) = (speaker.spoke, milliseconds(existing));
     existing.speakers.enqueue_mut(speaker);
     while existing.speakers.len() > SPEAKERS_MAX || existing.speakers.peek().is_some_and(|first| first.spoke.plus(wait) <= now) {

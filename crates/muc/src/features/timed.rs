@@ -1,47 +1,48 @@
-//! Bans and losses of voice that end by themselves.
+//! Timed bans and mutes.
 //!
-//! The standard has none, so an item of muc#admin names its end in an element of our own:
-//! `<ends xmlns='urn:conclave:moderation:1' after='7200'/>` counts in seconds, and `at` takes a time (XEP-0082). The lists have the
-//! element, too. An item without it lasts.
+//! XEP-0045 has neither, so a muc#admin item gives its expiry in our own element:
+//! `<ends xmlns='urn:conclave:moderation:1' after='7200'/>`. `after` is in seconds; alternatively, `at` is a timestamp
+//! (XEP-0082). Lists include the element, too. An item without it never expires.
 //!
-//! A ban ends in the affiliation `none`: a former member gets back neither its membership nor its reserved nick. A moderator that
-//! lost its voice comes back as a participant.
+//! An expired ban leaves the affiliation `none`: a former member regains neither its membership nor its reserved nick. A muted
+//! moderator returns as a participant.
 
 use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Moderation, Mute, Unmute};
-use crate::clock::{ClockTime, End};
+use crate::clock::{ClockTime, Expiry};
 use crate::effect::Effect;
 use crate::features::role_change;
 use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::role::Role;
 use crate::room::{Existing, Room};
-use crate::status::Status;
+use crate::status::StatusCode;
 
 /// The maximum duration of a timed ban or mute, in seconds: a year. A longer one may as well be permanent.
 const SECONDS_MAX: u64 = 366 * 86_400;
 
-/// Accounts of a room that have no voice for a time, at most. The room writes them all again when one is added.
+/// The maximum number of timed mutes per room. The whole list is stored again whenever one is added.
 const MUTED_MAX: usize = 500;
 
-/// An account whose voice a moderator took for a time.
+/// The timed mute of an account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Muted {
-    /// When that time is over.
-    pub until: End,
-    /// Whether it had a voice before. A moderated room gives one only to members, so the end has to give back any other.
+    /// When the mute expires.
+    pub until: Expiry,
+    /// Whether the account had voice before. In a moderated room only members have voice by default, so the expiry must restore
+    /// the voice of others explicitly.
     pub had_voice: bool,
 }
 
-/// Whether an item names an end.
+/// Whether an admin item has an expiry.
 pub(crate) fn has_end(item: &Element) -> bool {
     item.child("ends", ns::MODERATION).is_some()
 }
 
-/// The end that an item names.
-pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<End>, Refusal> {
+/// Parses and validates the expiry of an admin item.
+pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<Expiry>, Refusal> {
     let Some(ends) = item.child("ends", ns::MODERATION) else { return Ok(None) };
     context.check_level(4)?;
     let milliseconds = match (ends.attribute("after"), ends.attribute("at")) {
@@ -54,11 +55,11 @@ pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<End>, R
     if milliseconds == 0 || milliseconds > SECONDS_MAX * 1000 {
         return Err(Refusal::too_much("a ban or mute must expire in the future, and within a year"));
     }
-    Ok(Some(End { clock: context.clock.plus(milliseconds), shown: context.now.plus(milliseconds) }))
+    Ok(Some(Expiry { clock: context.clock.plus(milliseconds), shown: context.now.plus(milliseconds) }))
 }
 
-/// Gives a judged item its end. `existing` is the room as the items before this one leave it.
-pub(crate) fn limit(existing: &Existing, item: &mut Item, end: End) -> Result<(), Refusal> {
+/// Adds the expiry to an item that has passed its checks. `existing` is the room after the request's earlier items.
+pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result<(), Refusal> {
     match item {
         Item::Affiliation { affiliation: Affiliation::Outcast, until, .. } => *until = Some(end),
         Item::Role { nick, role: Role::Visitor, mute, .. } => {
@@ -75,7 +76,7 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: End) -> Result<()
     Ok(())
 }
 
-/// Whether the account has a voice, or had one before a moderator took it for a time.
+/// Whether the account behind `nick` has voice, or had it before its current timed mute.
 fn had_voice(existing: &Existing, nick: &Nick) -> bool {
     let Some(jid) = existing.occupants.get(nick).map(|occupant| &occupant.jid) else { return false };
     let speaks = || existing.occupants.values().any(|occupant| occupant.jid == *jid && occupant.role > Role::Visitor);
@@ -94,18 +95,18 @@ pub(crate) fn role_of(existing: &Existing, jid: &BareJid, role: Role) -> Role {
     if role == Role::Participant && existing.muted.contains_key(jid) { Role::Visitor } else { role }
 }
 
-/// When the ban of an account ends, or that of its whole domain.
-pub(crate) fn ban_end(existing: &Existing, jid: &BareJid) -> Option<End> {
+/// When the ban of an account, or of its domain, expires; `None` if there is no timed ban.
+pub(crate) fn ban_end(existing: &Existing, jid: &BareJid) -> Option<Expiry> {
     existing.affiliate_of(jid)?.until
 }
 
-/// The end as lists show it.
+/// The `<ends/>` element for lists.
 pub(crate) fn element(end: Timestamp) -> Element {
     Element::new("ends", ns::MODERATION).with("at", &end.to_string())
 }
 
-/// A moderator has given a role. The last word on the voice of an account counts. A kick is no such word, and neither is a role
-/// that the occupant has already: any moderator may repeat that.
+/// Updates an account's timed mute after a moderator has set a role. The latest decision on voice wins. A kick does not lift the
+/// mute, and neither does repeating the current role, which any moderator may do.
 pub(crate) fn note_role(existing: &mut Existing, nick: &Nick, role: Role, mute: Option<&Mute>) {
     let Some(occupant) = existing.occupants.get(nick).cloned() else { return };
     if let Some(mute) = mute {
@@ -116,7 +117,7 @@ pub(crate) fn note_role(existing: &mut Existing, nick: &Nick, role: Role, mute: 
 }
 
 impl Room {
-    /// When the next ban or loss of voice ends by itself.
+    /// When the next timed ban or mute expires.
     pub fn next_end(&self) -> Option<ClockTime> {
         let existing = self.existing.as_deref()?;
         let ban = existing.index.ban_ends.first().map(|(end, _)| *end);
@@ -134,7 +135,7 @@ impl Room {
     }
 }
 
-/// Nobody who is banned is in the room, so no role changes.
+/// The change that lifts a ban. No role changes, because a banned user is not in the room.
 fn lifted(jid: &BareJid) -> Change {
     let item = Item::Affiliation {
         jid: jid.clone(),
@@ -148,7 +149,8 @@ fn lifted(jid: &BareJid) -> Change {
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
-/// An account that had no voice gets one only if everybody of its affiliation has one now.
+/// The change that ends a timed mute. An account that had no voice before gets it only if its affiliation now has voice by
+/// default.
 pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
     let has_voice = had_voice || existing.default_role(existing.affiliation(jid)) > Role::Visitor;
@@ -161,6 +163,6 @@ pub(crate) fn apply(room: &mut Room, unmute: &Unmute) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     existing.muted.remove_mut(&unmute.jid);
-    let give = |nick| role_change::apply(&address, existing, (nick, Role::Participant, Status::Kicked), &None, None);
+    let give = |nick| role_change::apply(&address, existing, (nick, Role::Participant, StatusCode::Kicked), &None, None);
     unmute.heard.iter().flat_map(give).collect()
 }

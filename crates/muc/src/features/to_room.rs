@@ -1,13 +1,13 @@
-//! Messages to the room itself that are not for all. Each asks the room for something.
+//! Non-groupchat messages to the room's bare JID: invitations, declines and voice requests.
 
 use conclave_xmpp::{Condition, Element, Message as MessageStanza, ns};
 
 use crate::features::{decline, mediated_invitation, voice_request};
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Outcome, Room};
 
-pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &Request, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let invites: Vec<&Element> = said(stanza, "invite").collect();
     if !invites.is_empty() {
         return mediated_invitation::decide(room, &invites, stanza, request, context);

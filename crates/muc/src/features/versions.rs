@@ -1,7 +1,7 @@
-//! Versions of the lists of affiliations (XEP-0463) and of presences (XEP-0436): a client that enters again gets only the changes.
+//! Versioning of affiliation lists (XEP-0463) and presences (XEP-0436): a client that rejoins gets only the changes.
 //!
-//! A room keeps versions from the first time that a client asks for them, and only clients that asked get them. The other features
-//! know nothing of versions: `add` reads the effects of an entry, and rewrites them for these clients.
+//! A room starts to track versions when a client first requests them, and sends them only to clients that did. The other features
+//! are unaware of versions: `add` rewrites the effects of each entry for those clients.
 
 mod affiliations;
 mod presences;
@@ -16,30 +16,30 @@ use crate::effect::{Audience, Effect, SeatChange, Shown, View, What};
 use crate::occupant::Seat;
 use crate::role::Role;
 use crate::room::Existing;
-use crate::status::Status;
+use crate::status::StatusCode;
 pub use affiliations::{AffiliationVersions, Reaffiliated};
 pub use presences::{PresenceChange, PresenceVersions};
 
-/// Changes of each kind that a room remembers, at most. They share one record on disk. A client that has missed more gets the
-/// whole list.
+/// The maximum number of changes that a room remembers per list. They share one record on disk. A client that has missed more
+/// gets the whole list.
 const CHANGES_MAX: usize = 256;
 
-/// One state of a list. Clients see it as hexadecimal digits without a meaning.
+/// Identifies one state of a list. Clients see it as an opaque hexadecimal string.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Version(pub u64);
+pub struct ListVersion(pub u64);
 
-impl Version {
-    fn of(key: &[u8; 32], text: &str) -> Version {
+impl ListVersion {
+    fn of(key: &[u8; 32], text: &str) -> ListVersion {
         let [a, b, c, d, e, f, g, h, ..] = keyed_hash(key, text);
-        Version(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
+        ListVersion(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
     }
 
-    fn parse(text: &str) -> Option<Version> {
-        u64::from_str_radix(text, 16).ok().map(Version)
+    fn parse(text: &str) -> Option<ListVersion> {
+        u64::from_str_radix(text, 16).ok().map(ListVersion)
     }
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for ListVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)
     }
@@ -48,31 +48,32 @@ impl fmt::Display for Version {
 /// The lists whose versions a session has asked for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Follows {
-    /// XEP-0463.
+    /// Whether the session uses affiliation versioning (XEP-0463).
     pub affiliations: bool,
-    /// XEP-0436.
+    /// Whether the session uses presence versioning (XEP-0436).
     pub presences: bool,
 }
 
-/// The versions that a presence names, of a client or of the room.
+/// The list versions in a presence, whether a client or the room sent it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Named {
-    /// XEP-0463.
-    pub affiliations: Option<Version>,
-    /// XEP-0436.
-    pub presences: Option<Version>,
+pub struct NamedVersions {
+    /// The version of the affiliation lists (XEP-0463).
+    pub affiliations: Option<ListVersion>,
+    /// The version of the presence list (XEP-0436).
+    pub presences: Option<ListVersion>,
 }
 
-/// The present versions of a room, and the changes that led to them.
+/// The current list versions of a room, and the changes that led to them.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Versions {
-    /// XEP-0463.
+    /// The versions of the affiliation lists (XEP-0463).
     pub affiliations: AffiliationVersions,
-    /// XEP-0436.
+    /// The versions of the presence list (XEP-0436).
     pub presences: PresenceVersions,
 }
 
-/// XEP-0463 puts its element into the `x` of `muc`, XEP-0436 into that of `muc#user`. The room takes both in either.
+/// Finds a versioning element in a presence. XEP-0463 puts it into the `<x/>` of `muc`, XEP-0436 into that of `muc#user`. The
+/// room accepts both in either place.
 fn asked<'a>(stanza: &'a Presence, name: &str, namespace: &str) -> Option<&'a Element> {
     stanza.payloads.iter().filter(|x| x.is("x", ns::MUC) || x.is("x", ns::MUC_USER)).find_map(|x| x.child(name, namespace))
 }
@@ -90,24 +91,25 @@ impl Follows {
     }
 }
 
-impl Named {
-    /// A version that cannot be read is as unknown as a missing one.
-    pub(crate) fn of(stanza: &Presence) -> Named {
-        let read = |name, namespace, attribute| Version::parse(asked(stanza, name, namespace)?.attribute(attribute)?);
-        Named {
+impl NamedVersions {
+    /// The versions that a client's presence names. An invalid version counts as missing.
+    pub(crate) fn of(stanza: &Presence) -> NamedVersions {
+        let read = |name, namespace, attribute| ListVersion::parse(asked(stanza, name, namespace)?.attribute(attribute)?);
+        NamedVersions {
             affiliations: read("mav", ns::AFFILIATION_VERSIONS, "since"),
             presences: read("version", ns::PRESENCE_VERSIONS, "ver"),
         }
     }
 
-    /// The first children of the `x` of a presence.
+    /// The version elements, which come first in the `<x/>` of a presence.
     pub(crate) fn elements(self, view: View) -> impl Iterator<Item = Element> {
         let presences = self.presences.map(|version| presences::element(presences::as_seen(version, view == View::RealJids)));
         self.affiliations.map(|until| affiliations::element(None, until)).into_iter().chain(presences)
     }
 }
 
-/// Notes the changes of an entry, and returns its effects with versions. `before` is the room before the entry, if it had versions.
+/// Records an entry's changes to the lists, and returns its effects with versions added. `before` is the room before the entry;
+/// `None` if it tracked no versions.
 pub(crate) fn add(
     room: &BareJid,
     before: Option<&Existing>,
@@ -140,7 +142,7 @@ pub(crate) fn add(
     out
 }
 
-/// The effects of one entry on their way through [`add`].
+/// The state of [`add`] while it rewrites the effects of one entry.
 struct Rewriting<'a> {
     room: &'a BareJid,
     before: &'a Existing,
@@ -148,7 +150,7 @@ struct Rewriting<'a> {
     entry: &'a Entry,
     join: Option<&'a Join>,
     versions: Versions,
-    /// Whether the newcomer got the changed presences in the place of all.
+    /// Whether the newcomer got only the changed presences, so that the full list must be dropped.
     has_list: bool,
     out: Vec<Effect>,
 }
@@ -162,7 +164,8 @@ impl Rewriting<'_> {
                 self.welcome();
             }
             Effect::Send { to, what: What::Presence(shown) } if is_own(&to, &shown) => self.send_own(to, *shown),
-            // A presence of a list has no version: a client that loses its connection in the middle has not all of that version.
+            // The presences of an occupant list carry no version: a client that disconnects midway would hold only a part of that
+            // version.
             Effect::Send { to: Audience::Session(ref to), what: What::Presence(_) | What::Absent { .. } } => {
                 if !(self.has_list && Some(to) == newcomer) {
                     self.out.push(effect);
@@ -173,7 +176,7 @@ impl Rewriting<'_> {
         }
     }
 
-    /// The newcomer gets what it has missed, before any presence.
+    /// Sends the newcomer the changes since its cached versions, before any other presence.
     fn welcome(&mut self) {
         let Some((join, occupant)) = self.join.and_then(|join| Some((join, self.after.occupants.get(&join.nick)?))) else {
             return;
@@ -194,20 +197,20 @@ impl Rewriting<'_> {
 
     fn broadcast(&mut self, to: Audience, what: What) {
         self.versions.presences.note(self.before, self.entry, &what);
-        let named = Named { affiliations: None, presences: Some(self.versions.presences.current) };
+        let named = NamedVersions { affiliations: None, presences: Some(self.versions.presences.current) };
         let part = |versioned| Audience::Part { of: Box::new(to.clone()), versioned };
         self.out.push(Effect::Send { to: part(false), what: what.clone() });
         self.out.push(Effect::Send { to: part(true), what: What::Versioned(Box::new(what), named) });
     }
 
-    /// Each session of an occupant gets its own presence with the versions that it follows.
+    /// Sends each session of an occupant the self-presence, with the versions that this session requested.
     fn send_own(&mut self, to: Audience, shown: Shown) {
         let occupant = shown.occupant.clone();
-        // A session that is removed for a failure may have missed stanzas.
-        if shown.codes.contains(&Status::Failure) || !occupant.seats.iter().any(|seat| seat.follows.any()) {
+        // A session that is removed with status 333 may have missed stanzas, so it gets no version.
+        if shown.codes.contains(&StatusCode::Failure) || !occupant.seats.iter().any(|seat| seat.follows.any()) {
             return self.out.push(Effect::Send { to, what: What::Presence(Box::new(shown)) });
         }
-        // A new moderator gets the real JIDs of the others only after this presence.
+        // A new moderator gets the others' real JIDs only after this presence, so its version must still be the one without JIDs.
         let saw_jids = self.before.occupants.get(&occupant.nick).is_none_or(|former| self.before.shows_jids_to(former.role));
         let presences = presences::as_seen(self.versions.presences.current, saw_jids && self.after.shows_jids_to(occupant.role));
         let stays = self.after.occupants.get(&occupant.nick).filter(|_| shown.role != Role::None);
@@ -216,7 +219,7 @@ impl Rewriting<'_> {
             (stays, _) => self.versions.affiliations.seen_by(self.after, stays.unwrap_or(&occupant)),
         };
         for seat in occupant.seats.iter().filter(|seat| !matches!(&to, Audience::Session(one) if *one != seat.session)) {
-            let named = Named {
+            let named = NamedVersions {
                 affiliations: affiliations.filter(|_| seat.follows.affiliations),
                 presences: seat.follows.presences.then_some(presences),
             };

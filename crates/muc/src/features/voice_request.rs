@@ -12,7 +12,7 @@ use crate::effect::{Audience, Effect, What};
 use crate::features::{admin, nickname};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::{Context, Request};
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
@@ -25,7 +25,7 @@ pub(crate) fn decide(
     room: &Room,
     x: &Element,
     stanza: &MessageStanza,
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let (existing, sender) = room.must_be_occupant(&request.session)?;
@@ -55,7 +55,7 @@ fn ask(
     existing: &Existing,
     visitor: &Occupant,
     stanza: &MessageStanza,
-    request: &Request,
+    request: &RoomRequest,
 ) -> Result<Outcome, Refusal> {
     if visitor.role >= Role::Participant {
         return Err(Refusal::not_acceptable("§7.13: you already have voice"));
@@ -78,7 +78,7 @@ fn ask(
     Ok(Outcome::AskModerators { by: visitor.id.clone(), effects })
 }
 
-/// §8.6, §16.5.2.
+/// The form by which a moderator approves a voice request (§8.6, §16.5.2).
 fn approval_form(nick: &Nick, jid: &FullJid) -> DataForm {
     let mut form = DataForm::new(FormKind::Form, ns::MUC_REQUEST)
         .field(Field::new(FieldKind::ListSingle, ROLE_VAR, "participant").label("Requested role"))
@@ -95,7 +95,7 @@ fn approve(
     existing: &Existing,
     moderator: &Occupant,
     (form, allows): (&DataForm, bool),
-    request: &Request,
+    request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if moderator.role != Role::Moderator {
@@ -117,7 +117,7 @@ fn approve(
     Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?)))
 }
 
-/// The occupants that a submitted form names. The JID counts before the nick, which may have another bearer by now.
+/// The occupants that an approval form names. The JID takes precedence over the nick, which another user may hold by now.
 fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occupant>, Refusal> {
     let nick = form.get(NICK_VAR)?.map(Field::value).transpose()?;
     let occupants = match form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty()) {
@@ -136,8 +136,8 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occu
     Ok(occupants)
 }
 
-/// The visitor may have reconnected or changed its nick since it asked. If the account has several nicks, the session or else the
-/// nick tells which one asked. If neither does, the approval is for all of them.
+/// The account's occupants that an approval applies to. The visitor may have reconnected or changed its nick since it asked. If
+/// the account has several nicks, the full JID selects one, or else the nick does. If neither matches, all of them are approved.
 fn of_account<'a>(existing: &'a Existing, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
     let account = jid.to_bare();
     let all: Vec<&Occupant> = existing.occupants.values().map(Arc::as_ref).filter(|occupant| occupant.jid == account).collect();

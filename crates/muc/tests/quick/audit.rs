@@ -1,7 +1,7 @@
 //! The list of who moderated what.
 
 use crate::stage::{Stage, admin, check, join};
-use conclave_muc::{Affiliation, Given};
+use conclave_muc::{Affiliation, Granted};
 use expect_test::expect;
 
 fn read(who: &str) -> String {
@@ -76,6 +76,6 @@ fn each_item_of_a_set_counts_after_those_before_it() {
     let member = "<item jid='eve@h' affiliation='member'/>";
     stage.play(&admin("owner", &member.repeat(200)));
     stage.play(&admin("owner", &format!("<item jid='eve@h' affiliation='outcast'/>{member}")));
-    let given: Vec<Given> = stage.room.state().unwrap().moderated.iter().map(|one| one.given).collect();
-    assert_eq!(given, [Affiliation::Member, Affiliation::Outcast, Affiliation::Member].map(Given::Affiliation));
+    let given: Vec<Granted> = stage.room.state().unwrap().moderated.iter().map(|one| one.given).collect();
+    assert_eq!(given, [Affiliation::Member, Affiliation::Outcast, Affiliation::Member].map(Granted::Affiliation));
 }

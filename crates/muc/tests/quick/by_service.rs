@@ -1,7 +1,7 @@
 //! The service itself asks, for the people who run it.
 
 use conclave_muc::change::Destruction;
-use conclave_muc::service_request::{Listed, NS, Options, ServiceRequest, ShownOption};
+use conclave_muc::service_request::{Listed, NS, RoomOptions, ServiceRequest, ShownOption};
 use conclave_xmpp::{BareJid, Stanza, Timestamp};
 use expect_test::expect;
 
@@ -14,7 +14,7 @@ fn bare(text: &str) -> BareJid {
     BareJid::parse(text).unwrap()
 }
 
-fn options(options: &[(&str, &[&str])]) -> Options {
+fn options(options: &[(&str, &[&str])]) -> RoomOptions {
     let values = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
     options.iter().map(|(name, given)| ((*name).to_owned(), values(given))).collect()
 }

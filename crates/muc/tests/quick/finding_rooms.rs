@@ -1,7 +1,7 @@
 //! What a client finds at the service's own domain: its features (§6.2), its public rooms (§6.3, XEP-0433), and names for new rooms
 //! (XEP-0307).
 
-use conclave_muc::discovery::{self, Reply};
+use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::{Listing, ListingDetails};
 use conclave_xmpp::{BareJid, Contacts, Stanza};
 use expect_test::{Expect, expect};
@@ -28,7 +28,7 @@ fn request(payload: &str) -> Stanza {
     Stanza::from_text(stanza.as_bytes()).unwrap()
 }
 
-fn reply(stanza: &Stanza) -> Reply {
+fn reply(stanza: &Stanza) -> ServiceReply {
     let contacts = Contacts::parse(&["admin=xmpp:admin@h".to_owned()]).unwrap();
     discovery::reply(stanza, &contacts, "4d1ce")
 }
@@ -37,8 +37,8 @@ fn reply(stanza: &Stanza) -> Reply {
 fn ask(payload: &str) -> String {
     let stanza = request(payload);
     let answer = match reply(&stanza) {
-        Reply::Now(answer) => answer,
-        Reply::Rooms(query) => {
+        ServiceReply::Now(answer) => answer,
+        ServiceReply::Rooms(query) => {
             let shards: Vec<_> = rooms().chunks(2).map(|rooms| query.of_one_shard().page_of(rooms.to_vec())).collect();
             discovery::list(&stanza, &query, &query.join(&shards))
         }
@@ -174,7 +174,7 @@ fn an_accent_is_found_whether_it_is_part_of_its_letter_or_follows_it() {
     let spellings = ["Caf\u{e9}", "Cafe\u{301}", "CAFE\u{301}"];
     let rooms: Vec<Listing> = spellings.iter().zip(["a", "b", "c"]).map(|(title, name)| room(name, title, 1)).collect();
     for word in spellings {
-        let Reply::Rooms(query) = reply(&request(&submitted("", &[("q", word)]))) else { panic!("{word}") };
+        let ServiceReply::Rooms(query) = reply(&request(&submitted("", &[("q", word)]))) else { panic!("{word}") };
         assert_eq!(query.page_of(rooms.clone()).count, rooms.len(), "{word:?}");
     }
 }

@@ -80,7 +80,7 @@ fn those_who_run_the_service_can_make_a_room_there_before() {
     let again = ServiceRequest::Destroy { end: Destruction::default(), idle_days: None };
     assert!(stage.serve(&again).contains("<item-not-found/>"), "an administrator sees that there is no room");
     let made = stage.serve(&ServiceRequest::Create { options: Default::default(), affiliations: Vec::new() });
-    assert!(made.contains("type='result'") && stage.room.grave().is_none(), "{made}");
+    assert!(made.contains("type='result'") && stage.room.tombstone().is_none(), "{made}");
     assert!(stage.play(&join("ann", "Ann")).contains("affiliation='none' role='participant'"));
 }
 
@@ -90,6 +90,6 @@ fn a_temporary_room_leaves_nothing() {
     stage.play(
         "owner: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>",
     );
-    assert!(stage.room.is_absent() && stage.room.grave().is_none());
+    assert!(stage.room.is_absent() && stage.room.tombstone().is_none());
     assert!(stage.play(&join("ann", "Ann")).contains("<status code='201'/>"));
 }

@@ -4,8 +4,10 @@ use std::cell::Cell;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use conclave_muc::archive::{self, Asked, Extent, InMemory, Kept, Page, Query, Retention, Selection, Source, Wanted};
-use conclave_muc::effect::Message;
+use conclave_muc::archive::{
+    self, ArchiveRequest, ArchivedMessage, Extent, InMemory, MessagePage, MessageSource, Query, Retention, Selection, Wanted,
+};
+use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::{Head, Iq, IqKind, Jid, Nick};
 
 use crate::stage::Stage;
@@ -17,8 +19,9 @@ fn with_messages(count: u64, body: &str) -> Stage {
     stage.play(&format!("owner: <message to='r@c' type='groupchat'><body>{body}</body></message>"));
     let first = stage.kept[0].clone();
     let copy = |index: u64| {
-        let message = Message { stanza_id: format!("{index:016x}00000000").into(), ..Message::clone(&first.message) };
-        Kept { index, message: Arc::new(message), ..first.clone() }
+        let message =
+            GroupchatMessage { stanza_id: format!("{index:016x}00000000").into(), ..GroupchatMessage::clone(&first.message) };
+        ArchivedMessage { index, message: Arc::new(message), ..first.clone() }
     };
     stage.kept.extend((first.index + 1..first.index + count).map(copy));
     stage
@@ -73,14 +76,14 @@ fn a_client_pages_through_any_number_of_messages_that_its_filter_does_not_match(
 /// Counts the messages that are read in pages.
 struct Counting<'a>(InMemory<'a>, Cell<usize>);
 
-impl Source for Counting<'_> {
+impl MessageSource for Counting<'_> {
     type Damage = Infallible;
 
-    fn page(&self, wanted: &Wanted) -> Result<Page, Infallible> {
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Infallible> {
         self.0.page(wanted).inspect(|page| self.1.set(self.1.get() + page.messages.len()))
     }
 
-    fn at(&self, index: u64) -> Result<Option<Kept>, Infallible> {
+    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Infallible> {
         self.0.at(index)
     }
 
@@ -101,7 +104,7 @@ fn a_query_reads_few_messages_if_they_are_long() {
             sees_jids: false,
             is_non_anonymous: false,
             retention: Retention::default(),
-            asked: Asked::Messages(Box::new(Selection { with: Jid::parse(with).ok(), max, ..Selection::default() })),
+            asked: ArchiveRequest::Messages(Box::new(Selection { with: Jid::parse(with).ok(), max, ..Selection::default() })),
         };
         let source = Counting(InMemory(&stage.kept), Cell::new(0));
         let Ok(_) = archive::answer(&query, &source);

@@ -1,7 +1,7 @@
 //! The limits on the strings and lists that users send to rooms and to the service.
 
-use conclave_muc::discovery::commands::{Caller, plan};
-use conclave_muc::discovery::{self, Reply};
+use conclave_muc::discovery::commands::{CommandCaller, plan};
+use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Affiliation, Change, Room};
 use conclave_xmpp::{BareJid, Contacts, Nick, Stanza, ns};
@@ -299,8 +299,8 @@ fn assign_hat(stage: &mut Stage, who: &str, uri: &str) -> String {
 fn ask_service(name: &str, namespace: &str, content: &str) -> String {
     let stanza = Stanza::from_text(iq("get", "c", name, namespace, content).as_bytes()).unwrap();
     match discovery::reply(&stanza, &Contacts::default(), "name") {
-        Reply::Now(answer) => format!("{answer:?}"),
-        Reply::Rooms(_) => String::new(),
+        ServiceReply::Now(answer) => format!("{answer:?}"),
+        ServiceReply::Rooms(_) => String::new(),
     }
 }
 
@@ -308,6 +308,6 @@ fn ask_service(name: &str, namespace: &str, content: &str) -> String {
 fn destroy_rooms(session_id: &str, form: &str) -> String {
     let command = format!("command node='http://prosody.im/protocol/muc#destroy' sessionid='{session_id}'");
     let stanza = Stanza::from_text(iq("set", "c", &command, ns::COMMANDS, form).as_bytes()).unwrap();
-    let caller = Caller { account: &bare("admin@h"), service: &Stage::new().service, domain: &bare("c") };
+    let caller = CommandCaller { account: &bare("admin@h"), service: &Stage::new().service, domain: &bare("c") };
     plan(&stanza, &caller, "id").unwrap().err().map(|error| error.to_element().to_string()).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! The commands of the service (XEP-0050): requests that reach no room. `spec/xep-0050` plays those that do.
 
 use conclave_muc::Service;
-use conclave_muc::discovery::commands::{Caller, check_answer, plan};
+use conclave_muc::discovery::commands::{CommandCaller, check_answer, plan};
 use conclave_xmpp::{BareJid, Condition, Stanza};
 
 /// The number of rooms that an admin's command asks, or the most specific name of its error.
@@ -12,7 +12,7 @@ fn run(admins_own_rooms: bool, node: &str, action: &str, fields: &str) -> Result
         "<iq type='set' id='1' to='c'><command xmlns='http://jabber.org/protocol/commands' action='{action}' \
          node='http://prosody.im/protocol/muc#{node}'><x xmlns='jabber:x:data' type='submit'>{fields}</x></command></iq>"
     );
-    let caller = Caller { account: &account, service: &service, domain: &domain };
+    let caller = CommandCaller { account: &account, service: &service, domain: &domain };
     match plan(&Stanza::from_text(iq.as_bytes()).unwrap(), &caller, "id").unwrap() {
         Ok(plan) => Ok(plan.requests.len()),
         Err(error) => Err(error.detail.as_ref().map_or(error.condition.as_str(), |detail| detail.name()).to_owned()),

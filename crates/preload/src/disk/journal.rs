@@ -13,14 +13,14 @@ const LINKED: u32 = 8;
 
 /// A change or a sync, in the order in which they happened.
 #[derive(Debug)]
-pub struct Record {
+pub struct DiskRecord {
     /// The offset of the record in the journal.
     pub at: u64,
-    pub event: Event,
+    pub event: DiskEvent,
 }
 
 #[derive(Debug)]
-pub enum Event {
+pub enum DiskEvent {
     /// Bytes were replaced, or the length changed. This has the old bytes and the old length.
     Changed { inode: u64, offset: u64, old: Vec<u8>, old_size: u64 },
     /// A name was created.
@@ -34,7 +34,7 @@ pub enum Event {
 }
 
 /// All complete records.
-pub fn read(journal: &Path) -> io::Result<Vec<Record>> {
+pub fn read(journal: &Path) -> io::Result<Vec<DiskRecord>> {
     // Without a journal, nothing has happened.
     Ok(parse(&fs::read(journal).unwrap_or_default())?.0)
 }
@@ -51,7 +51,7 @@ pub fn cut_torn_tail(journal: &Path) -> io::Result<()> {
 }
 
 /// The complete records, and their length in bytes.
-fn parse(bytes: &[u8]) -> io::Result<(Vec<Record>, usize)> {
+fn parse(bytes: &[u8]) -> io::Result<(Vec<DiskRecord>, usize)> {
     let mut records = Vec::new();
     let mut replaced = None;
     let mut at = 0;
@@ -65,20 +65,26 @@ fn parse(bytes: &[u8]) -> io::Result<(Vec<Record>, usize)> {
         let [offset, old_size] = [head.offset, head.old_size];
         let (inode, parent) = (head.inode, head.parent);
         let event = match head.kind {
-            1 if head.flags & ZEROS != 0 => Event::Changed { inode, offset, old: vec![0; head.length], old_size },
-            1 => Event::Changed { inode, offset, old: old.to_vec(), old_size },
-            2 => Event::Created { inode, parent, path, directory, linked: head.flags & LINKED != 0 },
+            1 if head.flags & ZEROS != 0 => DiskEvent::Changed { inode, offset, old: vec![0; head.length], old_size },
+            1 => DiskEvent::Changed { inode, offset, old: old.to_vec(), old_size },
+            2 => DiskEvent::Created { inode, parent, path, directory, linked: head.flags & LINKED != 0 },
             3 if head.flags & REPLACED != 0 => {
                 replaced = Some(other).filter(|_| !directory);
                 at += head.whole();
                 continue;
             }
-            3 => Event::Removed { parent, path, aside: other, directory },
-            4 => Event::Renamed { inode, parents: [parent, head.other_parent], from: path, to: other, replaced: replaced.take() },
-            5 => Event::Synced { inode, upto: head.upto },
+            3 => DiskEvent::Removed { parent, path, aside: other, directory },
+            4 => DiskEvent::Renamed {
+                inode,
+                parents: [parent, head.other_parent],
+                from: path,
+                to: other,
+                replaced: replaced.take(),
+            },
+            5 => DiskEvent::Synced { inode, upto: head.upto },
             kind => return Err(io::Error::other(format!("the journal has a record of kind {kind} at {at}"))),
         };
-        records.push(Record { at: at as u64, event });
+        records.push(DiskRecord { at: at as u64, event });
         at += head.whole();
     }
     Ok((records, at))

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use super::journal::{Event, Record};
+use super::journal::{DiskEvent, DiskRecord};
 use crate::dice::Dice;
 
 /// A disk writes a whole sector, or nothing of it.
@@ -22,7 +22,7 @@ pub struct Lost {
 }
 
 /// Takes back what was not synced. With a whim, which is a seed, some of it stays.
-pub fn lose(dir: &Path, aside: &Path, records: &[Record], whim: Option<u64>) -> io::Result<Lost> {
+pub fn lose(dir: &Path, aside: &Path, records: &[DiskRecord], whim: Option<u64>) -> io::Result<Lost> {
     let mut dice = whim.map(Dice::new);
     let synced = synced(records);
     let mut lost = Lost::default();
@@ -46,10 +46,10 @@ pub fn lose(dir: &Path, aside: &Path, records: &[Record], whim: Option<u64>) -> 
 }
 
 /// For each file and directory, the place in the journal up to which it is on the disk.
-fn synced(records: &[Record]) -> BTreeMap<u64, u64> {
+fn synced(records: &[DiskRecord]) -> BTreeMap<u64, u64> {
     let mut synced = BTreeMap::new();
     for record in records {
-        if let Event::Synced { inode, upto } = record.event {
+        if let DiskEvent::Synced { inode, upto } = record.event {
             let known = synced.entry(inode).or_default();
             *known = upto.max(*known);
         }
@@ -57,13 +57,13 @@ fn synced(records: &[Record]) -> BTreeMap<u64, u64> {
     synced
 }
 
-fn unsynced_changes<'a>(records: &'a [Record], synced: &BTreeMap<u64, u64>) -> BTreeMap<u64, Vec<&'a Event>> {
-    let mut changes: BTreeMap<u64, Vec<&Event>> = BTreeMap::new();
-    for Record { at, event } in records {
+fn unsynced_changes<'a>(records: &'a [DiskRecord], synced: &BTreeMap<u64, u64>) -> BTreeMap<u64, Vec<&'a DiskEvent>> {
+    let mut changes: BTreeMap<u64, Vec<&DiskEvent>> = BTreeMap::new();
+    for DiskRecord { at, event } in records {
         match event {
             // A new file may have the inode number of a deleted one. Older changes are not the new file's.
-            Event::Created { inode, linked: false, .. } => drop(changes.remove(inode)),
-            Event::Changed { inode, .. } if synced.get(inode).is_none_or(|upto| at >= upto) => {
+            DiskEvent::Created { inode, linked: false, .. } => drop(changes.remove(inode)),
+            DiskEvent::Changed { inode, .. } if synced.get(inode).is_none_or(|upto| at >= upto) => {
                 changes.entry(*inode).or_default().push(event)
             }
             _ => (),
@@ -72,13 +72,13 @@ fn unsynced_changes<'a>(records: &'a [Record], synced: &BTreeMap<u64, u64>) -> B
     changes
 }
 
-fn unsynced_names<'a>(records: &'a [Record], synced: &BTreeMap<u64, u64>) -> Vec<&'a Event> {
-    let is_lost = |record: &&Record| {
+fn unsynced_names<'a>(records: &'a [DiskRecord], synced: &BTreeMap<u64, u64>) -> Vec<&'a DiskEvent> {
+    let is_lost = |record: &&DiskRecord| {
         let lost_in = |parent: &u64| synced.get(parent).is_none_or(|upto| record.at >= *upto);
         match &record.event {
-            Event::Created { parent, .. } | Event::Removed { parent, .. } => lost_in(parent),
-            Event::Renamed { parents, .. } => parents.iter().any(lost_in),
-            Event::Changed { .. } | Event::Synced { .. } => false,
+            DiskEvent::Created { parent, .. } | DiskEvent::Removed { parent, .. } => lost_in(parent),
+            DiskEvent::Renamed { parents, .. } => parents.iter().any(lost_in),
+            DiskEvent::Changed { .. } | DiskEvent::Synced { .. } => false,
         }
     };
     records.iter().filter(is_lost).map(|record| &record.event).collect()
@@ -98,11 +98,11 @@ fn find_files(dir: &Path, places: &mut BTreeMap<u64, PathBuf>) -> io::Result<()>
     Ok(())
 }
 
-fn forget_changes(path: &Path, changes: &[&Event], dice: Option<&mut Dice>) -> io::Result<()> {
+fn forget_changes(path: &Path, changes: &[&DiskEvent], dice: Option<&mut Dice>) -> io::Result<()> {
     let last = fs::read(path)?;
     let file = OpenOptions::new().write(true).open(path)?;
     for change in changes.iter().rev() {
-        let Event::Changed { offset, old, old_size, .. } = change else { continue };
+        let DiskEvent::Changed { offset, old, old_size, .. } = change else { continue };
         file.set_len(*old_size)?;
         file.write_all_at(old, *offset)?;
     }
@@ -136,14 +136,14 @@ fn keep_some(synced: &[u8], last: &[u8], dice: &mut Dice) -> Vec<u8> {
     kept
 }
 
-fn forget_name(name: &Event) -> io::Result<()> {
+fn forget_name(name: &DiskEvent) -> io::Result<()> {
     match name {
         // The content of the directory is lost with its name.
-        Event::Created { path, directory: true, .. } => drop(fs::remove_dir_all(path)),
-        Event::Created { path, inode, .. } if inode_of(path) == Some(*inode) => fs::remove_file(path)?,
-        Event::Removed { path, directory: true, .. } => drop(fs::create_dir(path)),
-        Event::Removed { path, aside, .. } if inode_of(path).is_none() => fs::hard_link(aside, path)?,
-        Event::Renamed { inode, from, to, replaced, .. } if inode_of(to) == Some(*inode) => {
+        DiskEvent::Created { path, directory: true, .. } => drop(fs::remove_dir_all(path)),
+        DiskEvent::Created { path, inode, .. } if inode_of(path) == Some(*inode) => fs::remove_file(path)?,
+        DiskEvent::Removed { path, directory: true, .. } => drop(fs::create_dir(path)),
+        DiskEvent::Removed { path, aside, .. } if inode_of(path).is_none() => fs::hard_link(aside, path)?,
+        DiskEvent::Renamed { inode, from, to, replaced, .. } if inode_of(to) == Some(*inode) => {
             fs::rename(to, from)?;
             if let Some(aside) = replaced {
                 fs::hard_link(aside, to)?;

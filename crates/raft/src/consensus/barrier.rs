@@ -1,4 +1,4 @@
-//! Read barriers: one round of heartbeats answers all that wait for one.
+//! Read barriers (ReadIndex). All callers that are waiting share one round of heartbeats.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -7,10 +7,10 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::{LinearizerOption, ReadPolicy};
 use tokio::sync::{mpsc, oneshot};
 
-use super::promises::Promises;
+use super::leases::Leases;
 use super::types::{Raft, Types};
 use crate::node::held;
-use crate::{NodeId, Refusal, Timing};
+use crate::{GroupRefusal, NodeId, Timing};
 
 /// The maximum number of queued barriers; further callers wait for a free slot.
 const WAITING_MAX: usize = 4096;
@@ -18,22 +18,22 @@ const WAITING_MAX: usize = 4096;
 /// A barrier that no majority confirms within this time is refused.
 const ROUND_MAX: Duration = Duration::from_secs(5);
 
-type Asked = oneshot::Sender<Result<u64, Refusal>>;
+type Asked = oneshot::Sender<Result<u64, GroupRefusal>>;
 
-/// The door to the task that runs the rounds.
+/// A handle to the task that runs the heartbeat rounds.
 pub(crate) struct Barrier(mpsc::Sender<Asked>);
 
 impl Barrier {
     /// Starts the task; it ends with the last handle.
-    pub fn start(raft: Raft, promises: Arc<Mutex<Promises>>, timing: Timing) -> Self {
+    pub fn start(raft: Raft, leases: Arc<Mutex<Leases>>, timing: Timing) -> Self {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
         tokio::spawn(async move {
             let mut batch = Vec::new();
-            // A round confirms only those who asked before it began.
+            // A round counts only for callers that asked before it began.
             while waiting.recv_many(&mut batch, WAITING_MAX).await > 0 {
-                held(&promises).is_proving = true;
+                held(&leases).is_proving = true;
                 let outcome = round(&raft, timing).await;
-                held(&promises).is_proving = false;
+                held(&leases).is_proving = false;
                 for asked in batch.drain(..) {
                     let _ = asked.send(outcome.clone());
                 }
@@ -42,31 +42,31 @@ impl Barrier {
         Self(asked)
     }
 
-    /// Waits for a round that began after this call. The index up to which all is applied here.
-    pub async fn pass(&self) -> Result<u64, Refusal> {
-        let stopped = || Refusal::Stopped("the replica was stopped".to_owned());
+    /// Waits for a round that began after this call. Returns the read index, up to which this replica has applied the log.
+    pub async fn pass(&self) -> Result<u64, GroupRefusal> {
+        let stopped = || GroupRefusal::Stopped("the replica was stopped".to_owned());
         let (asked, outcome) = oneshot::channel();
         self.0.send(asked).await.map_err(|_| stopped())?;
         outcome.await.map_err(|_| stopped())?
     }
 }
 
-async fn round(raft: &Raft, timing: Timing) -> Result<u64, Refusal> {
-    // A follower gets one heartbeat at a time, so that of this round may have to wait for an earlier one.
+async fn round(raft: &Raft, timing: Timing) -> Result<u64, GroupRefusal> {
+    // A follower gets one heartbeat at a time, so this round's heartbeat may have to wait for an earlier one.
     let read_index = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(2 * timing.election_min);
     match tokio::time::timeout(ROUND_MAX, raft.ensure_linearizable(read_index)).await {
         Ok(Ok(read)) => Ok(read.index()),
         Ok(Err(error)) => Err(refusal(error)),
-        Err(_) => Err(Refusal::NoMajority),
+        Err(_) => Err(GroupRefusal::NoMajority),
     }
 }
 
-fn refusal(error: RaftError<Types, LinearizableReadError<Types>>) -> Refusal {
+fn refusal(error: RaftError<Types, LinearizableReadError<Types>>) -> GroupRefusal {
     match error {
         RaftError::APIError(LinearizableReadError::ForwardToLeader(to)) => {
-            Refusal::NotLeader { leader: to.leader_id.map(NodeId) }
+            GroupRefusal::NotLeader { leader: to.leader_id.map(NodeId) }
         }
-        RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Refusal::NoMajority,
-        RaftError::Fatal(fatal) => Refusal::Stopped(fatal.to_string()),
+        RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => GroupRefusal::NoMajority,
+        RaftError::Fatal(fatal) => GroupRefusal::Stopped(fatal.to_string()),
     }
 }

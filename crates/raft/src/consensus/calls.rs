@@ -1,4 +1,4 @@
-//! The server side of Raft's calls: finds the group, and lets it answer.
+//! The server side of Raft's RPCs. It passes each request to the replica of its group.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,11 +11,11 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::codec;
 use super::failover;
-use super::giving;
+use super::peer_stream::WORDS_MAX;
 use super::pulse;
 use super::replica::Replica;
 use super::snapshot::Snapshot;
-use super::standing::WORDS_MAX;
+use super::state_export;
 use super::types::{SnapshotMeta, Types, Vote};
 use crate::GroupId;
 use crate::log::Log;
@@ -48,12 +48,12 @@ impl Replicas {
     }
 }
 
-/// Answers the peers.
+/// The gRPC service that answers the Raft requests of peers.
 #[derive(Clone)]
 pub(crate) struct Service {
     pub replicas: Replicas,
     pub log: Log,
-    /// Where snapshots that come are put together.
+    /// The data directory, below which incoming snapshots are written.
     pub dir: PathBuf,
 }
 
@@ -66,7 +66,7 @@ fn malformed(error: codec::Malformed) -> Status {
     Status::invalid_argument(error.to_string())
 }
 
-/// A vote or an entry under another name than the caller's own: no node of ours does that.
+/// Rejects a request whose vote names another node than the authenticated caller. No correct node sends one.
 fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     match vote {
         Some(vote) if vote.node != caller.node.0 => {
@@ -76,13 +76,13 @@ fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     }
 }
 
-/// Whether no promise keeps a replica from voting. If so, it gives none until it hears a leader again. A leader that hands over or
-/// is dead has `released` it.
+/// Whether the replica may vote, because no lease binds it. If so, it grants no lease until it hears from a leader again.
+/// `released` overrides a lease: the leader is dead, or is transferring its leadership.
 fn is_free_to_vote(replica: &Replica, released: bool) -> bool {
-    let (vote, mut promises) = (replica.vote(), replica.promises());
-    let is_free = released || !(replica.may_have_promised() || promises.binds(vote, Instant::now()));
+    let (vote, mut leases) = (replica.vote(), replica.leases());
+    let is_free = released || !(replica.may_have_granted_lease() || leases.binds(vote, Instant::now()));
     if is_free {
-        promises.withdraw();
+        leases.withdraw();
     }
     is_free
 }
@@ -112,8 +112,8 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::VoteReply { unknown_group: true, ..Default::default() }));
         };
         let mut vote = codec::read_vote_request(&request).map_err(malformed)?;
-        // Whether the leader may be voted down although it was heard a moment ago is for the voter to know. A candidate's word that the leader
-        // is dead is no proof; that the leader itself asked for the election is.
+        // The voter ignores a recently heard leader only if that leader asked for the election, or if the voter has its own proof
+        // of the leader's death. A candidate's claim that the leader is dead is no proof.
         vote.leadership_transfer = vote.leadership_transfer || failover::leader_is_dead(&replica, caller.node).await;
         if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, vote.leadership_transfer) {
             return Ok(Response::new(self.not_granted(&replica)));
@@ -135,8 +135,8 @@ impl wire::raft_server::Raft for Service {
         let vote = codec::read_vote_request(&request).map_err(malformed)?;
         let ours = replica.vote();
         if replica.forgot_more_than(vote.last_log_id)
-            || replica.may_have_promised()
-            || replica.promises().binds(ours, Instant::now())
+            || replica.may_have_granted_lease()
+            || replica.leases().binds(ours, Instant::now())
         {
             return Ok(Response::new(self.not_granted(&replica)));
         }
@@ -155,7 +155,7 @@ impl wire::raft_server::Raft for Service {
             None => "this node does not run the group".to_owned(),
             Some(replica) => {
                 if replica.heard_leader() == Some(caller.node) {
-                    replica.promises().withdraw();
+                    replica.leases().withdraw();
                 }
                 match replica.raft.handle_transfer_leader(codec::read_transfer(&request).map_err(malformed)?).await {
                     Ok(Ok(())) => String::new(),
@@ -184,7 +184,7 @@ impl wire::raft_server::Raft for Service {
         let request = request.into_inner();
         let reply = match self.replicas.get(GroupId(request.group)) {
             None => Err(NOT_HERE.to_owned()),
-            Some(replica) => giving::give(&replica, &request).await,
+            Some(replica) => state_export::give(&replica, &request).await,
         };
         Ok(Response::new(reply.unwrap_or_else(|failed| wire::FetchReply { failed, ..Default::default() })))
     }
@@ -216,13 +216,13 @@ impl Service {
             Ok(response) => response,
             Err(error) => return reply(Outcome::Failed(error.to_string())),
         };
-        if matches!(response, AppendEntriesResponse::Success) && replica.promises().appended(vote, committed, came) {
+        if matches!(response, AppendEntriesResponse::Success) && replica.leases().appended(vote, committed, came) {
             pulse::set_clock(&replica);
         }
         reply(codec::write_append_reply(&response))
     }
 
-    /// Neither for nor against: the voter says where it stands, and the candidate asks again.
+    /// Withholds the vote without asking openraft. The reply has this replica's vote and last log id; the candidate retries.
     fn not_granted(&self, replica: &Replica) -> wire::VoteReply {
         let last = replica.last().max(replica.forgotten_last).as_ref().map(codec::write_log_id);
         wire::VoteReply {
@@ -233,7 +233,7 @@ impl Service {
         }
     }
 
-    /// One piece of a snapshot that a leader sends; the last one installs it.
+    /// Stores one chunk of a leader's snapshot. After the last chunk, installs the snapshot.
     async fn take(&self, replica: &Replica, vote: Vote, chunk: wire::SnapshotChunk) -> Result<wire::SnapshotReply, String> {
         let ours = replica.vote();
         if ours > vote {

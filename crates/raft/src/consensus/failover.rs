@@ -1,7 +1,8 @@
 //! Elections when a leader is proven dead, or has fallen silent.
 //!
-//! A follower neither votes nor stands for election while it must assume that the leader lives, and that takes a second or more. A refused
-//! reconnect proves that the process is gone. Then one survivor stands at once, and a voter that has the same proof of its own may vote for it.
+//! A follower neither votes nor campaigns while its leader may be alive, which delays an election by a second or more. A refused
+//! reconnect proves that the leader's process is gone. One survivor then campaigns at once, and every voter that has its own
+//! proof may vote for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,7 @@ const ROUND: Duration = Duration::from_millis(150);
 /// After this many rounds, failover falls back to election timeouts.
 const ROUNDS: usize = 5;
 
-/// A survivor has this long to say how far its log is.
+/// The timeout for asking a survivor for its last log id.
 const ANSWER_MAX: Duration = Duration::from_millis(50);
 
 /// A voter whose connection to the leader has just broken waits this long for its own proof before it answers a candidate.
@@ -46,13 +47,13 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
     }
 }
 
-/// The leader with this vote was last heard `since` then. All its followers miss it at the same moment, so only one of them stands.
-/// That one asks first, because the others may still hear the leader.
+/// Starts a failover after the leader with `vote` has been silent since `since`. All followers notice that at the same moment, so
+/// they choose one candidate. It starts with a pre-vote, because the others may still hear the leader.
 pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant) {
     let timing = replica.timing;
-    // If this node has stalled itself, a pulse may wait in its socket.
+    // Wait at least one pulse interval: if this node itself stalled, a pulse may be waiting in its socket.
     tokio::time::sleep_until((since + timing.election_max + timing.election_min).max(Instant::now() + timing.pulse())).await;
-    let is_missed = || !replica.stop.is_cancelled() && replica.vote() == vote && replica.promises().misses(since);
+    let is_missed = || !replica.stop.is_cancelled() && replica.vote() == vote && replica.leases().misses(since);
     for round in 0..ROUNDS {
         if !is_missed() || !replica.voters().contains(&replica.node) {
             break;
@@ -62,7 +63,7 @@ pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant
         }
         tokio::time::sleep(ROUND).await;
     }
-    replica.promises().give_up(since);
+    replica.leases().give_up(since);
     pulse::set_clock(&replica);
 }
 
@@ -84,7 +85,7 @@ async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId 
     answers.into_iter().flatten().max().map_or(replica.node, |(_, _, first)| first)
 }
 
-/// The last entry of another survivor: what it says to a candidate that will not stand.
+/// Learns a survivor's last log id from its reply to a dummy pre-vote. The outer `None` means that it did not answer.
 async fn ask(replica: &Replica, survivor: NodeId) -> Option<Option<LogId>> {
     let mut client = replica.transport.client(survivor)?;
     let vote = replica.vote();
@@ -95,7 +96,7 @@ async fn ask(replica: &Replica, survivor: NodeId) -> Option<Option<LogId>> {
     answers.then(|| reply.last.as_ref().map(codec::read_log_id))
 }
 
-/// Whether we know ourselves that the leader of this group is dead; waits a moment if that is about to be found out.
+/// Whether this node has its own proof that the group's leader is dead. Waits briefly for a check that may be in progress.
 pub(crate) async fn leader_is_dead(replica: &Replica, candidate: NodeId) -> bool {
     let heard = replica.heard_leader();
     if !replica.timing.elect_on_death {
@@ -104,11 +105,11 @@ pub(crate) async fn leader_is_dead(replica: &Replica, candidate: NodeId) -> bool
     if heard.is_some_and(|leader| leader == candidate || leader == replica.node) {
         return false;
     }
-    // Behind a restart we may not have heard of the leader yet: it can be any of the others, so all of them must be dead.
+    // After a restart, the leader may be unknown. It could be any other voter, so all of them must be dead.
     let others = || replica.voters().into_iter().filter(|voter| *voter != candidate && *voter != replica.node);
     let suspects: Vec<NodeId> = heard.map_or_else(|| others().collect(), |leader| vec![leader]);
     let proofs = suspects.iter().map(|suspect| replica.transport.dies(*suspect, OWN_PROOF_MAX));
     let proven = futures_util::future::join_all(proofs).await;
-    // While this waited another may have been heard, and that one lives.
+    // A new leader may have appeared during the wait, and the proofs do not cover it.
     !proven.is_empty() && proven.into_iter().all(|dead| dead) && replica.heard_leader() == heard
 }

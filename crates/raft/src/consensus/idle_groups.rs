@@ -1,4 +1,4 @@
-//! Groups in which nothing is written.
+//! Tests of idle groups, which run no timer.
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
@@ -10,11 +10,11 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use super::trial::{Trial, follow};
 use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
 
-/// Some eight ticks of openraft's clock, each of which is news in its metrics. It is less than the time between two questions
-/// whether the core runs.
+/// About eight ticks of openraft's timer, each of which updates its metrics. Shorter than the interval between the liveness
+/// checks of the core.
 const QUIET: Duration = Duration::from_millis(750);
 
-/// More than a group needs to begin, and less than it ticks in twenty seconds.
+/// More metrics updates than a group's start causes, but fewer than its timer would cause in twenty seconds.
 const NEWS_MAX: usize = 200;
 
 async fn rests(group: &Group) {
@@ -37,7 +37,7 @@ async fn a_group_rests_alone_and_goes_on_with_a_second_member() {
     tokio::spawn(follow(applied));
     trial.limited("a learner is added", alone.add_learner(NodeId(2))).await.unwrap();
     trial.limited("it votes", alone.promote(NodeId(2))).await.unwrap();
-    // Nothing is written from here on, so only an answer to a pulse can be so young.
+    // Nothing is written from here on, so only a reply to a pulse can keep `silent_for` this low.
     let written = Instant::now();
     let answers = || {
         let silent = alone.status().silent_for.get(&NodeId(2)).copied();
@@ -52,20 +52,20 @@ async fn a_group_rests_alone_and_goes_on_with_a_second_member() {
 async fn a_group_that_rests_keeps_its_leader_and_takes_an_entry_that_all_replicas_apply() {
     let trial = Trial::start().await;
     let leader = &trial.groups[&trial.leader().await];
-    let Leader::Us(office) = leader.leader().now() else { panic!("it does not lead any more") };
+    let Leader::Us(leadership) = leader.leader().now() else { panic!("it does not lead any more") };
     futures_util::future::join_all((1..=3).map(|node| rests(&trial.groups[&node]))).await;
-    // A candidate that has missed the pulses gets no vote, from the leader as little as from the other follower.
-    let follower = trial.groups.values().find(|group| group.0.node != office.node()).unwrap();
+    // A candidate that has missed the pulses gets no vote, neither from the leader nor from the other follower.
+    let follower = trial.groups.values().find(|group| group.0.node != leadership.node()).unwrap();
     follower.0.raft.trigger().elect(true).await.unwrap();
     rests(leader).await;
-    let index = trial.limited("it is committed", leader.propose(office, Bytes::from("one"))).await.unwrap();
+    let index = trial.limited("it is committed", leader.propose(leadership, Bytes::from("one"))).await.unwrap();
     let all_have_it = || (1..=3).all(|node| trial.groups[&node].status().applied == Some(index)).then_some(());
     trial.within("the followers hear of the commit", all_have_it).await;
     trial.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_promise_passes_no_barrier_and_ends_in_time() {
+async fn a_lease_passes_no_barrier_and_ends_in_time() {
     let trial = Trial::start().await;
     let leader = trial.leader().await;
     let group = &trial.groups[&leader];
@@ -73,7 +73,7 @@ async fn a_promise_passes_no_barrier_and_ends_in_time() {
     for node in (1..=3).filter(|node| *node != leader) {
         trial.nodes[&node].stop(group.id()).await;
     }
-    // The pause is the time for which the followers have promised.
+    // The sleep lasts as long as the followers' leases.
     let (passed, ()) = tokio::join!(group.read_barrier(), tokio::time::sleep(Timing::default().election_max));
     assert!(passed.is_err());
     assert_eq!(group.leader().now(), Leader::Nobody);
@@ -83,6 +83,6 @@ async fn a_promise_passes_no_barrier_and_ends_in_time() {
 #[test]
 fn a_pulse_that_is_trusted_too_long_is_found() {
     let mut test = std::process::Command::new(std::env::current_exe().unwrap());
-    let ran = test.arg("a_promise_passes_no_barrier_and_ends_in_time").env(planted::PULSE_TRUSTED, "").output().unwrap();
+    let ran = test.arg("a_lease_passes_no_barrier_and_ends_in_time").env(planted::PULSE_TRUSTED, "").output().unwrap();
     assert!(String::from_utf8_lossy(&ran.stdout).contains("right: Nobody"), "{ran:?}");
 }

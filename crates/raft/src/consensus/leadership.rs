@@ -1,4 +1,4 @@
-//! The watch of who leads. It names this node only while that is sure.
+//! Watches the leader of a group. It names this node only while no other node can have been elected.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::replica::Replica;
 use super::types::{ServerMetrics, instant};
 use crate::{Leader, Leadership, NodeId};
 
-/// Who leads a group, now and whenever that changes.
+/// Reports the current leader of a group, and each change of it.
 pub struct LeaderWatch {
     replica: Arc<Replica>,
     changes: ServerMetrics,
@@ -20,7 +20,7 @@ pub struct LeaderWatch {
 /// What a replica knows of the leader.
 enum View {
     Known(Leader),
-    /// This replica leads, and no majority has confirmed that lately.
+    /// This replica is the Raft leader, but no majority has confirmed that recently.
     Unconfirmed,
 }
 
@@ -30,21 +30,21 @@ impl LeaderWatch {
         Self { replica, changes, last: None }
     }
 
-    /// Who leads at this moment. Never `Us` when another can have been elected: see [`Leader::Us`].
+    /// The current leader. Never [`Leader::Us`] if another node can have been elected.
     pub fn now(&self) -> Leader {
         view(&self.replica).leader()
     }
 
-    /// The same, and [`LeaderWatch::changed`] waits for another answer than this one.
+    /// Returns the current leader and marks it as seen, so that [`LeaderWatch::changed`] waits for a different one.
     pub fn seen(&mut self) -> Leader {
         *self.last.insert(self.now())
     }
 
-    /// Waits until it is not who it was at the last call; the first call answers at once. `None` when the group was stopped. That this
-    /// node has lost its majority is said with the next pulse.
+    /// Waits until the leader differs from the one last seen; the first call returns at once. `None` if the group was stopped. If
+    /// this node loses its majority, the watch reports that at the next pulse.
     pub async fn changed(&mut self) -> Option<Leader> {
         loop {
-            // Taken before looking, so that no change falls between.
+            // Register before reading the view, so that no change is missed.
             let leading = self.replica.leading_changed.notified();
             let view = view(&self.replica);
             if self.last != Some(view.leader()) {
@@ -76,7 +76,7 @@ impl View {
     }
 }
 
-/// Waits for the acknowledgement that confirms a leader. A promise that does so is noticed a moment later.
+/// Waits until a majority confirms this leader. Leases do not update the metrics, so this also polls at the pulse interval.
 async fn confirmed(replica: &Replica) {
     let mut metrics = replica.raft.metrics();
     while matches!(view(replica), View::Unconfirmed) {
@@ -93,9 +93,9 @@ pub(super) fn tell_if_unconfirmed(replica: &Replica) {
     }
 }
 
-/// This node counts as leader for as long as the followers that confirmed it will vote for nobody else, less a margin for clocks that differ.
+/// This node counts as leader while the followers that confirmed it refuse to vote for others, less a margin for clock drift.
 ///
-/// They keep still for the longest election timeout after they heard of it; the time of the confirmation is that of the question.
+/// A follower refuses for the longest election timeout. The leader measures that time from when it sent its request.
 fn view(replica: &Replica) -> View {
     let us = replica.node;
     let (vote, is_alone) = {
@@ -112,18 +112,17 @@ fn view(replica: &Replica) -> View {
         if replica.is_leaving() || metrics.running_state.is_err() {
             return View::Known(Leader::Nobody);
         }
-        // These are published a moment after those: what is said there of an earlier time in office does not count.
+        // openraft publishes these metrics just after the server metrics, so they may still describe an earlier leadership.
         if metrics.vote != vote {
             return View::Unconfirmed;
         }
         metrics.last_quorum_acked.map(instant)
     };
     let is_confirmed = || {
-        let (promises, now) = (replica.promises(), Instant::now());
-        promises.is_supported(vote, now)
-            || promises.confirmed(vote, acknowledged).is_some_and(|at| now < at + replica.timing.lease())
+        let (leases, now) = (replica.leases(), Instant::now());
+        leases.is_supported(vote, now) || leases.confirmed(vote, acknowledged).is_some_and(|at| now < at + replica.timing.lease())
     };
-    // Alone, nobody else can be elected.
+    // The only voter needs no confirmation, because no other node can be elected.
     if is_alone || is_confirmed() {
         View::Known(Leader::Us(Leadership { term: vote.leader_id().term, node: us }))
     } else {

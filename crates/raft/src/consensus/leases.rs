@@ -1,7 +1,7 @@
-//! What a group has in place of heartbeats. A follower answers a pulse with the promise to vote for nobody else for the longest
-//! election timeout. While the leader is heard, the clock of the group stands still on both sides.
+//! Leases replace a group's heartbeats. A follower answers a pulse with a lease: it will vote for no other node for the longest
+//! election timeout. While pulses arrive, openraft's timer is off on the leader and on its followers.
 //!
-//! No entry and no barrier rests on a promise. Only elections do, and the watch of who leads.
+//! No commit and no barrier depends on a lease. Only elections and the leader watch do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,33 +11,33 @@ use tokio::time::Instant;
 use super::types::{LogId, Vote};
 use crate::{NodeId, Timing, planted};
 
-/// The promises that one replica has given and got.
+/// The leases that one replica has granted as a follower, or received as a leader.
 #[derive(Debug)]
-pub(crate) struct Promises {
+pub(crate) struct Leases {
     timing: Timing,
     heard: Option<Heard>,
     got: BTreeMap<NodeId, Got>,
-    /// The office for which a majority has promised, and when it was asked.
+    /// The leader's vote for which a majority has granted leases, and when the leader requested them.
     supported: Option<(Vote, Instant)>,
-    /// When a heartbeat was last answered here. openraft takes such an answer for a new one.
+    /// When a heartbeat was last answered locally instead of being sent. openraft mistakes that for a real acknowledgement.
     excused: Option<Instant>,
-    /// A barrier is under way. Its heartbeats have to reach the followers.
+    /// A barrier is in progress, so heartbeats must really reach the followers.
     pub is_proving: bool,
-    /// Since when the core has not answered whether it runs.
+    /// When the unanswered liveness check of openraft's core began; `None` if no check is pending.
     pub core_asked: Option<Instant>,
 }
 
-/// The leader, as a follower has heard it.
+/// What a follower knows of its leader.
 #[derive(Debug)]
 struct Heard {
     vote: Vote,
-    /// The last append or promise.
+    /// When the follower last accepted an append or granted a lease.
     at: Instant,
     /// The last entry that the core knows to be committed.
     committed: Option<LogId>,
-    promised: Option<Instant>,
-    /// False after the follower was free to vote, until the core accepts the leader again.
-    may_promise: bool,
+    granted_at: Option<Instant>,
+    /// False from the moment the follower becomes free to vote, until the core accepts another append from the leader.
+    may_grant_lease: bool,
     is_missed: bool,
 }
 
@@ -48,64 +48,56 @@ struct Got {
     excused: Option<Instant>,
 }
 
-impl Promises {
-    pub fn new(timing: Timing) -> Promises {
-        Promises {
-            timing,
-            heard: None,
-            got: BTreeMap::new(),
-            supported: None,
-            excused: None,
-            is_proving: false,
-            core_asked: None,
-        }
+impl Leases {
+    pub fn new(timing: Timing) -> Leases {
+        Leases { timing, heard: None, got: BTreeMap::new(), supported: None, excused: None, is_proving: false, core_asked: None }
     }
 
-    /// The core has accepted an append that came `at` that time. Returns whether the leader is news.
+    /// Records that the core accepted an append that arrived at time `at`. Returns true if it came from a new leader.
     pub fn appended(&mut self, vote: Vote, committed: Option<LogId>, at: Instant) -> bool {
         match &mut self.heard {
             Some(heard) if heard.vote == vote => {
                 (heard.at, heard.committed) = (heard.at.max(at), heard.committed.max(committed));
-                (heard.may_promise, heard.is_missed) = (true, false);
+                (heard.may_grant_lease, heard.is_missed) = (true, false);
                 false
             }
             Some(heard) if heard.vote > vote => false,
             heard => {
-                *heard = Some(Heard { vote, at, committed, promised: None, may_promise: true, is_missed: false });
+                *heard = Some(Heard { vote, at, committed, granted_at: None, may_grant_lease: true, is_missed: false });
                 true
             }
         }
     }
 
-    /// Answers a pulse. A follower promises only while its last promise or append holds, because afterwards it may have voted.
-    /// Returns whether the core has yet to hear of `committed`; `None` if the follower does not promise.
-    pub fn promise(&mut self, vote: Vote, committed: Option<LogId>, now: Instant) -> Option<bool> {
+    /// Grants a lease in reply to a pulse, but only soon after the last lease or append: later, the follower may have voted.
+    /// Returns whether `committed` is new to the core, or `None` if no lease is granted.
+    pub fn grant(&mut self, vote: Vote, committed: Option<LogId>, now: Instant) -> Option<bool> {
         let lease = self.timing.lease();
-        let heard = self.heard.as_mut().filter(|heard| heard.vote == vote && heard.may_promise && now < heard.at + lease)?;
+        let heard = self.heard.as_mut().filter(|heard| heard.vote == vote && heard.may_grant_lease && now < heard.at + lease)?;
         let is_news = committed > heard.committed;
-        (heard.at, heard.promised, heard.committed) = (now, Some(now), heard.committed.max(committed));
+        (heard.at, heard.granted_at, heard.committed) = (now, Some(now), heard.committed.max(committed));
         Some(is_news)
     }
 
-    /// Whether a promise keeps this replica from voting: its own, or those of its followers.
+    /// Whether a lease forbids this replica to vote: one that it granted, or those that it holds as the leader.
     pub fn binds(&self, vote: Vote, now: Instant) -> bool {
-        let promised = self.heard.as_ref().and_then(|heard| heard.promised);
-        promised.is_some_and(|at| now < at + trusted(self.timing.election_max)) || self.is_supported(vote, now)
+        let granted_at = self.heard.as_ref().and_then(|heard| heard.granted_at);
+        granted_at.is_some_and(|at| now < at + trusted(self.timing.election_max)) || self.is_supported(vote, now)
     }
 
-    /// The follower is about to vote, or its leader hands over.
+    /// Cancels the granted lease, because the follower is about to vote or its leader is transferring the leadership.
     pub fn withdraw(&mut self) {
         if let Some(heard) = &mut self.heard {
-            (heard.promised, heard.may_promise) = (None, false);
+            (heard.granted_at, heard.may_grant_lease) = (None, false);
         }
     }
 
-    /// Whether this is the leader that the follower watches by its pulses, and not by openraft's clock.
+    /// Whether the follower monitors the leader with this vote by pulses, instead of by openraft's timer.
     pub fn follows(&self, vote: Vote) -> bool {
         self.heard.as_ref().is_some_and(|heard| heard.vote == vote)
     }
 
-    /// When the leader was last heard, if no promise holds any more. Says so once for each silence.
+    /// Once the leader has been silent for a whole lease, returns its vote and when it was last heard. Reports each silence once.
     pub fn begins_to_miss(&mut self, now: Instant) -> Option<(Vote, Instant)> {
         let silence = trusted(self.timing.election_max);
         let heard = self.heard.as_mut().filter(|heard| !heard.is_missed && now >= heard.at + silence)?;
@@ -113,26 +105,26 @@ impl Promises {
         Some((heard.vote, heard.at))
     }
 
-    /// Whether the silence that began then goes on.
+    /// Whether the leader has stayed silent since `since`.
     pub fn misses(&self, since: Instant) -> bool {
         self.heard.as_ref().is_some_and(|heard| heard.at == since)
     }
 
-    /// Leaves the silence that began then to openraft's clock.
+    /// Forgets the leader if it has stayed silent since `since`, so that openraft's timer takes over.
     pub fn give_up(&mut self, since: Instant) {
         self.heard.take_if(|heard| heard.at == since);
     }
 
-    /// A follower has promised, in answer to a pulse that left at `asked`. Each set of `voters` has to have a majority.
+    /// Records a follower's lease for the pulse sent at `asked`. In joint consensus, each set of `voters` needs its own majority.
     pub fn got(&mut self, from: NodeId, vote: Vote, asked: Instant, voters: &[BTreeSet<u64>]) {
         let got = self.got.entry(from).or_insert(Got { vote, asked, excused: None });
         (got.vote, got.asked) = (vote, asked);
-        let promised = |node: &u64| match self.got.get(&NodeId(*node)) {
+        let granted_at = |node: &u64| match self.got.get(&NodeId(*node)) {
             _ if *node == vote.leader_id.node_id => Some(asked),
             got => got.filter(|got| got.vote == vote).map(|got| got.asked),
         };
         let by_majority = |voters: &BTreeSet<u64>| {
-            let mut times: Vec<_> = voters.iter().map(promised).collect();
+            let mut times: Vec<_> = voters.iter().map(granted_at).collect();
             times.sort_unstable();
             times.get(times.len().saturating_sub(1) / 2).copied().flatten()
         };
@@ -141,22 +133,22 @@ impl Promises {
         }
     }
 
-    /// A follower has answered a pulse without a promise.
+    /// Records that a follower answered a pulse without a lease.
     pub fn declined(&mut self, by: NodeId) {
         self.got.remove(&by);
     }
 
-    /// Whether the promise of a follower holds, so that it needs no heartbeat.
+    /// Whether a follower's lease is still valid, so that it needs no heartbeat.
     pub fn holds(&self, of: NodeId, vote: Vote, now: Instant) -> bool {
         self.got.get(&of).is_some_and(|got| got.vote == vote && now < got.asked + trusted(self.timing.lease()))
     }
 
-    /// Whether the promises of a majority hold.
+    /// Whether the leases of a majority are still valid.
     pub fn is_supported(&self, vote: Vote, now: Instant) -> bool {
         self.supported_at(vote).is_some_and(|at| now < at + trusted(self.timing.lease()))
     }
 
-    /// Whether a heartbeat to a follower is answered here, by its promise.
+    /// Whether the follower's lease lets the leader answer a heartbeat locally instead of sending it. If so, records the time.
     pub fn excuse(&mut self, to: NodeId, vote: Vote, now: Instant) -> bool {
         let is_excused = !self.is_proving && self.holds(to, vote, now) && self.is_supported(vote, now);
         if let Some(got) = self.got.get_mut(&to).filter(|_| is_excused) {
@@ -165,12 +157,13 @@ impl Promises {
         is_excused
     }
 
-    /// When a majority last confirmed the leader. `acknowledged` is that time as openraft believes it.
+    /// When a majority last confirmed the leader. `acknowledged` is openraft's value, which is ignored if it may stem from a
+    /// locally answered heartbeat.
     pub fn confirmed(&self, vote: Vote, acknowledged: Option<Instant>) -> Option<Instant> {
         acknowledged.filter(|at| Some(*at) > self.excused).max(self.supported_at(vote))
     }
 
-    /// The same for one follower.
+    /// Like `confirmed`, but for a single follower.
     pub fn confirmed_by(&self, follower: NodeId, acknowledged: Option<Instant>) -> Option<Instant> {
         let Some(got) = self.got.get(&follower) else { return acknowledged };
         acknowledged.filter(|at| Some(*at) > got.excused).max(Some(got.asked))
@@ -190,25 +183,25 @@ mod tests {
     use super::*;
     use crate::consensus::types::LeaderId;
 
-    /// The promises of a replica, the vote of node 1, and the time so many milliseconds after the start.
-    fn begun() -> (Promises, Vote, impl Fn(u64) -> Instant) {
+    /// Returns empty leases, a vote for node 1, and a function from milliseconds since the start to an `Instant`.
+    fn begun() -> (Leases, Vote, impl Fn(u64) -> Instant) {
         let start = Instant::now();
-        (Promises::new(Timing::default()), Vote::new_committed(5, 1), move |ms| start + Duration::from_millis(ms))
+        (Leases::new(Timing::default()), Vote::new_committed(5, 1), move |ms| start + Duration::from_millis(ms))
     }
 
     #[test]
-    fn a_follower_promises_only_as_long_as_it_cannot_have_voted() {
+    fn a_follower_grants_leases_only_as_long_as_it_cannot_have_voted() {
         let (mut follower, vote, at) = begun();
-        assert_eq!(follower.promise(vote, None, at(0)), None, "its core has not heard the leader");
+        assert_eq!(follower.grant(vote, None, at(0)), None, "its core has not heard the leader");
         assert!(follower.appended(vote, None, at(0)));
-        assert_eq!(follower.promise(Vote::new_committed(4, 1), None, at(100)), None);
-        assert_eq!([600, 1200].map(|ms| follower.promise(vote, None, at(ms))), [Some(false); 2]);
+        assert_eq!(follower.grant(Vote::new_committed(4, 1), None, at(100)), None);
+        assert_eq!([600, 1200].map(|ms| follower.grant(vote, None, at(ms))), [Some(false); 2]);
         assert_eq!([1899, 1900].map(|ms| follower.binds(vote, at(ms))), [true, false]);
         assert_eq!([1899, 1900, 1901].map(|ms| follower.begins_to_miss(at(ms))), [None, Some((vote, at(1200))), None]);
-        assert_eq!(follower.promise(vote, None, at(1950)), None);
+        assert_eq!(follower.grant(vote, None, at(1950)), None);
         assert!(!follower.appended(vote, None, at(2000)) && !follower.misses(at(1200)));
         follower.withdraw();
-        assert_eq!(follower.promise(vote, None, at(2001)), None);
+        assert_eq!(follower.grant(vote, None, at(2001)), None);
     }
 
     #[test]
@@ -216,7 +209,7 @@ mod tests {
         let (mut follower, vote, at) = begun();
         let entry = |index| Some(LogId::new(LeaderId { term: 5, node_id: 1 }, index));
         follower.appended(vote, entry(7), at(0));
-        assert_eq!([7, 8, 8].map(|index| follower.promise(vote, entry(index), at(1))), [false, true, false].map(Some));
+        assert_eq!([7, 8, 8].map(|index| follower.grant(vote, entry(index), at(1))), [false, true, false].map(Some));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The state machine: passes entries on to the user of the group, and asks for what belongs into checkpoints and snapshots.
+//! openraft's state machine. It forwards entries to the group's user, and asks the user for checkpoint and snapshot data.
 //!
 //! openraft's "snapshot" is two things here. To purge old entries, it needs to know that the state up to an entry is durable:
 //! that is a checkpoint in the state store. To catch up a replica that is behind the start of the log, it needs the state itself:
@@ -19,16 +19,15 @@ use super::progress::Progress;
 use super::retention::Retention;
 use super::snapshot::{LastOutgoing, Outgoing, Snapshot};
 use super::types::{LogId, Payload, SnapshotMeta, StoredMembership, Types};
-use crate::applied::{Answer, Change, Pair, Step};
 use crate::state::{SnapshotFile, StateStore};
+use crate::steps::{AnswerSender, KeyChange, Pair, Step};
 
 type RaftSnapshot = openraft::alias::SnapshotOf<Types, Snapshot>;
 
-/// One replica's machine.
 pub(crate) struct Machine {
     pub group: u32,
     pub steps: mpsc::Sender<Step>,
-    /// The last entry that was passed on, and the last membership among them.
+    /// The last entry sent to the user, and the membership at that entry.
     pub position: SnapshotMeta,
     pub progress: Arc<Progress>,
     pub log: GroupLog,
@@ -36,12 +35,12 @@ pub(crate) struct Machine {
     /// The directory of snapshot files for other replicas.
     pub snapshots: PathBuf,
     pub outgoing: LastOutgoing,
-    /// Held while a checkpoint is on its way, so that no older one lands in the state that a snapshot brought.
+    /// Held while a checkpoint is being written, so that an old checkpoint cannot overwrite a newly installed snapshot.
     pub saving: Arc<Mutex<()>>,
     pub retention: Arc<Retention>,
-    /// The group is being stopped: nothing more is passed on or written.
+    /// Cancelled when the group stops. The machine then sends no more steps and writes nothing.
     pub stop: CancellationToken,
-    /// Entries after which a checkpoint is due.
+    /// The number of entries after which a checkpoint is due.
     pub checkpoint_entries: u64,
     /// False during openraft's startup: it asks for a snapshot then, but does not need the state itself.
     pub started: Arc<std::sync::atomic::AtomicBool>,
@@ -57,9 +56,9 @@ impl Machine {
         sent.ok_or_else(stopped)?.map_err(|_| stopped())
     }
 
-    /// Asks for the state as it is now, and has it written to a file beside the group's work.
+    /// Asks the user for the current state, and writes it to a snapshot file in the background.
     async fn freeze(&self) -> io::Result<Outgoing> {
-        let (answer, frozen) = Answer::new();
+        let (answer, frozen) = AnswerSender::new();
         self.step(Step::Freeze(answer)).await?;
         let frozen = async move { frozen.await.ok() };
         let outgoing = Outgoing::write(self.snapshots.clone(), self.group, self.position.clone(), frozen, &self.outgoing);
@@ -67,7 +66,7 @@ impl Machine {
         Ok(outgoing)
     }
 
-    /// Puts a file in the place of all state.
+    /// Replaces the stored state and the user's state with a snapshot file.
     async fn install(&mut self, file: SnapshotFile, meta: &SnapshotMeta) -> io::Result<()> {
         let _alone = self.saving.clone().lock_owned().await;
         if self.stop.is_cancelled() {
@@ -122,7 +121,7 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn get_snapshot_builder(&mut self) -> Checkpoint {
         let alone = self.saving.clone().lock_owned().await;
-        let (answer, changes) = Answer::new();
+        let (answer, changes) = AnswerSender::new();
         // If the state machine has stopped, no answer comes, and the snapshot builder reports that.
         let _ = self.step(Step::Changes(answer)).await;
         Checkpoint {
@@ -139,7 +138,7 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Snapshot) -> io::Result<()> {
         let file = match snapshot {
-            // Where the machine stands already; openraft only hands back what it was given when it started.
+            // The machine already has this state: openraft only returns the snapshot that it was given at startup.
             Snapshot::Checkpoint => return Ok(()),
             Snapshot::Outgoing(outgoing) => outgoing.file().await.ok_or_else(stopped)?,
             Snapshot::Received(file) => file,
@@ -154,7 +153,7 @@ impl RaftStateMachine<Types> for Machine {
         if !self.started.load(std::sync::atomic::Ordering::Acquire) {
             return Ok(Some(RaftSnapshot { meta: self.position.clone(), snapshot: Snapshot::Checkpoint }));
         }
-        // An older one serves as well, as long as the log goes on from where it ends.
+        // An older snapshot can be reused as long as the log still has all entries after it.
         let purged = self.log.purged()?.map(|id| id.index);
         let outgoing = match self.outgoing.at_least(purged) {
             Some(outgoing) => outgoing,
@@ -164,11 +163,11 @@ impl RaftStateMachine<Types> for Machine {
     }
 }
 
-/// One checkpoint: what changed, on its way to the state store.
+/// A pending checkpoint. It waits for the user's changes and writes them to the state store.
 pub(crate) struct Checkpoint {
     group: u32,
     position: SnapshotMeta,
-    changes: Option<oneshot::Receiver<Vec<Change>>>,
+    changes: Option<oneshot::Receiver<Vec<KeyChange>>>,
     store: StateStore,
     progress: Arc<Progress>,
     retention: Arc<Retention>,

@@ -1,4 +1,4 @@
-//! Who belongs to a group: one change at a time, each by a committed entry, never leaving it without a majority that has the log.
+//! Membership changes. They run one at a time, each through committed entries, and always leave a majority that has the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,20 +13,19 @@ use tokio::sync::MutexGuard;
 use super::proposal::not_committed;
 use super::replica::Replica;
 use super::{pulse, transfer};
-use crate::{NodeId, NotCommitted, Refusal};
+use crate::{GroupRefusal, NodeId, NotCommitted};
 
 type Change = ChangeMembers<u64, EmptyNode>;
 
-/// A learner that lacks more entries than this may not vote: until it has them, it would only count against the majority.
+/// A learner that lags by more entries is not promoted: it would enlarge the quorum without helping to commit.
 const LAG_MAX: u64 = 1000;
 
 /// How long a promotion waits for a learner that is further behind.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 
-/// A change that is not done by then has an unknown outcome.
+/// A change that is not committed within this time has an unknown outcome.
 const CHANGE_MAX: Duration = Duration::from_secs(30);
 
-/// A learner gets all entries and has no vote.
 pub(crate) async fn add_learner(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
     let _alone = begin(replica).await?;
     if members(replica).1.contains(&node) {
@@ -35,7 +34,7 @@ pub(crate) async fn add_learner(replica: &Arc<Replica>, node: NodeId) -> Result<
     change(replica, Change::AddNodes(BTreeMap::from([(node.0, EmptyNode::new())])), true).await
 }
 
-/// A learner that has caught up becomes a voter.
+/// Makes a learner a voter, once it has caught up.
 pub(crate) async fn promote(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
     let _alone = begin(replica).await?;
     let (voters, nodes) = members(replica);
@@ -43,25 +42,31 @@ pub(crate) async fn promote(replica: &Arc<Replica>, node: NodeId) -> Result<(), 
         return Ok(());
     }
     if !nodes.contains(&node) {
-        return Err(Refusal::Membership(format!("node {node} is not a learner of this group: add it as a learner first")).into());
+        return Err(
+            GroupRefusal::Membership(format!("node {node} is not a learner of this group: add it as a learner first")).into()
+        );
     }
     caught_up(replica, node).await?;
     change(replica, Change::AddVoterIds(BTreeSet::from([node.0])), true).await
 }
 
-/// A voter goes and a learner that has caught up takes its place, in one change.
+/// Replaces a voter with a learner in one change, once the learner has caught up.
 pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) -> Result<(), NotCommitted> {
     hand_over_if_us(replica, old).await?;
     let _alone = begin(replica).await?;
     let (mut voters, nodes) = members(replica);
     if !voters.contains(&old) {
-        return Err(Refusal::Membership(format!("node {old} is not a voter of this group")).into());
+        return Err(GroupRefusal::Membership(format!("node {old} is not a voter of this group")).into());
     }
     if voters.contains(&new) {
-        return Err(Refusal::Membership(format!("node {new} is already a voter of this group: remove node {old} instead")).into());
+        return Err(
+            GroupRefusal::Membership(format!("node {new} is already a voter of this group: remove node {old} instead")).into()
+        );
     }
     if !nodes.contains(&new) {
-        return Err(Refusal::Membership(format!("node {new} is not a learner of this group: add it as a learner first")).into());
+        return Err(
+            GroupRefusal::Membership(format!("node {new} is not a learner of this group: add it as a learner first")).into()
+        );
     }
     caught_up(replica, new).await?;
     voters.remove(&old);
@@ -69,14 +74,14 @@ pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) ->
     change(replica, Change::ReplaceAllVoters(voters.iter().map(|node| node.0).collect()), false).await
 }
 
-/// A voter or learner goes. A leader that is to go hands over first, and then refuses, naming the new one.
+/// Removes a voter or learner. A leader asked to remove itself transfers its leadership, then refuses and names the new leader.
 pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
     hand_over_if_us(replica, node).await?;
     let _alone = begin(replica).await?;
     let (voters, nodes) = members(replica);
     if voters.contains(&node) {
         if voters.len() == 1 {
-            return Err(Refusal::Membership(format!("node {node} is the last voter of this group")).into());
+            return Err(GroupRefusal::Membership(format!("node {node} is the last voter of this group")).into());
         }
         change(replica, Change::RemoveVoters(BTreeSet::from([node.0])), false).await
     } else if nodes.contains(&node) {
@@ -92,12 +97,12 @@ async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitte
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
         let why = "a previous leader's unfinished membership change was completed first: check the group's members and retry";
-        return Err(Refusal::Membership(why.to_owned()).into());
+        return Err(GroupRefusal::Membership(why.to_owned()).into());
     }
     Ok(alone)
 }
 
-/// Voters, and all.
+/// Returns the voters, and all members including learners.
 fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
     let metrics = replica.raft.server_metrics();
     let metrics = metrics.borrow_watched();
@@ -112,7 +117,7 @@ async fn hand_over_if_us(replica: &Arc<Replica>, leaving: NodeId) -> Result<(), 
         return Ok(());
     }
     let leader = transfer::transfer(replica, None, Vec::new()).await?;
-    Err(Refusal::NotLeader { leader: Some(leader) }.into())
+    Err(GroupRefusal::NotLeader { leader: Some(leader) }.into())
 }
 
 async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
@@ -127,14 +132,14 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
             {
                 let metrics = metrics.borrow_watched();
                 if metrics.replication.is_none() {
-                    return Err(Refusal::NotLeader { leader: metrics.current_leader.map(NodeId) });
+                    return Err(GroupRefusal::NotLeader { leader: metrics.current_leader.map(NodeId) });
                 }
                 if lag(&metrics) <= LAG_MAX {
                     return Ok(());
                 }
             }
             if metrics.changed().await.is_err() {
-                return Err(Refusal::Stopped("the replica was stopped".to_owned()));
+                return Err(GroupRefusal::Stopped("the replica was stopped".to_owned()));
             }
         }
     })
@@ -145,7 +150,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
             let behind = lag(&replica.raft.metrics().borrow_watched());
             let why =
                 format!("node {node} is {behind} entries behind and is not catching up: check that it is running and reachable");
-            Err(Refusal::Membership(why).into())
+            Err(GroupRefusal::Membership(why).into())
         }
     }
 }
@@ -172,7 +177,7 @@ pub(crate) async fn follow_changes(replica: Arc<Replica>) {
     }
 }
 
-/// Whether there was one to end.
+/// Completes an unfinished joint-consensus change. Returns whether there was one.
 async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
     let Some(voters) = voters_in_the_end(replica) else { return Ok(false) };
     if !voters.contains(&replica.node.0) {
@@ -185,19 +190,20 @@ async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
 async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), NotCommitted> {
     let said_by = || *replica.raft.server_metrics().borrow_watched().membership_config.log_id();
     let before = said_by();
-    // One that was elected while it was taken out leads for a moment after that is committed, and openraft ends a core that changes members then.
+    // A node elected during its own removal still leads briefly after the removal commits. A membership change at that point
+    // would make openraft stop the core.
     if !members(replica).1.contains(&replica.node) {
-        return Err(Refusal::Membership("this node is no longer a member: retry with the next leader".to_owned()).into());
+        return Err(GroupRefusal::Membership("this node is no longer a member: retry with the next leader".to_owned()).into());
     }
     pulse::wake(replica).await;
     let still = [
-        // Its vote for itself is on its disk as a leader's.
+        // A leader's stored vote is its committed vote for itself, so it identifies the current leadership.
         Precondition::CommittedLeaderId { committed_leader_id: replica.vote().leader_id },
         Precondition::LastMembershipLogId { last_membership_log_id: before },
     ];
     match tokio::time::timeout(CHANGE_MAX, replica.raft.change_membership_if(change, retain, still)).await {
         Ok(Ok(_)) => Ok(()),
-        // The first of two entries is in the log, and the next leader may write the second.
+        // The joint configuration is already in the log, so the next leader may append the final one.
         Ok(Err(RaftError::APIError(_))) if said_by() != before => {
             Err(NotCommitted::Unknown("the membership change is incomplete; the leader will finish it".to_owned()))
         }
@@ -209,7 +215,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     }
 }
 
-/// The voters of after a change, while those of before are asked as well, by all that this node has heard.
+/// The voters of the final configuration, if the latest membership known to this node is a joint one.
 fn voters_in_the_end(replica: &Replica) -> Option<BTreeSet<u64>> {
     let metrics = replica.raft.server_metrics();
     let metrics = metrics.borrow_watched();

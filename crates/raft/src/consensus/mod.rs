@@ -1,28 +1,28 @@
-//! openraft behind our own names. Its types do not leave this module.
+//! Wraps openraft. Its types do not leave this module. In comments, the *core* is the task in which openraft runs one replica.
 
 mod barrier;
 mod calls;
 mod codec;
 mod failover;
-mod giving;
+#[cfg(test)]
+mod idle_groups;
 mod leadership;
+mod leases;
 mod log_store;
 mod machine;
 mod membership;
 mod network;
+mod peer_stream;
 mod progress;
-mod promises;
 mod proposal;
 mod pulse;
 mod replica;
-#[cfg(test)]
-mod resting;
 mod retention;
 #[cfg(test)]
 mod slow_line;
 mod snapshot;
-mod standing;
 mod start;
+mod state_export;
 mod status;
 #[cfg(test)]
 mod suite;
@@ -40,15 +40,15 @@ pub use proposal::{PROPOSAL_BYTES_MAX, Proposed};
 pub(crate) use calls::{Replicas, Service};
 pub(crate) use codec::{alone_at, beginning_at, position};
 pub(crate) use failover::on_death;
-pub(crate) use giving::acknowledged;
 pub(crate) use log_store::entries;
 pub(crate) use membership::{add_learner, promote, remove, replace};
 pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX};
+pub(crate) use peer_stream::Streams;
 pub(crate) use proposal::submit;
 pub(crate) use pulse::run as pulse;
 pub(crate) use replica::Replica;
-pub(crate) use standing::Streams;
 pub(crate) use start::{create, forget, start};
+pub(crate) use state_export::acknowledged;
 pub(crate) use status::status;
 pub(crate) use transfer::transfer;
 pub(crate) use turn::{Mine, Turns};

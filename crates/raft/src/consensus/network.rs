@@ -1,4 +1,4 @@
-//! The client side of Raft's calls: one link for each group and peer, all over the peer's one connection.
+//! The client side of Raft's RPCs. Each group has a link to each peer, and all links to a peer share one connection.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 use super::codec;
-use super::promises::Promises;
+use super::leases::Leases;
+use super::peer_stream::Streams;
 use super::snapshot::Snapshot;
-use super::standing::Streams;
 use super::types::{Types, Vote};
 use crate::NodeId;
 use crate::node::held;
@@ -29,7 +29,7 @@ use crate::wire::raft_client::RaftClient;
 
 type SnapshotOf = openraft::alias::SnapshotOf<Types, Snapshot>;
 
-/// One piece of a snapshot: well below the limit of a call.
+/// The size of a snapshot chunk, well below the gRPC message limit.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
 /// The timeout after which entries and snapshot chunks are sent again. It matters only when a group hangs on a live peer: a
@@ -40,12 +40,12 @@ pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 /// Every node reads this group from its own replica, so its commits do not wait for the next append or pulse.
 const READ_EVERYWHERE: u32 = 0;
 
-/// Makes the links of one group.
+/// Creates the links of one group.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub transport: Arc<Transport>,
     pub streams: Arc<Streams>,
-    pub promises: Arc<Mutex<Promises>>,
+    pub leases: Arc<Mutex<Leases>>,
     pub node: NodeId,
     pub group: u32,
 }
@@ -94,7 +94,7 @@ impl Link {
         }
     }
 
-    /// Sends an append on the standing stream if there is room, and else as a call.
+    /// Sends an append on the long-lived stream to the peer if that has capacity, and otherwise as a separate call.
     async fn append(&self, message: wire::AppendRequest) -> Result<wire::AppendReply, RPCError<Types>> {
         match self.network.streams.append(self.target, message) {
             Ok(answer) => match tokio::time::timeout(DELIVERY_MAX, answer).await {
@@ -139,10 +139,10 @@ impl Link {
         codec::read_vote_reply(&reply).map_err(|malformed| self.unreachable(&malformed.to_string()).into())
     }
 
-    /// Sends the file from where the peer has it, piece by piece.
+    /// Sends a snapshot file in chunks, starting at the offset that the peer has reached.
     async fn send(&self, vote: &Vote, file: &SnapshotFile) -> Result<Vote, RPCError<Types>> {
         let mut offset = 0;
-        // The first question carries nothing: the peer may have a part already from a transfer that broke off.
+        // The first chunk is empty and only asks for the offset: the peer may have data from an interrupted transfer.
         let mut bytes = bytes::Bytes::new();
         loop {
             let chunk = wire::SnapshotChunk {
@@ -187,15 +187,15 @@ fn limited<T>(message: T, limit: Duration) -> Request<T> {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = Snapshot;
 
-    /// openraft's limit is that of a heartbeat, however long the message and the line are: with that a replica behind a slow line would never get anything. For
-    /// heartbeats openraft sees to it itself.
+    /// Ignores openraft's timeout, which is one heartbeat interval for any message size: a replica on a slow link would never
+    /// receive its entries. For heartbeats, openraft enforces the timeout itself.
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         use wire::append_reply::Outcome;
-        if self.is_for_heartbeats && held(&self.network.promises).excuse(self.target, rpc.vote, Instant::now()) {
+        if self.is_for_heartbeats && held(&self.network.leases).excuse(self.target, rpc.vote, Instant::now()) {
             return Ok(AppendEntriesResponse::Success);
         }
         let reply = self.append(codec::write_append(self.network.group, &rpc)).await?;
@@ -215,7 +215,7 @@ impl RaftNetworkV2<Types> for Link {
         }
     }
 
-    /// Leaves out requests that only tell a commit, as long as the follower gets pulses. The next append or pulse tells it.
+    /// Skips requests that only announce a commit, while the follower's lease is valid. The next append or pulse announces it.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -224,13 +224,13 @@ impl RaftNetworkV2<Types> for Link {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let (promises, target, may_wait) = (self.network.promises.clone(), self.target, self.network.group != READ_EVERYWHERE);
-        // The stream ends with the first request that fails, so the follower has this entry.
+        let (leases, target, may_wait) = (self.network.leases.clone(), self.target, self.network.group != READ_EVERYWHERE);
+        // The last entry sent. The follower has it, because the stream ends at the first failed request.
         let mut sent = None;
         let needed = input.filter(move |request| {
             let only_commits = request.entries.is_empty() && sent.is_some() && request.prev_log_id == sent;
             sent = request.entries.last().map(|entry| entry.log_id).or(sent);
-            ready(!(only_commits && may_wait && held(&promises).holds(target, request.vote, Instant::now())))
+            ready(!(only_commits && may_wait && held(&leases).holds(target, request.vote, Instant::now())))
         });
         stream_append_sequential(self, needed, option)
     }

@@ -1,4 +1,4 @@
-//! Proposing: into the queue in the order of the calls, and the outcome when there is one.
+//! Queues proposals in the order of the calls, and reports their outcomes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,23 +12,23 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::pulse;
 use super::replica::Replica;
 use super::types::{LeaderId, Proposal, Types};
-use crate::{Leadership, NodeId, NotCommitted, Refusal};
+use crate::{GroupRefusal, Leadership, NodeId, NotCommitted};
 
-/// The longest proposal, in bytes: four of them and what is around fit into one call to a peer.
+/// The maximum bytes of a proposal. Four of this size fit into one message to a peer, including the overhead.
 pub const PROPOSAL_BYTES_MAX: usize = 512 * 1024;
 
 /// The maximum bytes of pending proposals per group. A proposal that would exceed it waits.
 pub(crate) const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// What an entry weighs beside its bytes, so that many small ones are bounded as well.
+/// The bytes added to each proposal's size, so that the byte limit also bounds the number of proposals.
 const ENTRY_BYTES: usize = 256;
 
-/// Without an outcome after this time it is unknown: a majority is out of reach and may or may not have the entry.
+/// After this time, the outcome is reported as unknown: an unreachable majority may or may not have the entry.
 const OUTCOME_MAX: Duration = Duration::from_secs(5);
 
 type Receiver = openraft::alias::OneshotReceiverOf<Types, ClientWriteResult<Types>>;
 
-/// A proposal in the queue. To drop it is to give up hearing of it, not to take it back.
+/// A queued proposal. Dropping it discards the outcome, but does not cancel the proposal.
 #[must_use = "the outcome is not known until it is awaited"]
 pub struct Proposed {
     outcome: Receiver,
@@ -42,13 +42,13 @@ impl std::fmt::Debug for Proposed {
 }
 
 impl Proposed {
-    /// The index at which it is committed, and handed to the user of this replica.
+    /// Returns the entry's index once it is committed and sent to this replica's user. After 5 s, the outcome is unknown.
     pub async fn outcome(self) -> Result<u64, NotCommitted> {
         let unknown = || NotCommitted::Unknown(format!("no majority confirmed the entry within {} s", OUTCOME_MAX.as_secs()));
         tokio::time::timeout(OUTCOME_MAX, self.settled()).await.unwrap_or_else(|_| Err(unknown()))
     }
 
-    /// The same, however long that takes: for who follows the group and sees for itself that nothing is committed.
+    /// Like `outcome`, but without a timeout. For callers that detect a stalled group themselves.
     pub async fn settled(self) -> Result<u64, NotCommitted> {
         match self.outcome.await {
             Ok(Ok(written)) => Ok(written.log_id.index),
@@ -58,34 +58,34 @@ impl Proposed {
     }
 }
 
-/// Queues `bytes`, to be taken only by the leader of that time.
-pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes) -> Result<Proposed, Refusal> {
+/// Queues `bytes`. openraft refuses them unless `expected` is still the leadership.
+pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes) -> Result<Proposed, GroupRefusal> {
     if bytes.len() > PROPOSAL_BYTES_MAX {
-        return Err(Refusal::TooLong { bytes: bytes.len(), max: PROPOSAL_BYTES_MAX });
+        return Err(GroupRefusal::TooLong { bytes: bytes.len(), max: PROPOSAL_BYTES_MAX });
     }
-    let stopped = || Refusal::Stopped("the replica was stopped".to_owned());
+    let stopped = || GroupRefusal::Stopped("the replica was stopped".to_owned());
     let weight = u32::try_from(bytes.len() + ENTRY_BYTES).unwrap_or(u32::MAX);
     let weight = Arc::clone(&replica.in_flight).acquire_many_owned(weight).await.map_err(|_| stopped())?;
     pulse::wake(replica).await;
     let (responder, outcome) = ProgressResponder::complete_only();
     let leader = LeaderId { term: expected.term, node_id: expected.node.0 };
     let written = replica.raft.write(Proposal(bytes)).with_leader(leader).responder(responder).await;
-    written.map_err(|fatal| Refusal::Stopped(fatal.to_string()))?;
+    written.map_err(|fatal| GroupRefusal::Stopped(fatal.to_string()))?;
     Ok(Proposed { outcome, _weight: weight })
 }
 
 pub(crate) fn not_committed(error: ClientWriteError<Types>) -> NotCommitted {
     match error {
-        // openraft says so only of what it did not append.
+        // openraft returns this error only for entries that it did not append.
         ClientWriteError::ForwardToLeader(to) => not_leader(&to).into(),
         ClientWriteError::LogEntryDiscarded(_) => NotCommitted::Unknown(
             "the leader changed while the entry was being replicated; it may or may not be committed".to_owned(),
         ),
-        ClientWriteError::ChangeMembershipError(error) => Refusal::Membership(error.to_string()).into(),
-        ClientWriteError::PreconditionFailed(error) => Refusal::Membership(error.to_string()).into(),
+        ClientWriteError::ChangeMembershipError(error) => GroupRefusal::Membership(error.to_string()).into(),
+        ClientWriteError::PreconditionFailed(error) => GroupRefusal::Membership(error.to_string()).into(),
     }
 }
 
-fn not_leader(to: &ForwardToLeader<Types>) -> Refusal {
-    Refusal::NotLeader { leader: to.leader_id.map(NodeId) }
+fn not_leader(to: &ForwardToLeader<Types>) -> GroupRefusal {
+    GroupRefusal::NotLeader { leader: to.leader_id.map(NodeId) }
 }

@@ -1,4 +1,4 @@
-//! One pulse between two nodes, in place of a heartbeat for each group. [`super::promises`] has the rules.
+//! A pulse is one message to a peer that replaces the heartbeats of all groups led here. [`super::leases`] has the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::node::Inner;
 use crate::wire::{self, to_leader::Answer};
 use crate::{GroupId, NodeId};
 
-/// With every Nth pulse, the core of each leader is asked whether it runs.
+/// Every Nth pulse also checks that openraft's core still responds, in each group that this node leads.
 const CORE_ASKED_EVERY: u64 = 5;
 
-/// The groups of a pulse to one peer.
+/// The groups that a pulse to one peer lists.
 type Named = Vec<(Arc<Replica>, wire::Led)>;
 
 /// Sends the pulses of a node, and looks for leaders whose pulses have stopped.
@@ -33,7 +33,7 @@ pub(crate) async fn run(node: Arc<Inner>) {
         count += 1;
         let (now, mut pulses) = (Instant::now(), BTreeMap::<NodeId, Named>::new());
         for replica in node.replicas.all() {
-            let missed = replica.promises().begins_to_miss(now);
+            let missed = replica.leases().begins_to_miss(now);
             if let Some((vote, since)) = missed {
                 tokio::spawn(failover::on_silence(replica.clone(), vote, since));
             }
@@ -50,8 +50,8 @@ pub(crate) async fn run(node: Arc<Inner>) {
     }
 }
 
-/// Names a group in the pulses to its other replicas, if this one leads it. Replicas that have not promised get a heartbeat.
-/// Returns whether it has named the group.
+/// If this replica leads, adds its group to the pulse for each follower, and triggers a heartbeat if a follower has no lease.
+/// Returns whether it added the group.
 fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Named>) -> bool {
     let (vote, followers) = {
         let metrics = replica.metrics.borrow_watched();
@@ -63,14 +63,14 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
         (vote, others.map(|(node, matched)| (NodeId(*node), metrics.cluster_committed.min(*matched))).collect::<Vec<_>>())
     };
     leadership::tell_if_unconfirmed(replica);
-    let hangs = replica.promises().core_asked.is_some_and(|asked| now > asked + replica.timing.election_max);
+    let hangs = replica.leases().core_asked.is_some_and(|asked| now > asked + replica.timing.election_max);
     if hangs || replica.is_leaving() || followers.is_empty() {
         return false;
     }
     // openraft sends one heartbeat for a barrier, and does not repeat it if it gets no answer.
-    let mut needs_heartbeat = replica.promises().is_proving;
+    let mut needs_heartbeat = replica.leases().is_proving;
     for (peer, committed) in followers {
-        let holds = replica.promises().holds(peer, vote, now);
+        let holds = replica.leases().holds(peer, vote, now);
         needs_heartbeat |= !holds && !replica.transport.is_dead(peer) && !has_just_answered(replica, peer, now);
         let committed = committed.as_ref().map(codec::write_log_id);
         let led = wire::Led { group: replica.group.0, term: vote.leader_id.term, committed };
@@ -82,62 +82,63 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
     true
 }
 
-/// The answer to an append is as good a sign of life as that to a heartbeat.
+/// Whether the peer answered within the heartbeat interval. A reply to an append counts as much as a reply to a heartbeat.
 fn has_just_answered(replica: &Replica, peer: NodeId, now: Instant) -> bool {
     let acknowledged = replica.metrics.borrow_watched().heartbeat.as_ref().and_then(|all| *all.get(&peer.0)?);
     acknowledged.is_some_and(|at| now < instant(at) + replica.timing.heartbeat)
 }
 
-/// A group whose core hangs is named no more, so that its followers elect another leader.
+/// Checks that the core responds. Pulses omit a group whose core hangs, so that its followers elect another leader.
 fn ask_core(replica: Arc<Replica>, now: Instant) {
-    if *replica.promises().core_asked.get_or_insert(now) == now {
+    if *replica.leases().core_asked.get_or_insert(now) == now {
         tokio::spawn(async move {
             if replica.raft.with_raft_state(|_| ()).await.is_ok() {
-                replica.promises().core_asked = None;
+                replica.leases().core_asked = None;
             }
         });
     }
 }
 
-/// A core whose queue is full gets none, because it must not hold up the other groups.
+/// Triggers a heartbeat, unless the core's queue is full: waiting for it would delay the other groups.
 fn heartbeat(replica: &Replica) {
     let _ = tokio::task::unconstrained(replica.raft.trigger().heartbeat()).now_or_never();
 }
 
 async fn hear(peer: NodeId, named: Named, asked: Instant, answer: oneshot::Receiver<Answer>) {
-    let Ok(Answer::Promise(promise)) = answer.await else { return };
-    named.first().inspect(|(replica, _)| replica.transport.observe(peer, promise.synced));
-    let promised: BTreeSet<u32> = promise.groups.into_iter().collect();
+    let Ok(Answer::Promise(reply)) = answer.await else { return };
+    named.first().inspect(|(replica, _)| replica.transport.observe(peer, reply.synced));
+    let leased: BTreeSet<u32> = reply.groups.into_iter().collect();
     for (replica, led) in named {
-        if promised.contains(&led.group) {
+        if leased.contains(&led.group) {
             let members = replica.server.borrow_watched().membership_config.clone();
-            replica.promises().got(peer, Vote::new_committed(led.term, replica.node.0), asked, members.get_joint_config());
+            replica.leases().got(peer, Vote::new_committed(led.term, replica.node.0), asked, members.get_joint_config());
         } else {
-            replica.promises().declined(peer);
+            replica.leases().declined(peer);
             heartbeat(&replica);
         }
     }
 }
 
-/// The groups of a pulse for which this node promises. Their cores hear of new commits.
+/// Returns the groups of a pulse for which this node grants a lease, and passes new commit indexes to their cores.
 pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> Vec<u32> {
-    let promises = |led: wire::Led| {
+    let grant = |led: wire::Led| {
         let (replica, vote) = (replicas.get(GroupId(led.group))?, Vote::new_committed(led.term, from.0));
         let committed = led.committed.as_ref().map(codec::read_log_id);
         if replica.vote() != vote {
             return None;
         }
-        let is_news = replica.promises().promise(vote, committed, Instant::now())?;
+        let is_news = replica.leases().grant(vote, committed, Instant::now())?;
         if is_news {
             let append = AppendEntriesRequest { vote, prev_log_id: committed, entries: Vec::new(), leader_commit: committed };
             tokio::spawn(async move { drop(replica.raft.append_entries(append).await) });
         }
         Some(led.group)
     };
-    pulse.groups.into_iter().filter_map(promises).collect()
+    pulse.groups.into_iter().filter_map(grant).collect()
 }
 
-/// openraft takes no entry from a leader whose last heartbeat is old. This has it send one, which the promises answer at once.
+/// Prepares an idle leader for a write: openraft refuses writes if the last acknowledged heartbeat is old. This triggers a
+/// heartbeat, which the leases answer locally at once.
 pub(super) async fn wake(replica: &Replica) {
     let pulse = replica.timing.pulse();
     let is_awake = |metrics: &openraft::RaftMetrics<Types>| {
@@ -147,15 +148,15 @@ pub(super) async fn wake(replica: &Replica) {
         return;
     }
     let vote = replica.vote();
-    if replica.promises().is_supported(vote, Instant::now()) {
+    if replica.leases().is_supported(vote, Instant::now()) {
         let _ = replica.raft.trigger().heartbeat().await;
         let _ = timeout(replica.timing.lease(), replica.raft.metrics().wait_until(is_awake)).await;
     }
 }
 
-/// openraft's clock runs only while the replica knows no leader.
+/// Turns openraft's timer on if the replica neither leads nor follows a leader by pulses, and off otherwise.
 pub(super) fn set_clock(replica: &Replica) {
-    let promises = replica.promises();
+    let leases = replica.leases();
     let server = replica.server.borrow_watched();
-    replica.raft.runtime_config().tick(server.state != ServerState::Leader && !promises.follows(server.vote));
+    replica.raft.runtime_config().tick(server.state != ServerState::Leader && !leases.follows(server.vote));
 }

@@ -1,4 +1,4 @@
-//! One group on this node: openraft's handle and what we keep beside it.
+//! A group's replica on this node: openraft's handle and our own state for it.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, MutexGuard};
@@ -9,11 +9,11 @@ use tokio::sync::{Mutex, Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use super::barrier::Barrier;
-use super::giving::ForBackups;
+use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::progress::Progress;
-use super::promises::Promises;
 use super::snapshot::LastOutgoing;
+use super::state_export::ForBackups;
 use super::types::{LogId, Metrics, Raft, ServerMetrics, Vote};
 use crate::node::held;
 use crate::settings::Timing;
@@ -21,7 +21,6 @@ use crate::state::{Incoming, StateStore};
 use crate::transport::Transport;
 use crate::{GroupId, NodeId};
 
-/// Everything about one replica.
 pub(crate) struct Replica {
     pub node: NodeId,
     pub group: GroupId,
@@ -29,7 +28,7 @@ pub(crate) struct Replica {
     pub metrics: Metrics,
     /// The part of the metrics that seldom changes.
     pub server: ServerMetrics,
-    pub promises: Arc<std::sync::Mutex<Promises>>,
+    pub leases: Arc<std::sync::Mutex<Leases>>,
     pub timing: Timing,
     pub transport: Arc<Transport>,
     pub log: GroupLog,
@@ -38,33 +37,33 @@ pub(crate) struct Replica {
     pub outgoing: LastOutgoing,
     pub for_backups: ForBackups,
     pub barrier: Barrier,
-    /// Bytes that may be proposed and not answered.
+    /// Limits the bytes of proposals that have no outcome yet.
     pub in_flight: Arc<Semaphore>,
-    /// Attempts under way to hand leadership over: from the first on this node is not to be called leader.
+    /// The number of leadership transfers in progress. While it is not zero, the leader watch does not report this node.
     pub leaving: AtomicUsize,
-    /// Wakes the watches of who leads.
+    /// Wakes the leader watches.
     pub leading_changed: Notify,
-    /// Held by whatever writes the state.
+    /// Held while a checkpoint or a snapshot is written to the state store.
     pub saving: Arc<Mutex<()>>,
-    /// When the replica started with a vote of an earlier life: whom it had heard then, and promised to wait for, it does not know any more.
+    /// When the replica started, if it found a stored vote. It may then have granted a lease before the restart.
     pub voted_before: Option<Instant>,
-    /// The last entry that an earlier replica had here.
+    /// The last log id of this node's earlier, forgotten replica of the group.
     pub forgotten_last: Option<LogId>,
     /// The snapshot that the leader is sending.
     pub incoming: Mutex<Option<(String, Incoming)>>,
-    /// One change of the membership at a time, from this node.
+    /// Serialises the membership changes that this node starts.
     pub membership: Mutex<()>,
     /// Ends the tasks of the group.
     pub stop: CancellationToken,
 }
 
 impl Replica {
-    /// Take this before a look at the metrics, or after it has ended.
-    pub fn promises(&self) -> MutexGuard<'_, Promises> {
-        held(&self.promises)
+    /// Lock order: never call this while the metrics are borrowed.
+    pub fn leases(&self) -> MutexGuard<'_, Leases> {
+        held(&self.leases)
     }
 
-    /// The leader by what was heard last; it may be this node.
+    /// The last known leader, which may be this node.
     pub fn heard_leader(&self) -> Option<NodeId> {
         self.server.borrow_watched().current_leader.map(NodeId)
     }
@@ -79,12 +78,12 @@ impl Replica {
         self.raft.data_metrics().borrow_watched().last_log
     }
 
-    /// Why the replica does no more work, if so.
+    /// The error that stopped the replica; `None` while it runs.
     pub fn failure(&self) -> Option<String> {
         self.raft.metrics().borrow_watched().running_state.as_ref().err().map(ToString::to_string)
     }
 
-    /// Those who vote now.
+    /// The current voters, sorted.
     pub fn voters(&self) -> Vec<NodeId> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
@@ -94,12 +93,13 @@ impl Replica {
         voters
     }
 
-    /// Whether an earlier life may have promised a leader to wait for it, so recently that the promise holds.
-    pub fn may_have_promised(&self) -> bool {
+    /// Whether a lease granted before the restart could still be valid.
+    pub fn may_have_granted_lease(&self) -> bool {
         self.voted_before.is_some_and(|started| started.elapsed() < self.timing.election_max)
     }
 
-    /// Whether a candidate whose last entry this is lacks something that an earlier replica of this node may have acknowledged. It would be refused by that.
+    /// Whether this node's forgotten replica had a longer log than a candidate whose last entry is `last`. That replica would
+    /// have refused the vote, so this one must too.
     pub fn forgot_more_than(&self, last: Option<LogId>) -> bool {
         self.forgotten_last > last
     }
@@ -109,8 +109,8 @@ impl Replica {
         self.leaving.load(Ordering::Acquire) > 0
     }
 
-    /// Writes checkpoints: at once when enough entries are in none, else together with the other groups of the node. `began` is the moment from which all of them count
-    /// `interval`.
+    /// Writes checkpoints until the group stops: at once after enough entries, and otherwise at each multiple of `interval` after
+    /// `began`. All groups of a node share `began`, so they write together.
     pub async fn checkpoints(self: Arc<Self>, began: Instant, interval: Duration) {
         while self.stop.run_until_cancelled(self.next_checkpoint(began, interval)).await == Some(true) {}
     }
@@ -123,12 +123,12 @@ impl Replica {
         self.progress.saved() >= applied || self.checkpoint().await.is_some()
     }
 
-    /// Has everything applied so far written to disk. The index up to which that is so; `None` when the group was stopped.
+    /// Writes a checkpoint of all applied entries and returns its index. `None` if nothing was applied, or the group was stopped.
     pub async fn checkpoint(&self) -> Option<u64> {
         let applied = self.progress.applied();
         while self.progress.saved() < applied {
             self.raft.trigger().snapshot().await.ok()?;
-            // One that was under way already may end below: then another is asked for.
+            // A checkpoint that was already in progress may end below `applied`. The loop then triggers another.
             let saved = self.progress.saved_at_least(applied);
             let _ = tokio::time::timeout(Duration::from_millis(200), saved).await;
             if self.failure().is_some() {
@@ -138,16 +138,16 @@ impl Replica {
         applied.checked_sub(1)
     }
 
-    /// Ends the group on this node; its data stay. When this returns nothing of it writes any more.
+    /// Stops the replica and keeps its data. After this returns, the replica writes nothing more.
     pub async fn shutdown(&self) {
         self.stop.cancel();
         let _ = self.raft.shutdown().await;
-        // A checkpoint or an installation that is under way; none begins after the stop.
+        // Wait for a checkpoint or snapshot installation in progress. None begins after the stop.
         drop(self.saving.lock().await);
     }
 }
 
-/// From a time of the node to the next whole multiple of the interval.
+/// The time from `now` to the next multiple of `interval`.
 fn until_next(now: Duration, interval: Duration) -> Duration {
     let passed = now.as_nanos() % interval.as_nanos().max(1);
     interval.saturating_sub(Duration::from_nanos(u64::try_from(passed).unwrap_or(u64::MAX)))

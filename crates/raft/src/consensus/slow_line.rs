@@ -1,4 +1,4 @@
-//! A replica to which the line is long or narrow.
+//! Tests of replicas on links with high latency or low bandwidth.
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
@@ -12,16 +12,16 @@ use crate::transport::tests::line::Line;
 
 const MEGABIT: f64 = 125_000.0;
 
-/// More than openraft sends at once, 300.
+/// More than the 300 entries that openraft sends at once.
 const ENTRIES: usize = 350;
 
 impl Trial {
     async fn proposes(&self, leader: u64, count: usize, bytes: usize) -> u64 {
         let group = &self.groups[&leader];
-        let Leader::Us(office) = group.leader().now() else { panic!("it does not lead any more") };
+        let Leader::Us(leadership) = group.leader().now() else { panic!("it does not lead any more") };
         let mut proposed = Vec::new();
         for _ in 0..count {
-            proposed.push(group.submit(office, Bytes::from(vec![7; bytes])).await.unwrap());
+            proposed.push(group.submit(leadership, Bytes::from(vec![7; bytes])).await.unwrap());
         }
         let mut last = 0;
         for proposed in proposed {
@@ -31,7 +31,7 @@ impl Trial {
     }
 }
 
-/// Each of these lines needs longer for the first append than a heartbeat takes.
+/// On each of these links, the first append takes longer than a heartbeat interval.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_behind_a_slow_line_catches_up() {
     let lines = [

@@ -8,22 +8,22 @@ use tokio::sync::watch;
 
 use super::codec;
 use super::types::SnapshotMeta;
-use crate::applied::Frozen;
 use crate::node::held;
 use crate::state::SnapshotFile;
+use crate::steps::Frozen;
 
-/// What travels with a snapshot's position.
+/// The data that openraft passes along with a snapshot's metadata.
 #[derive(Clone)]
 pub(crate) enum Snapshot {
     /// No data: the position is that of a checkpoint, and the state itself was not requested.
     Checkpoint,
-    /// A file for another replica, written beside the group's work.
+    /// A file for another replica, written in the background.
     Outgoing(Outgoing),
     /// A file that a leader sent, complete and verified.
     Received(SnapshotFile),
 }
 
-/// A file that is being written; it can be named before it is done.
+/// An outgoing snapshot, whose file may still be being written.
 #[derive(Clone)]
 pub(crate) struct Outgoing {
     pub meta: SnapshotMeta,
@@ -42,7 +42,7 @@ impl Drop for Sending {
 }
 
 impl Outgoing {
-    /// Writes `frozen` on a thread of its own. `frozen` may still be on its way.
+    /// Waits in the background for `frozen` to yield the state, then writes the file on a blocking thread.
     pub fn write(
         dir: PathBuf,
         group: u32,
@@ -67,13 +67,13 @@ impl Outgoing {
         Self { meta, file, sending: last.sending.clone() }
     }
 
-    /// Counts as being sent until the answer is dropped.
+    /// Counts a transfer as in progress until the returned guard is dropped.
     pub fn sending(&self) -> Sending {
         self.sending.fetch_add(1, Ordering::AcqRel);
         Sending(self.sending.clone())
     }
 
-    /// It will never be complete.
+    /// Whether the writing ended without a file.
     fn has_failed(&self) -> bool {
         self.file.has_changed().is_err() && self.file.borrow().is_none()
     }
@@ -93,18 +93,18 @@ pub(crate) struct LastOutgoing {
 }
 
 impl LastOutgoing {
-    /// The last one, if it holds at least everything up to `index`.
+    /// The latest snapshot, if it includes the entry at `index` and has not failed.
     pub fn at_least(&self, index: Option<u64>) -> Option<Outgoing> {
         let last = held(&self.last);
         last.clone().filter(|outgoing| outgoing.meta.last_log_id.as_ref().map(|id| id.index) >= index && !outgoing.has_failed())
     }
 
-    /// Whether any file of the group is on its way.
+    /// Whether any snapshot of the group is being sent.
     pub fn is_being_sent(&self) -> bool {
         self.sending.load(Ordering::Acquire) > 0
     }
 
-    /// The last one, if its file is complete and has this name.
+    /// The latest snapshot's file, if it is complete and has this name.
     pub fn named(&self, name: &str) -> Option<SnapshotFile> {
         let last = held(&self.last);
         let file = last.as_ref()?.file.borrow().clone();

@@ -1,4 +1,4 @@
-//! From what is on disk to a replica that runs.
+//! Starts a replica from its data on disk.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,39 +13,39 @@ use tokio_util::sync::CancellationToken;
 
 use super::barrier::Barrier;
 use super::codec;
-use super::giving::ForBackups;
+use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::machine::Machine;
 use super::membership::follow_changes;
 use super::network::Network;
 use super::progress::Progress;
-use super::promises::Promises;
 use super::proposal::IN_FLIGHT_BYTES_MAX;
 use super::pulse;
 use super::replica::Replica;
 use super::retention::Retention;
 use super::snapshot::LastOutgoing;
+use super::state_export::ForBackups;
 use super::turn::Mine;
 use super::types::{Raft, SnapshotMeta};
-use crate::applied::Pair;
 use crate::node::Inner;
 use crate::open_error::advice;
 use crate::state::Stored;
-use crate::{Applied, GroupId, NodeId, Settings, StartError, Step, recovery};
+use crate::steps::Pair;
+use crate::{Applied, GroupId, GroupStartError, NodeId, RaftSettings, Step, recovery};
 
-/// Starts the replica of a group and lets the peers find it.
-pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Result<(Arc<Replica>, Applied), StartError> {
+/// Starts the replica of a group and registers it, so that requests from peers reach it.
+pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Result<(Arc<Replica>, Applied), GroupStartError> {
     if node.replicas.get(group).is_some() {
-        return Err(StartError::Running(group));
+        return Err(GroupStartError::Running(group));
     }
-    let failed = |reason: String| StartError::Failed { group, reason };
+    let failed = |reason: String| GroupStartError::Failed { group, reason };
     let log = GroupLog::new(node.disk.log.clone(), group.0);
     log.remember().await;
     let waiting = mine.interrupted.run_until_cancelled(state(node, group, &log));
     let (position, pairs) = waiting.await.ok_or_else(|| failed("the replica was stopped during startup".to_owned()))??;
     let (steps, applied) = Applied::new();
     let index = position.last_log_id.as_ref().map(|id| id.index);
-    // Nothing is in the channel yet, and its other end is in our hands.
+    // This neither waits nor fails: the channel is empty, and we hold its receiver.
     let _ = steps.send(Step::State { index, pairs }).await;
     let progress = Arc::new(Progress::new(&position));
     let (outgoing, started) = (LastOutgoing::default(), Arc::new(AtomicBool::new(false)));
@@ -68,9 +68,9 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         checkpoint_entries: node.settings.sizes.checkpoint_entries,
         started: started.clone(),
     };
-    let promises = Arc::new(std::sync::Mutex::new(Promises::new(node.settings.timing)));
+    let leases = Arc::new(std::sync::Mutex::new(Leases::new(node.settings.timing)));
     let (transport, streams) = (node.transport.clone(), node.streams.clone());
-    let network = Network { transport, streams, promises: promises.clone(), node: node.id, group: group.0 };
+    let network = Network { transport, streams, leases: leases.clone(), node: node.id, group: group.0 };
     let config = config(&node.settings).map_err(failed)?;
     let raft = Raft::build(node.id.0, config, network, log.clone(), machine).await.map_err(|fatal| failed(fatal.to_string()))?;
     let _ = retention.metrics.set(raft.metrics());
@@ -78,10 +78,10 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     let replica = Arc::new(Replica {
         node: node.id,
         group,
-        barrier: Barrier::start(raft.clone(), promises.clone(), node.settings.timing),
+        barrier: Barrier::start(raft.clone(), leases.clone(), node.settings.timing),
         metrics: raft.metrics(),
         server: raft.server_metrics(),
-        promises,
+        leases,
         raft,
         timing: node.settings.timing,
         transport: node.transport.clone(),
@@ -112,20 +112,22 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     Ok((replica, applied))
 }
 
-/// Makes a new group of these voters.
-pub(crate) async fn create(replica: &Replica, voters: &[NodeId]) -> Result<(), StartError> {
+/// Initialises a new group with these voters.
+pub(crate) async fn create(replica: &Replica, voters: &[NodeId]) -> Result<(), GroupStartError> {
     let voters: BTreeSet<u64> = voters.iter().map(|voter| voter.0).collect();
     match replica.raft.initialize(voters).await {
         // openraft does not wait for the disk here.
-        Ok(()) => {
-            replica.log.on_disk().await.map_err(|error| StartError::Failed { group: replica.group, reason: error.to_string() })
-        }
-        Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(StartError::Exists(replica.group)),
-        Err(error) => Err(StartError::Failed { group: replica.group, reason: error.to_string() }),
+        Ok(()) => replica
+            .log
+            .on_disk()
+            .await
+            .map_err(|error| GroupStartError::Failed { group: replica.group, reason: error.to_string() }),
+        Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(GroupStartError::Exists(replica.group)),
+        Err(error) => Err(GroupStartError::Failed { group: replica.group, reason: error.to_string() }),
     }
 }
 
-/// Deletes what is on disk of a group that does not run.
+/// Deletes the stored data of a stopped group.
 pub(crate) async fn forget(node: &Inner, group: GroupId) {
     match GroupLog::new(node.disk.log.clone(), group.0).forget().await {
         Ok(()) => node.disk.forget_state(group).await,
@@ -135,18 +137,18 @@ pub(crate) async fn forget(node: &Inner, group: GroupId) {
     }
 }
 
-/// What the replica begins with: its last checkpoint, or a peer's state if that is lost.
-async fn state(node: &Arc<Inner>, group: GroupId, log: &GroupLog) -> Result<(SnapshotMeta, Vec<Pair>), StartError> {
-    let failed = |reason: String| StartError::Failed { group, reason };
+/// Loads the replica's initial state: its last checkpoint, or a peer's state if the checkpoint is lost.
+async fn state(node: &Arc<Inner>, group: GroupId, log: &GroupLog) -> Result<(SnapshotMeta, Vec<Pair>), GroupStartError> {
+    let failed = |reason: String| GroupStartError::Failed { group, reason };
     let purged = log.purged().map_err(|error| failed(error.to_string()))?;
     let mut stored = load(node, group).await?;
     if let Some(purged) = purged.filter(|purged| stored.as_ref().is_none_or(|stored| stored.index < purged.index)) {
         if node.transport.peers().is_empty() {
             let advice = advice(node.disk.alone(), &node.settings.accept_loss);
-            return Err(StartError::StateLost { group, purged: purged.index, advice });
+            return Err(GroupStartError::StateLost { group, purged: purged.index, advice });
         }
         let fetched = recovery::fetch(&node.transport, &node.settings.dir, group, purged.index).await;
-        let file = fetched.ok_or_else(|| StartError::StateLost {
+        let file = fetched.ok_or_else(|| GroupStartError::StateLost {
             group,
             purged: purged.index,
             advice: advice(node.disk.alone(), &node.settings.accept_loss),
@@ -174,41 +176,41 @@ async fn state(node: &Arc<Inner>, group: GroupId, log: &GroupLog) -> Result<(Sna
     }
 }
 
-async fn load(node: &Arc<Inner>, group: GroupId) -> Result<Option<Stored>, StartError> {
+async fn load(node: &Arc<Inner>, group: GroupId) -> Result<Option<Stored>, GroupStartError> {
     let node = node.clone();
     let loaded = tokio::task::spawn_blocking(move || node.disk.stored(group)).await;
-    let failed = |reason: String| StartError::Failed { group, reason };
+    let failed = |reason: String| GroupStartError::Failed { group, reason };
     loaded.map_err(|panic| failed(panic.to_string()))?.map_err(|error| failed(error.to_string()))
 }
 
-fn config(settings: &Settings) -> Result<Arc<Config>, String> {
+fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     let millis = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
         cluster_name: settings.identity.cluster.clone(),
-        // The pulses decide when a heartbeat is sent. What remains of this interval is the timeout for its answer, and so the
-        // longest round trip at which a barrier passes. This is the most that openraft allows.
+        // Pulses decide when heartbeats are sent, so this value acts only as a heartbeat's timeout. That makes it the longest
+        // round trip with which a barrier can pass. It is the maximum that openraft allows.
         heartbeat_interval: millis(settings.timing.election_min).saturating_sub(1),
         election_timeout_min: millis(settings.timing.election_min),
         election_timeout_max: millis(settings.timing.election_max),
-        // A node that was cut off must not take leadership away from one that works when it comes back.
+        // A node that returns from a partition must not depose a working leader.
         enable_pre_vote: Some(true),
-        // A leader that comes back within its term would be a second life under the same name.
+        // A restarted leader must be elected again. Otherwise two runs of the process would share one `Leadership`.
         enable_leader_restore: Some(false),
-        // Checkpoints are asked for by the replica itself, which also knows of time.
+        // The replica triggers checkpoints itself, because it also uses a time interval.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: settings.sizes.keep_entries,
-        // Each purge is a record of its own; one for each entry would be as much work as the entries.
+        // Each purge writes a log record, so purging entry by entry would double the writes.
         purge_batch_size: (settings.sizes.keep_entries / 4).clamp(1, 256),
-        // Waiting is bounded by bytes before entries get here; this is only the queue's own bound.
+        // Proposals are already limited by bytes before they reach this queue.
         api_channel_size: Some(4096),
         ..Config::default()
     };
     config.validate().map(Arc::new).map_err(|error| error.to_string())
 }
 
-/// Sets the core's clock whenever the replica's role changes, and reports a core that ends without being stopped.
+/// Turns the core's timer on or off whenever the replica's role changes. Reports a failure if the core ends unexpectedly.
 async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
-    // These metrics seldom change, and end with the core.
+    // The server metrics seldom change, and their channel closes when the core ends.
     let mut changes = replica.raft.server_metrics();
     loop {
         pulse::set_clock(&replica);

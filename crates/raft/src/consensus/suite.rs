@@ -1,5 +1,5 @@
-//! openraft's own tests of a log and a state machine, run on ours: with everything in memory, and with so little memory and so small segments
-//! that nearly everything is read from files.
+//! Runs openraft's storage test suite on our log and state machine: once with all entries cached, and once with no cache and tiny
+//! segments, so that nearly every read goes to a file.
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
@@ -18,9 +18,9 @@ use super::progress::Progress;
 use super::retention::Retention;
 use super::snapshot::LastOutgoing;
 use super::types::{SnapshotMeta, Types};
-use crate::applied::{Applied, Step};
 use crate::log::{Log, LogSettings};
 use crate::state::StateStore;
+use crate::steps::{Applied, Step};
 
 type Storage = openraft::StorageError<Types>;
 
@@ -30,7 +30,7 @@ struct Builder {
     tail_bytes_max: usize,
 }
 
-/// Keeps the directory, and another group's entries between those of the tested one.
+/// Keeps the directory and the log alive during a test.
 struct Guard {
     _dir: TempDir,
     _log: Log,
@@ -72,7 +72,7 @@ impl StoreBuilder<Types, GroupLog, Machine, Guard> for Builder {
     }
 }
 
-/// A user that keeps the last entry.
+/// A minimal state machine that stores the index of the last entry.
 async fn follow(mut applied: Applied) {
     let mut pairs = BTreeMap::new();
     while let Some(step) = applied.next().await {

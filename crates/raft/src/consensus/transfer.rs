@@ -9,51 +9,53 @@ use openraft::raft::VoteRequest;
 
 use super::replica::Replica;
 use super::types::{LeaderId, LogId, Vote};
-use crate::{NodeId, Refusal};
+use crate::{GroupRefusal, NodeId};
 
-/// A target that does not lead by then is given up for the next one. A healthy one takes 8 to 64 ms.
+/// After this time, the transfer tries the next target. A healthy target takes over in 8 to 64 ms.
 const TARGET_MAX: Duration = Duration::from_millis(500);
 
-/// Carries out [`Group::transfer`](crate::Group::transfer) in a task of its own. So the hand-over ends even if the caller stops waiting.
-pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
+/// Runs [`Group::transfer`](crate::Group::transfer) in its own task, so that it completes even if the caller stops waiting.
+pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
     let task = tokio::spawn(hand_over(replica.clone(), to, barred));
-    task.await.unwrap_or_else(|_| Err(Refusal::Stopped("the replica was stopped".to_owned())))
+    task.await.unwrap_or_else(|_| Err(GroupRefusal::Stopped("the replica was stopped".to_owned())))
 }
 
-async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, Refusal> {
+async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
     let heard = replica.heard_leader();
     if heard != Some(replica.node) {
-        return Err(Refusal::NotLeader { leader: heard });
+        return Err(GroupRefusal::NotLeader { leader: heard });
     }
     let allowed: Vec<NodeId> = targets(&replica, to).into_iter().filter(|target| !barred.contains(target)).collect();
     if allowed.is_empty() {
-        return Err(Refusal::Membership("no other node is eligible to become leader".to_owned()));
+        return Err(GroupRefusal::Membership("no other node is eligible to become leader".to_owned()));
     }
-    let office = replica.vote();
+    let own_vote = replica.vote();
     let _guard = Leaving::begin(&replica);
     for target in allowed {
         if replica.raft.trigger().transfer_leader(target.0).await.is_err() {
-            return Err(Refusal::Stopped(replica.failure().unwrap_or_default()));
+            return Err(GroupRefusal::Stopped(replica.failure().unwrap_or_default()));
         }
         if let Ok(leader) = tokio::time::timeout(TARGET_MAX, other_leads(&replica)).await {
             return Ok(leader);
         }
         tracing::warn!(group = %replica.group, %target, "the leadership transfer timed out after {} ms", TARGET_MAX.as_millis());
     }
-    resign(&replica, office).await;
-    Err(Refusal::Membership("no other node took over as leader: they are unreachable or too far behind".to_owned()))
+    resign(&replica, own_vote).await;
+    Err(GroupRefusal::Membership("no other node took over as leader: they are unreachable or too far behind".to_owned()))
 }
 
-/// Nobody took it, and openraft's core would refuse writes and send no sign of life until somebody does. So it is told of another's vote in the next
-/// term, which ends its time in office, and stands for election again. Of a vote of its own it would not follow: it would lead on under a vote that is
-/// not that of its office. So would the other under a vote that it has not cast: the term is the one behind the office that began to hand over, in which
-/// the other can have stood for nobody but itself; and nothing is done if that office is over.
+/// Ends a failed transfer, after which openraft's core would refuse writes and send no heartbeats indefinitely.
+///
+/// This passes the core a fake vote request from another voter for the next term, which ends the leadership, and then starts an
+/// election. A request in this node's own name would not work: the core would keep leading, under a vote that does not match its
+/// leadership. The other voter must not end up leading under a vote that it never cast, either. So the term directly follows that
+/// of `vote`, where that voter can only have campaigned for itself, and nothing happens if `vote` is outdated.
 async fn resign(replica: &Replica, vote: Vote) {
     if replica.vote() != vote {
         return;
     }
     let Some(other) = targets(replica, None).first().map(|node| node.0) else { return };
-    // The core compares the candidate's last entry with its own. There is no candidate, so there is none behind; a real one would be asked for its own.
+    // The core rejects a candidate with a shorter log, so the fake one claims the longest. Real candidates are still checked.
     let last = LogId::new(LeaderId { term: vote.leader_id.term, node_id: replica.node.0 }, u64::MAX);
     let mut request = VoteRequest::new(Vote::new(vote.leader_id.term + 1, other), Some(last));
     request.leadership_transfer = true;
@@ -93,7 +95,7 @@ async fn other_leads(replica: &Replica) -> NodeId {
     }
 }
 
-/// From the first attempt on another can be elected at any moment, so this node is not to be called leader until that is settled.
+/// Keeps the leader watch from reporting this node during a transfer, because another node can be elected at any moment.
 struct Leaving<'a>(&'a Replica);
 
 impl<'a> Leaving<'a> {

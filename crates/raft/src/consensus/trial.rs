@@ -1,4 +1,4 @@
-//! Four nodes of one process on loopback, with a group on the first three.
+//! A test cluster: four nodes in one process on loopback. The first three are the voters of one group.
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
@@ -11,16 +11,16 @@ use tokio::net::TcpListener;
 
 use crate::transport::tests::authority::Authority;
 use crate::transport::tests::line::{Line, NearEnd};
-use crate::{Applied, Group, GroupId, Leader, Node, NodeId, Settings, Sizes, Step, Timing};
+use crate::{Applied, Group, GroupId, Leader, NodeId, RaftNode, RaftSettings, Sizes, Step, Timing};
 
 const GROUP: GroupId = GroupId(1);
 
-/// Nothing here takes longer, on a slow machine.
+/// The timeout of every wait, long enough for a slow machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// They run until they are ended.
+/// A running test cluster. Call `end` to shut it down.
 pub(super) struct Trial {
-    pub nodes: BTreeMap<u64, Node>,
+    pub nodes: BTreeMap<u64, RaftNode>,
     pub groups: BTreeMap<u64, Group>,
     _lines: Vec<NearEnd>,
     _root: TempDir,
@@ -31,12 +31,12 @@ impl Trial {
         Self::start_with(&[]).await
     }
 
-    /// The last node is reached over this line.
+    /// Starts a cluster whose node 4 is reached over `line`.
     pub async fn start_behind(line: Line) -> Trial {
         Self::start_with(&[(4, line)]).await
     }
 
-    /// All nodes are reached over such lines.
+    /// Starts a cluster in which every node is reached over a link like `line`.
     pub async fn start_apart(line: Line) -> Trial {
         Self::start_with(&[1, 2, 3, 4].map(|node| (node, line))).await
     }
@@ -47,14 +47,14 @@ impl Trial {
         for id in 1..=4 {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.insert(NodeId(id), listener.local_addr().unwrap().to_string());
-            let settings = Settings {
+            let settings = RaftSettings {
                 dir: root.path().join(id.to_string()),
                 identity: authority.identity("trial", NodeId(id)),
                 timing: Timing::default(),
                 sizes: Sizes::default(),
                 accept_loss: String::new(),
             };
-            nodes.insert(id, Node::open(settings, listener).await.unwrap());
+            nodes.insert(id, RaftNode::open(settings, listener).await.unwrap());
         }
         let mut lines = Vec::new();
         for (node, line) in behind {
@@ -73,14 +73,14 @@ impl Trial {
         Trial { nodes, groups, _lines: lines, _root: root }
     }
 
-    /// Whoever leads; the first members are committed, so that others can be.
+    /// Waits for a leader that has committed the initial membership, so that it accepts membership changes.
     pub async fn leader(&self) -> u64 {
         let begun = |group: &Group| group.0.raft.server_metrics().borrow_watched().committed_membership_config.log_id().is_some();
         let leads = |id: &&u64| matches!(self.groups[id].leader().now(), Leader::Us(_)) && begun(&self.groups[id]);
         self.within("a leader", || self.groups.keys().find(leads).copied()).await
     }
 
-    /// What ends, or else the test has failed.
+    /// Awaits `ending`, and fails the test on a timeout.
     pub async fn limited<T>(&self, what: &str, ending: impl Future<Output = T>) -> T {
         match tokio::time::timeout(LIMIT, ending).await {
             Ok(ended) => ended,
@@ -88,7 +88,7 @@ impl Trial {
         }
     }
 
-    /// For the message of a test that has failed.
+    /// Describes all nodes, for the message of a failed test.
     fn state(&self) -> String {
         let of = |(id, group): (&u64, &Group)| {
             format!("\nnode {id}: {:?} {:?}", group.leader().now(), group.0.raft.server_metrics().borrow_watched().clone())
@@ -108,7 +108,7 @@ impl Trial {
         self.limited(what, looking).await
     }
 
-    /// By the last entry about them that it has.
+    /// The voters in the latest membership entry of node `at`.
     pub fn voters(&self, at: u64) -> BTreeSet<u64> {
         self.groups[&at].0.raft.server_metrics().borrow_watched().membership_config.voter_ids().collect()
     }

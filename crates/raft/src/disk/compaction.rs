@@ -1,13 +1,13 @@
-//! Checkpoints and purges go by the number of entries. On a disk that is short of space, their bytes count too.
+//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges count entries and ignore their size.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
 use crate::directory::Volume;
-use crate::{Group, Later, Node};
+use crate::{Group, Later, RaftNode};
 
-/// The entries may take one of so many parts of the space that the log could have. Its files take up to twice as much.
+/// Live entries may take 1/N of the space available to the log. The segment files take up to twice as much.
 const ROOM_PARTS: u64 = 4;
 
 /// The leader keeps the entries for a follower that has answered within this time. A snapshot would need more space.
@@ -16,11 +16,11 @@ const SILENT_MAX: Duration = Duration::from_secs(2);
 /// How long the checkpoint of a group may take before the other groups go on without it.
 const CHECKPOINT_MAX: Duration = Duration::from_secs(5);
 
-/// The pause before a look whether a purge has happened, and the number of looks in vain before it is left for later.
+/// The pause between checks whether a purge has happened. After `PURGE_MISSES_MAX` failed checks, the purge is left for later.
 const PURGE_PAUSE: Duration = Duration::from_millis(5);
 const PURGE_MISSES_MAX: u32 = 20;
 
-impl Node {
+impl RaftNode {
     /// Sets the free bytes of the disk below which the log throttles its writes.
     pub fn set_disk_reserve(&self, bytes: u64) {
         self.0.disk.log.set_reserve(bytes);
@@ -42,7 +42,7 @@ impl Node {
     }
 }
 
-/// The log takes a part of the room above the reserve, or else a part of the reserve.
+/// The limit for live entries: a fraction of the space above the reserve, or of the space within the reserve if that is larger.
 fn live_bytes_max(room: u64, reserve: u64) -> u64 {
     room.saturating_sub(reserve).max(room.min(reserve)) / ROOM_PARTS
 }
@@ -58,7 +58,7 @@ async fn compact(group: Group) {
     let (raft, mut misses) = (&group.0.raft, 0);
     while misses < PURGE_MISSES_MAX {
         let from = first();
-        // One batch at a time: if openraft postpones a purge, its own next one must not end in front of it.
+        // Purge one batch at a time: if openraft postpones this purge, its own next purge must not end at a lower index.
         if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
             return;
         }

@@ -1,15 +1,15 @@
-//! Keeping the log short: segments without use are removed, and what little is in use in an old one is written again.
+//! Shrinks the log: removes unused segments, and copies the few live entries of an old segment to the end of the log.
 
 use super::index::Index;
 use super::op::Op;
-use super::reading::Run;
+use super::reader::Run;
 use super::writer::{Writer, or_stop};
 
-/// So many segments a quiet group may hold back with a few entries. With one more, they are written again at the end.
+/// An idle group can pin old segments with a few entries. With more segments than this, the writer may copy those forward.
 const SEGMENTS_HELD_MAX: usize = 4;
 
 impl Writer {
-    /// One step of it, so that nobody waits long.
+    /// Does one bounded step of cleanup, so that queued writes do not wait long.
     pub fn clean(&mut self) {
         self.remove_unused();
         if !self.crowded {
@@ -32,16 +32,16 @@ fn copy(run: &Run) -> Op {
 }
 
 impl Index {
-    /// Forgets the oldest segment if it has no entry that is in use.
+    /// Removes the oldest segment from the index and returns its number, if it has no live entry and is not `current`.
     pub fn take_unused(&mut self, current: u64) -> Option<u64> {
         let oldest = self.segments.first_entry().filter(|oldest| *oldest.key() != current && oldest.get().entries == 0)?;
         Some(oldest.remove().segment.number)
     }
 
-    /// What is in use in the oldest segment, if there are many and most of what they hold is not. About as many bytes as a frame takes.
+    /// Selects about one frame of live entries to copy out of the oldest segment, if the log is long and mostly dead data.
     ///
-    /// As long as half of the log is in use, nothing is moved: that much more is written than callers ask for, at most, and no more than twice
-    /// what is in use, or five segments, is ever held.
+    /// Nothing is copied while half of the log is live. So cleanup at most doubles the bytes written, and the log takes at most
+    /// twice its live bytes, or five segments.
     fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
         let used = self.live_bytes();
         match self.segments.values().next() {

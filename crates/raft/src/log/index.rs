@@ -1,4 +1,4 @@
-//! What is on disk, and where.
+//! The in-memory index of the data in the segment files.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,33 +9,32 @@ use conclave_segments::segment::Segment;
 use super::op::{ENTRIES_AT, ENTRY_HEAD_BYTES, Op};
 use super::span::{Gap, Span};
 
-/// Follows the frames that are synced: the writer changes it after each, recovery with each that it reads.
+/// Reflects the synced frames only. The writer updates it after each sync, and recovery after each frame that it reads.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     pub groups: BTreeMap<u32, Stored>,
     pub segments: BTreeMap<u64, Held>,
 }
 
-/// What is on disk of one group.
+/// One group's data on disk.
 #[derive(Debug, Default)]
 pub(super) struct Stored {
     pub span: Span,
     pub slots: BTreeMap<u64, Bytes>,
-    /// One for each index of the span.
-    pub places: VecDeque<Place>,
+    /// The location of each entry of the span.
+    pub places: VecDeque<EntryLocation>,
 }
 
-/// Where an entry is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct EntryLocation {
     pub segment: u64,
-    /// Of its head, in the segment.
+    /// The offset of the entry's header in the segment.
     pub offset: u32,
-    /// Of the entry alone.
+    /// The entry's length without its header.
     pub length: u32,
 }
 
-/// A segment, and what of it is in use.
+/// A segment, with the count and bytes of its live entries.
 #[derive(Debug)]
 pub(super) struct Held {
     pub segment: Arc<Segment>,
@@ -43,28 +42,28 @@ pub(super) struct Held {
     pub bytes: u64,
 }
 
-impl Place {
-    /// In a segment older than the first that is there. Recovery meets these; none is left when the log is open.
+impl EntryLocation {
+    /// Marks an entry whose segment was deleted. It occurs only during recovery; an open log has no such entry.
     pub const GONE: Self = Self { segment: 0, offset: 0, length: 0 };
 
-    /// From the first byte of its head to the last of the entry.
+    /// The entry's length including its header.
     pub fn whole(&self) -> u32 {
         ENTRY_HEAD_BYTES + self.length
     }
 
-    /// Whether `next` is the entry right behind it in the same file.
+    /// Whether `next` directly follows this entry in the same file.
     pub fn joins(&self, next: &Self) -> bool {
         self.segment == next.segment && self.offset + self.whole() == next.offset
     }
 }
 
 impl Held {
-    fn take(&mut self, place: &Place) {
+    fn take(&mut self, place: &EntryLocation) {
         self.entries += 1;
         self.bytes += u64::from(place.whole());
     }
 
-    fn drop(&mut self, place: &Place) {
+    fn drop(&mut self, place: &EntryLocation) {
         self.entries -= 1;
         self.bytes -= u64::from(place.whole());
     }
@@ -75,7 +74,7 @@ impl Index {
         self.segments.insert(segment.number, Held { segment, entries: 0, bytes: 0 });
     }
 
-    /// Makes the change that stands at `offset` of a segment. Fails if it does not fit to what was before it.
+    /// Applies the op that is stored at `offset` in `segment`. Fails if the op would leave a gap.
     pub fn apply(&mut self, op: &Op, segment: u64, offset: u32) -> Result<(), Gap> {
         match op {
             Op::Append { group, first, entries } => self.append(*group, *first, places(entries, segment, offset)),
@@ -98,14 +97,14 @@ impl Index {
                 Ok(())
             }
             Op::Span { group, span } => {
-                let places = vec![Place::GONE; span.len() as usize].into();
+                let places = vec![EntryLocation::GONE; span.len() as usize].into();
                 self.groups.insert(*group, Stored { span: span.clone(), slots: BTreeMap::new(), places });
                 Ok(())
             }
         }
     }
 
-    /// What the first frame of a segment has to say at this point.
+    /// The ops for the first frame of a new segment: every group's current span and slots.
     pub fn start(&self) -> Vec<Op> {
         let spans = self.groups.iter().map(|(group, stored)| Op::Span { group: *group, span: stored.span.clone() });
         let slots = |(group, stored): (&u32, &Stored)| {
@@ -115,20 +114,20 @@ impl Index {
         spans.chain(self.groups.iter().flat_map(slots)).collect()
     }
 
-    pub fn place(&self, group: u32, index: u64) -> Option<Place> {
+    pub fn place(&self, group: u32, index: u64) -> Option<EntryLocation> {
         let stored = self.groups.get(&group)?;
         stored.places.get(index.checked_sub(stored.span.first)? as usize).copied()
     }
 
-    /// The first entry of any group whose place is not known.
+    /// The group and index of the first entry whose segment is missing.
     pub fn first_gone(&self) -> Option<(u32, u64)> {
         self.groups.iter().find_map(|(group, stored)| {
-            let at = stored.places.iter().position(|place| *place == Place::GONE)?;
+            let at = stored.places.iter().position(|place| *place == EntryLocation::GONE)?;
             Some((*group, stored.span.first + at as u64))
         })
     }
 
-    /// Of the entries that are in use.
+    /// The bytes of all live entries, including their headers.
     pub fn live_bytes(&self) -> u64 {
         self.segments.values().map(|held| held.bytes).sum()
     }
@@ -137,7 +136,7 @@ impl Index {
         self.segments.values().map(|held| held.segment.size).sum()
     }
 
-    fn append(&mut self, group: u32, first: u64, places: Vec<Place>) -> Result<(), Gap> {
+    fn append(&mut self, group: u32, first: u64, places: Vec<EntryLocation>) -> Result<(), Gap> {
         let stored = self.groups.entry(group).or_default();
         stored.span.append(first, places.len() as u64)?;
         if let Some(held) = places.first().and_then(|place| self.segments.get_mut(&place.segment)) {
@@ -147,7 +146,7 @@ impl Index {
         Ok(())
     }
 
-    fn copy(&mut self, group: u32, first: u64, places: Vec<Place>) -> Result<(), Gap> {
+    fn copy(&mut self, group: u32, first: u64, places: Vec<EntryLocation>) -> Result<(), Gap> {
         let stored = self.groups.entry(group).or_default();
         let mut moved = Vec::with_capacity(places.len());
         for (index, place) in (first..).zip(places) {
@@ -173,7 +172,7 @@ impl Index {
         Ok(())
     }
 
-    fn release(&mut self, places: impl IntoIterator<Item = Place>) {
+    fn release(&mut self, places: impl IntoIterator<Item = EntryLocation>) {
         for place in places {
             if let Some(held) = self.segments.get_mut(&place.segment) {
                 held.drop(&place);
@@ -182,11 +181,11 @@ impl Index {
     }
 }
 
-/// The places of the entries of an op that begins at `offset`.
-fn places(entries: &[Bytes], segment: u64, offset: u32) -> Vec<Place> {
+/// Computes the location of each entry of an op that begins at `offset`.
+fn places(entries: &[Bytes], segment: u64, offset: u32) -> Vec<EntryLocation> {
     let mut offset = offset + ENTRIES_AT;
     let place = |entry: &Bytes| {
-        let place = Place { segment, offset, length: entry.len() as u32 };
+        let place = EntryLocation { segment, offset, length: entry.len() as u32 };
         offset += place.whole();
         place
     };

@@ -5,38 +5,38 @@ use std::fmt;
 use std::fs::{self, File};
 use std::path::Path;
 
-use conclave_segments::frame::{self, Binding, Kind};
+use conclave_segments::frame::{self, Binding, FrameKind};
 use conclave_segments::segment;
 use conclave_segments::segment::{BadHeader, HEADER_BYTES, Header, Segment};
 
 use super::error::LogError;
-use super::index::{Index, Place};
+use super::index::{EntryLocation, Index};
 use super::op::Op;
 use super::output::Plan;
 use super::replay::{Loaded, Replay, read_file};
 use super::{FRAME_BYTES_MAX, LogSettings, recovery};
 
-/// What was given up.
+/// A report of the discarded data.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Report {
-    /// One sentence each; none if nothing was damaged, and then nothing was changed.
+    /// One sentence for each loss. Empty if the log was intact, in which case nothing was changed.
     pub lost: Vec<String>,
 }
 
-/// What can still be read behind the damage.
+/// A summary of the valid frames that follow the corruption.
 #[derive(Default)]
 struct Behind {
     frames: u64,
     last_frame: u64,
-    /// Behind the last entry that a group is known to have had.
+    /// For each group, the index after the last entry that it is known to have had.
     next: BTreeMap<u32, u64>,
     forgotten: BTreeSet<u32>,
 }
 
-/// Makes a damaged log one that can be opened, with everything in front of the damage, of every group up to the first entry that is lost.
+/// Rewrites a corrupt log so that it opens again. Each group keeps its entries up to the first lost one. The log must be closed.
 ///
-/// What stands behind the damage serves for two things: values of slots are taken from there, and what was purged there is purged; neither was ever
-/// undone by what is lost. Before anything is changed the files are copied into `keep_copy_in`. The log must not be open.
+/// Frames after the corruption contribute only slot values, purges and group deletions, because no lost frame can have undone
+/// those. The files are first copied into `keep_copy_in`.
 pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<Report, LogError> {
     let settings = settings.within_limits();
     let mut replay = Replay::new(&settings);
@@ -75,7 +75,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// A whole log of another data directory is not a damaged one of ours.
+/// Fails if a segment belongs to another data directory. Such a segment is not corrupt, and must not be discarded.
 fn refuse_foreign(settings: &LogSettings) -> Result<(), LogError> {
     for number in segment::list(&settings.dir)? {
         let path = segment::path(&settings.dir, number);
@@ -99,7 +99,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), LogError> {
     Ok(segment::sync_dir(to)?)
 }
 
-/// Finds all valid frames that were not replayed, wherever they are. One that a newer version wrote is not to be given up by this one.
+/// Scans all segments for valid frames that were not replayed. Fails on a frame of a newer version, which must not be discarded.
 fn look_behind(settings: &LogSettings, index: &mut Index, next_frame: u64) -> Result<Behind, LogError> {
     let mut behind = Behind::default();
     for number in segment::list(&settings.dir)? {
@@ -110,13 +110,13 @@ fn look_behind(settings: &LogSettings, index: &mut Index, next_frame: u64) -> Re
         let loaded = Loaded::new(settings, segment, bytes);
         while let Some((offset, frame)) = frame::find(&loaded.bytes, at, next_frame..=u64::MAX, &binding) {
             at = offset + frame::HEAD_BYTES;
-            if frame.kind == Kind::Unknown {
+            if frame.kind == FrameKind::Unknown {
                 return Err(loaded.newer(offset, "frame"));
             }
-            if frame.kind != Kind::Seal {
+            if frame.kind != FrameKind::Seal {
                 at = frame.end;
                 behind.last_frame = behind.last_frame.max(frame.number);
-                behind.frames += u64::from(frame.kind == Kind::Changes);
+                behind.frames += u64::from(frame.kind == FrameKind::Changes);
                 let ops = match loaded.ops(&frame) {
                     Err(newer @ LogError::Newer { .. }) => return Err(newer),
                     ops => ops.unwrap_or_default(),
@@ -155,18 +155,18 @@ impl Behind {
     }
 }
 
-/// A group of which only later entries are known begins behind its purge point.
+/// Applies a purge found after the corruption. A group that was unknown until then begins after the purged index.
 fn purge(index: &mut Index, group: u32, upto: u64, note: bytes::Bytes) {
     drop(index.apply(&Op::Purge { group, upto, note }, 0, 0));
 }
 
-/// Drops from each group what is not there or has a gap in front of it, and says so.
+/// Truncates each group at its first lost entry, and reports the lost range.
 fn cut(index: &mut Index, behind: &Behind, report: &mut Report) {
     let groups: Vec<u32> = index.groups.keys().chain(behind.next.keys()).copied().collect::<BTreeSet<_>>().into_iter().collect();
     for group in groups {
         let stored = index.groups.entry(group).or_default();
         let had = stored.span.next.max(behind.next.get(&group).copied().unwrap_or(0));
-        let gone = stored.places.iter().position(|place| *place == Place::GONE).map(|at| stored.span.first + at as u64);
+        let gone = stored.places.iter().position(|place| *place == EntryLocation::GONE).map(|at| stored.span.first + at as u64);
         let next = gone.unwrap_or(stored.span.next);
         if let Some(from) = gone {
             drop(index.apply(&Op::Truncate { group, from }, 0, 0));
@@ -177,8 +177,8 @@ fn cut(index: &mut Index, behind: &Behind, report: &mut Report) {
     }
 }
 
-/// Writes all that is left into one new segment behind all others, then removes those. If that is interrupted, the log is refused as before, and the
-/// copy has what was there.
+/// Writes the remaining data into one new segment, then removes the old segments. If that is interrupted, the log still fails to
+/// open, and the copy has the original files.
 fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<(), LogError> {
     let old = segment::list(&settings.dir)?;
     let number = old.last().map_or(1, |last| last + 1);
@@ -190,14 +190,14 @@ fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<()
     Ok(old.into_iter().rev().try_for_each(|old| segment::remove(&settings.dir, old))?)
 }
 
-/// Frames with all entries of all groups.
+/// Encodes the entries of all groups as frames of `Copy` ops.
 fn copies(index: &Index, first_frame: u64, binding: &Binding) -> Result<Vec<u8>, LogError> {
     let (mut frames, mut number) = (Vec::new(), first_frame);
     for run in index.runs(FRAME_BYTES_MAX, |_| true) {
         let mut buffer = Vec::new();
         frame::begin(&mut buffer);
         Op::Copy { group: run.group, first: run.first, entries: run.read()? }.write(&mut buffer);
-        frame::finish(&mut buffer, Kind::Changes, number, binding);
+        frame::finish(&mut buffer, FrameKind::Changes, number, binding);
         frames.extend(buffer);
         number += 1;
     }

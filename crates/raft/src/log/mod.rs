@@ -1,19 +1,19 @@
-//! The log of a node: numbered records of many groups, and small values under numbers, in one sequence of files.
+//! The log of a node. All groups share one sequence of segment files.
 //!
-//! What a group's records mean is not known here. A record is an *entry*, the numbers are its *index* and its *group*, the small values are *slots*.
-//! What callers change is seen by readers at once; one thread writes it, all that waits in one frame with one sync, and tells the callers afterwards
-//! in the order in which they came. When the disk fails the process ends, and nobody is told anything.
+//! Each *group* has opaque *entries*, numbered by *index*, and *slots*: small values under numeric keys. Readers see a change at
+//! once. One thread writes all queued changes as one frame with one sync, and then notifies the callers in order. If the disk
+//! fails, the process exits without notifying them.
 //!
-//! `segment` and `frame` say what the files look like, `recovery` what is refused and what is repaired when they are opened.
+//! `conclave_segments` defines the file format. `recovery` says what opening the log repairs and what it refuses.
 
-mod cleaning;
+mod cleanup;
 mod error;
 mod group;
 mod index;
 mod loss;
 mod op;
 mod output;
-mod reading;
+mod reader;
 mod recovery;
 mod replay;
 mod shared;
@@ -40,55 +40,55 @@ pub(crate) use error::LogError;
 use loss::Report;
 pub(crate) use loss::accept_loss;
 
-/// Bytes of an entry, at most: it is held in memory, written and sent whole. One MiB for what users put into it, and what goes around that.
+/// The maximum bytes of an entry: 1 MiB of payload plus overhead. An entry is cached, written and sent in one piece.
 pub(crate) const ENTRY_BYTES_MAX: usize = 1024 * 1024 + 64 * 1024;
 
-/// Bytes of a slot's value or of a purge's note, at most: every segment begins with all of them.
+/// The maximum bytes of a slot's value or a purge's note. It is small because every segment begins with a copy of all of them.
 pub(crate) const SLOT_BYTES_MAX: usize = 4096;
 
-/// Bytes of a frame, about: whoever waits for a sync waits for what is written before it. Also at most a quarter of a segment, so that no more
-/// than that is left unused at its end; but one entry always fits.
+/// The approximate maximum bytes of a frame, which bounds the wait for a sync. A frame is also limited to a quarter of a segment,
+/// which bounds the unused space at a segment's end. A single entry may exceed both limits.
 const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Runs on the writer's thread after the sync, so it must be short. It is dropped without being run if the write is not taken.
+/// A callback that runs on the writer's thread after the sync, so it must be short. A refused write drops it uncalled.
 pub(crate) type Done = Option<Box<dyn FnOnce() + Send>>;
 
-/// Where a log is, and how much it may take.
+/// The directory and size limits of a log.
 #[derive(Debug, Clone)]
 pub(crate) struct LogSettings {
     pub dir: PathBuf,
-    /// Random, made with the data directory. It is in every file and in every checksum.
+    /// The random id of the data directory. Every segment header and every frame checksum includes it.
     pub storage: [u8; 16],
-    /// Of a new segment. One is larger when it has to be, and smaller on a disk with little space. From 4 KiB to 1 GiB.
+    /// The size of a new segment, from 4 KiB to 1 GiB. Large contents can raise it, and a nearly full disk lowers it.
     pub segment_bytes: u64,
-    /// Memory for entries of all groups, beside those that wait to be written.
+    /// The size of the entry cache over all groups. Entries that are not yet written stay cached even beyond it.
     pub tail_bytes_max: usize,
-    /// Bytes that may wait for the writer before [`Log::room`] waits.
+    /// [`Log::room`] waits while more bytes than this are queued for the writer.
     pub queue_bytes_max: usize,
-    /// The group in whose slots the node notes what it has heard of others.
+    /// The reserved group whose slots hold this node's records of its peers.
     pub notes: u32,
 }
 
-/// What a group has.
+/// The range of entries that a group has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Extent {
-    /// The last index that was purged, and the note left for it.
+    /// The last purged index, and the note stored with that purge.
     pub purged: Option<(u64, Bytes)>,
-    /// The index of the first entry, or of the one that must come first; 0 if that may be any.
+    /// The first entry's index. In an empty group, the index that the next append must have; 0 if any index is allowed.
     pub first: u64,
     pub last: Option<u64>,
 }
 
-/// Figures for metrics. The last three count from the start of the process.
+/// The log's metrics. `syncs`, `frames` and `entries` count from the start of the process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LogStats {
-    /// Of all segments.
+    /// The total size of all segments.
     pub disk_bytes: u64,
-    /// Files of the log.
+    /// The number of segment files.
     pub segments: u64,
-    /// Of entries that are in memory, with what holds them.
+    /// The memory of the cached entries, including overhead.
     pub tail_bytes: usize,
-    /// Waiting for the writer.
+    /// The bytes queued for the writer.
     pub queue_bytes: usize,
     /// Calls of fdatasync: one for each batch.
     pub syncs: u64,
@@ -98,7 +98,7 @@ pub struct LogStats {
     pub entries: u64,
 }
 
-/// An open log. Cheap to clone. Closed with the last clone, or before.
+/// An open log. Cheap to clone. Dropping the last clone closes it.
 #[derive(Clone)]
 pub(crate) struct Log {
     open: Arc<Open>,
@@ -110,14 +110,14 @@ struct Open {
 }
 
 impl Log {
-    /// Makes an empty one. The directory may exist, but has no log.
+    /// Creates an empty log. The directory may exist, but must not contain a log.
     pub fn create(settings: LogSettings) -> Result<Self, LogError> {
         let settings = settings.within_limits();
         let recovered = recovery::create(&settings)?;
         Self::start(settings, recovered)
     }
 
-    /// Opens one that exists, and verifies every byte of it.
+    /// Opens an existing log, and verifies every byte of it.
     pub fn open(settings: LogSettings) -> Result<Self, LogError> {
         let settings = settings.within_limits();
         let recovered = recovery::open(&settings)?;
@@ -157,18 +157,18 @@ impl Log {
         slots.map(|(slot, value)| (*slot, value.clone())).collect()
     }
 
-    /// The entries of a range as far as they are there, in order. Stops in front of the one that would exceed `bytes_max`, but gives at least one.
-    /// Those that are no longer in memory are read from their files, and verified: this blocks.
+    /// Returns the existing entries of a range in order, up to `bytes_max` bytes but at least one entry. Blocks while it reads
+    /// and verifies entries that are not cached.
     pub fn read(&self, group: u32, range: Range<u64>, bytes_max: usize) -> Result<Vec<(u64, Bytes)>, LogError> {
-        reading::read(self.shared(), group, range, bytes_max)
+        reader::read(self.shared(), group, range, bytes_max)
     }
 
-    /// Waits while too much waits for the writer. To be awaited before each write.
+    /// Waits until the writer's queue is within its limit. Await it before each write.
     pub async fn room(&self) {
         self.shared().room().await;
     }
 
-    /// Adds entries behind the last one. A group that is empty and was never purged may begin anywhere.
+    /// Appends entries. A group that is empty and was never purged may begin at any index.
     pub fn append(&self, group: u32, entries: Vec<(u64, Bytes)>, done: Done) -> Result<(), LogError> {
         for (_, entry) in &entries {
             check_length("an entry", entry, ENTRY_BYTES_MAX)?;
@@ -187,31 +187,30 @@ impl Log {
         self.shared().change(Op::Truncate { group, from }, done)
     }
 
-    /// Drops the entries up to and with this index, which may lie behind the last one: then the group is empty and goes on behind it.
-    /// It never goes back: a lower index than the last time changes nothing. What callers need to know of the last purged entry is the note.
+    /// Drops the entries up to and including `upto`. If that is past the last entry, the group continues at `upto + 1`. An index
+    /// that is already purged changes nothing. `note` stores what the caller needs to remember of the last purged entry.
     pub fn purge(&self, group: u32, upto: u64, note: Bytes, done: Done) -> Result<(), LogError> {
         check_length("a note", &note, SLOT_BYTES_MAX)?;
         self.shared().change(Op::Purge { group, upto, note }, done)
     }
 
-    /// Sets a slot.
     pub fn set(&self, group: u32, slot: u64, value: Bytes, done: Done) -> Result<(), LogError> {
         check_length("the value of a slot", &value, SLOT_BYTES_MAX)?;
         self.shared().change(Op::Set { group, slot, value }, done)
     }
 
-    /// Drops a group with all it has, as if it had never been. On a log that is closed this does nothing.
+    /// Deletes a group with its entries and slots. Does nothing if the log is closed.
     pub fn forget(&self, group: u32, done: Done) {
         let _ = self.shared().change(Op::Forget { group }, done);
     }
 
-    /// The number of the last frame that is known to be on disk. Higher after every sync that a caller was told of, also over restarts.
+    /// The number of the last synced frame. It grows with every acknowledged sync, also across restarts.
     pub fn synced(&self) -> u64 {
         self.shared().synced()
     }
 
-    /// The same, but for later frames that hold nothing but notes. That is enough for others to remember: if they were told of a frame that only notes how
-    /// long their logs are, they would note that in turn, and idle nodes would write for ever.
+    /// Like `synced`, but ignores frames that hold only records of peers. This is the number to report to peers: otherwise
+    /// recording a peer's number would raise our own, the peer would record that in turn, and idle nodes would write forever.
     pub fn synced_but_notes(&self) -> u64 {
         self.shared().synced_but_notes()
     }
@@ -220,7 +219,7 @@ impl Log {
         self.shared().lock().stats()
     }
 
-    /// Takes no more writes, waits until all that were taken are on disk, and seals the log. Blocks. Reading goes on.
+    /// Refuses further writes, blocks until the queued ones are on disk, and seals the log. Reads still work afterwards.
     pub fn close(&self) {
         self.open.close();
     }
@@ -230,7 +229,7 @@ impl Open {
     fn close(&self) {
         self.shared.close();
         let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take();
-        // The last clone may be in the hands of the writer itself, in something that it was to run.
+        // A callback on the writer's thread may drop the last clone, and a thread cannot join itself.
         if let Some(writer) = writer.filter(|writer| writer.thread().id() != std::thread::current().id()) {
             let _ = writer.join();
         }
@@ -244,7 +243,7 @@ impl Drop for Open {
 }
 
 impl LogSettings {
-    /// Smaller segments hold little beside their own first frame; in larger ones an offset takes more than four bytes.
+    /// Clamps the segment size. A smaller segment would hold little but its first frame; a larger one could overflow offsets.
     fn within_limits(mut self) -> Self {
         self.segment_bytes =
             self.segment_bytes.clamp(4 * 1024, 1024 * 1024 * 1024).next_multiple_of(conclave_segments::frame::ALIGN_BYTES as u64);

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use conclave_segments::frame::{self, Binding, Kind};
+use conclave_segments::frame::{self, Binding, FrameKind};
 use conclave_segments::segment::{HEADER_BYTES, Header, Segment};
 
 use super::LogSettings;
 use super::error::LogError;
 use super::op::Op;
 
-/// Kept free at the end of a segment, for the frame that says that another one follows. A seal is as long.
+/// The bytes reserved at the end of a segment for the `Last` frame, which refers to the next segment. A seal has the same size.
 const LAST_BYTES: u64 = frame::HEAD_BYTES as u64;
 
-/// The segment that is written to. Only one frame is ever written and not synced, beside a seal.
+/// The segment being written. At most one frame and one seal are unsynced at any time.
 pub(super) struct Output {
     settings: LogSettings,
     segment: Arc<Segment>,
@@ -21,13 +21,13 @@ pub(super) struct Output {
     next_frame: u64,
 }
 
-/// A segment that is yet to be made.
+/// The parameters of a segment to create.
 pub(super) struct Plan {
     pub number: u64,
     pub first_frame: u64,
-    /// What its first frame says.
+    /// The ops of the segment's first frame.
     pub start: Vec<Op>,
-    /// Bytes of frames that must fit behind that.
+    /// The bytes of further frames that must fit after the first one.
     pub room: u64,
 }
 
@@ -37,7 +37,7 @@ impl Output {
         Self { settings: settings.clone(), segment, binding, end, next_frame }
     }
 
-    /// Of a log that is being made.
+    /// Creates the first segment of a new log.
     pub fn first(settings: &LogSettings) -> Result<Self, LogError> {
         let plan = Plan { number: 1, first_frame: 1, start: Vec::new(), room: 0 };
         let (segment, end) = plan.make(settings)?;
@@ -58,8 +58,8 @@ impl Output {
         self.end + frame::padded(length) as u64 + LAST_BYTES <= self.segment.size
     }
 
-    /// Completes a frame, writes it behind the last one, over the seal, and syncs it. Gives its offset.
-    pub fn put(&mut self, kind: Kind, buffer: &mut Vec<u8>) -> Result<u64, LogError> {
+    /// Finishes a frame, writes it over the seal after the last frame, and syncs it. Returns its offset.
+    pub fn put(&mut self, kind: FrameKind, buffer: &mut Vec<u8>) -> Result<u64, LogError> {
         frame::finish(buffer, kind, self.next_frame, &self.binding);
         let offset = self.end;
         self.segment.write(buffer, offset)?;
@@ -69,20 +69,20 @@ impl Output {
         Ok(offset)
     }
 
-    /// Says behind the last frame that everything was synced. It must be true.
+    /// Writes a seal: a marker after the last frame which says that all frames are synced. Call it only after a sync.
     ///
-    /// So, as long as only the process ends and not the machine, whatever is damaged has something valid behind it and cannot pass for the
-    /// beginning of a frame that was never finished.
+    /// Unless the machine itself crashes, a valid marker then follows every synced frame. So recovery cannot mistake a corrupt
+    /// frame for a torn write.
     pub fn seal(&self) -> Result<(), LogError> {
-        Ok(self.segment.write(&frame::bare(Kind::Seal, self.next_frame, &self.binding), self.end)?)
+        Ok(self.segment.write(&frame::bare(FrameKind::Seal, self.next_frame, &self.binding), self.end)?)
     }
 
-    /// Goes on in a new segment. It is on disk before the old one says that it follows, so one that is missing is always noticed.
+    /// Switches to a new segment. It is synced before the old one refers to it, so recovery always detects a missing segment.
     pub fn roll(&mut self, start: Vec<Op>, room: usize) -> Result<(), LogError> {
         let number = self.segment.number + 1;
         let plan = Plan { number, first_frame: self.next_frame + 1, start, room: frame::padded(room) as u64 };
         let (segment, end) = plan.make(&self.settings)?;
-        self.put(Kind::Last, &mut vec![0; frame::HEAD_BYTES])?;
+        self.put(FrameKind::Last, &mut vec![0; frame::HEAD_BYTES])?;
         self.segment = Arc::new(segment);
         self.binding = Binding::new(&self.settings.storage, number);
         self.end = end;
@@ -92,15 +92,15 @@ impl Output {
 }
 
 impl Plan {
-    /// Makes it, and says where its second frame goes.
+    /// Creates the segment, and returns it with the offset for its second frame.
     pub fn make(&self, settings: &LogSettings) -> Result<(Segment, u64), LogError> {
         self.make_with(settings, Vec::new())
     }
 
-    /// With frames behind the first one.
+    /// Like `make`, but also writes `frames` after the first frame.
     pub fn make_with(&self, settings: &LogSettings, frames: Vec<u8>) -> Result<(Segment, u64), LogError> {
         let mut content = self.start(&Binding::new(&settings.storage, self.number));
-        // At least half of what it has room for is for other things than its own first frame.
+        // The first frame may take at most half of the segment.
         let least = HEADER_BYTES as u64 + 2 * content.len() as u64 + frames.len() as u64 + self.room + LAST_BYTES;
         let size = settings.next_segment_bytes().max(least);
         if size > u64::from(u32::MAX) {
@@ -116,7 +116,7 @@ impl Plan {
         let mut buffer = Vec::new();
         frame::begin(&mut buffer);
         self.start.iter().for_each(|op| op.write(&mut buffer));
-        frame::finish(&mut buffer, Kind::Start, self.first_frame, binding);
+        frame::finish(&mut buffer, FrameKind::Start, self.first_frame, binding);
         buffer
     }
 }

@@ -7,25 +7,25 @@ use bytes::Bytes;
 use conclave_segments::segment::Segment;
 
 use super::error::LogError;
-use super::index::{Index, Place};
+use super::index::{EntryLocation, Index};
 use super::op::read_entry;
 use super::shared::{Shared, State};
 
-/// Entries of a group that follow each other, also in the file: one read gets them all.
+/// Consecutive entries of a group that are also adjacent in one file, so that a single read fetches them.
 pub(super) struct Run {
     pub group: u32,
     pub first: u64,
     segment: Arc<Segment>,
-    places: Vec<Place>,
+    places: Vec<EntryLocation>,
 }
 
-/// Where the next entries are.
+/// A part of a read: one cached entry, or a run in a file.
 enum Part {
     Memory(u64, Bytes),
     File(Run),
 }
 
-/// As [`Log::read`](super::Log::read).
+/// Implements [`Log::read`](super::Log::read).
 pub(super) fn read(shared: &Shared, group: u32, range: Range<u64>, bytes_max: usize) -> Result<Vec<(u64, Bytes)>, LogError> {
     let parts = find(&shared.lock(), group, range, bytes_max)?;
     let mut entries = Vec::new();
@@ -39,12 +39,12 @@ pub(super) fn read(shared: &Shared, group: u32, range: Range<u64>, bytes_max: us
 }
 
 impl Run {
-    pub fn new(segment: Arc<Segment>, group: u32, first: u64, place: Place) -> Self {
+    pub fn new(segment: Arc<Segment>, group: u32, first: u64, place: EntryLocation) -> Self {
         Self { group, first, segment, places: vec![place] }
     }
 
-    /// Takes one more entry, if it is the next one.
-    pub fn extend(&mut self, group: u32, index: u64, place: Place) -> bool {
+    /// Adds an entry if it directly follows the run. Returns whether it did.
+    pub fn extend(&mut self, group: u32, index: u64, place: EntryLocation) -> bool {
         let is_next = group == self.group
             && index == self.first + self.places.len() as u64
             && self.places.last().is_some_and(|last| last.joins(&place));
@@ -54,7 +54,7 @@ impl Run {
         is_next
     }
 
-    /// Of its entries, with their heads.
+    /// The size of the run's entries, including their headers.
     pub fn bytes(&self) -> usize {
         self.places.iter().map(|place| place.whole() as usize).sum()
     }
@@ -66,7 +66,7 @@ impl Run {
         (self.first..).zip(&self.places).map(|(index, place)| self.entry(index, place, &mut bytes)).collect()
     }
 
-    fn entry(&self, index: u64, place: &Place, bytes: &mut Bytes) -> Result<Bytes, LogError> {
+    fn entry(&self, index: u64, place: &EntryLocation, bytes: &mut Bytes) -> Result<Bytes, LogError> {
         let mut whole = bytes.split_to(place.whole() as usize);
         read_entry(self.group, index, &mut whole).filter(|_| whole.is_empty()).ok_or_else(|| {
             let reason = format!("checksum mismatch in entry {index} of group {}", self.group);
@@ -77,7 +77,7 @@ impl Run {
 
 impl Index {
     /// The entries of all groups whose place matches `wanted`, in runs of at most about `bytes_max` bytes.
-    pub fn runs(&self, bytes_max: usize, wanted: impl Fn(&Place) -> bool) -> Vec<Run> {
+    pub fn runs(&self, bytes_max: usize, wanted: impl Fn(&EntryLocation) -> bool) -> Vec<Run> {
         let (mut runs, mut bytes) = (Vec::<Run>::new(), 0);
         for (group, stored) in &self.groups {
             for (index, place) in (stored.span.first..).zip(&stored.places).filter(|(_, place)| wanted(place)) {
@@ -99,7 +99,7 @@ fn find(state: &State, group: u32, range: Range<u64>, bytes_max: usize) -> Resul
     for index in range.start.max(seen.span.first)..range.end.min(seen.span.next) {
         let found = match seen.recent(index) {
             Some(entry) => Ok(entry),
-            // What is not in memory is on disk.
+            // An entry that is not cached has already been written.
             None => Err(state.index.place(group, index).ok_or(LogError::Hole { group, index, expected: seen.span.first })?),
         };
         bytes = bytes.saturating_add(found.map_or_else(|place| place.length as usize, Bytes::len));
@@ -114,7 +114,7 @@ fn find(state: &State, group: u32, range: Range<u64>, bytes_max: usize) -> Resul
     Ok(parts)
 }
 
-fn add(parts: &mut Vec<Part>, state: &State, group: u32, index: u64, place: Place) -> Result<(), LogError> {
+fn add(parts: &mut Vec<Part>, state: &State, group: u32, index: u64, place: EntryLocation) -> Result<(), LogError> {
     if let Some(Part::File(run)) = parts.last_mut()
         && run.extend(group, index, place)
     {

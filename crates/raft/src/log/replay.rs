@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use conclave_segments::frame::HEAD_BYTES;
-use conclave_segments::frame::{self, Binding, Frame, Kind};
+use conclave_segments::frame::{self, Binding, DiskFrame, FrameKind};
 use conclave_segments::segment::{self, HEADER_BYTES, Header, Segment};
 
 use super::LogSettings;
@@ -14,11 +14,11 @@ use super::error::LogError;
 use super::index::Index;
 use super::op::{self, Op};
 
-/// What was read so far. On an error, what was readable before the damage.
+/// The state of a replay. After an error, it holds everything that was readable before the corruption.
 pub(super) struct Replay<'a> {
     settings: &'a LogSettings,
     pub index: Index,
-    /// Of the frame that must come next; none before the first.
+    /// The expected number of the next frame; `None` before the first frame.
     pub next_frame: Option<u64>,
 }
 
@@ -26,16 +26,16 @@ pub(super) struct Replay<'a> {
 #[derive(Debug)]
 pub(super) struct Tail {
     pub segment: Arc<Segment>,
-    /// Where the next frame goes.
+    /// The offset for the next frame.
     pub end: u64,
-    /// Where zeros begin. What is between is a seal, or a frame that was not finished, or both.
+    /// The offset at which the trailing zeros begin. Between `end` and here lie a seal, a torn frame, or both.
     pub rubbish_end: u64,
     pub next_frame: u64,
     /// A segment that was created but never used: the process stopped before the previous segment referred to it.
     pub unused: Option<u64>,
 }
 
-/// A file with its content.
+/// A segment with its whole content in memory.
 pub(super) struct Loaded {
     pub bytes: Bytes,
     pub segment: Arc<Segment>,
@@ -80,7 +80,7 @@ impl<'a> Replay<'a> {
         unreachable!("the last segment ends in one way or the other");
     }
 
-    /// The segment does not say that another one follows.
+    /// Handles a segment without a `Last` frame. It must be the final segment, or be followed only by one unused segment.
     fn tail(&self, loaded: &Loaded, end: usize, content_end: usize, last: u64) -> Result<Tail, LogError> {
         let number = loaded.segment.number;
         let unused = match last - number {
@@ -92,7 +92,7 @@ impl<'a> Replay<'a> {
         Ok(Tail { segment: loaded.segment.clone(), end, rubbish_end, next_frame, unused })
     }
 
-    /// Whether this segment has only its first frame, and that is the one that would come now.
+    /// Whether this segment holds only its first frame, and that frame continues the numbering.
     fn is_unused(&self, number: u64) -> Result<bool, LogError> {
         let loaded = Loaded::load(self.settings, number)?;
         let first = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
@@ -108,11 +108,11 @@ impl<'a> Replay<'a> {
         while let Some(frame) = frame::read(&loaded.bytes, at, &loaded.binding) {
             self.check_number(loaded, at, &frame)?;
             match frame.kind {
-                Kind::Start => return Err(loaded.damaged(at, "unexpected start frame in the middle of a segment")),
-                Kind::Changes => self.changes(loaded, &frame)?,
-                Kind::Last => return self.last(loaded, frame.end),
-                Kind::Unknown => return Err(loaded.newer(at, "frame")),
-                Kind::Seal => return self.open_end(loaded, at, frame.end),
+                FrameKind::Start => return Err(loaded.damaged(at, "unexpected start frame in the middle of a segment")),
+                FrameKind::Changes => self.changes(loaded, &frame)?,
+                FrameKind::Last => return self.last(loaded, frame.end),
+                FrameKind::Unknown => return Err(loaded.newer(at, "frame")),
+                FrameKind::Seal => return self.open_end(loaded, at, frame.end),
             }
             at = frame.end;
             self.next_frame = Some(frame.number + 1);
@@ -120,11 +120,11 @@ impl<'a> Replay<'a> {
         self.open_end(loaded, at, at)
     }
 
-    /// Reads the first frame, which repeats what is known; if there is nothing yet it is what is known.
+    /// Reads a segment's first frame. In the oldest segment, it initialises the index; in later ones, it must match the index.
     fn start(&mut self, loaded: &Loaded) -> Result<usize, LogError> {
         let frame = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
         let frame = frame.ok_or_else(|| loaded.damaged(HEADER_BYTES, "the first frame is invalid"))?;
-        if frame.kind == Kind::Unknown {
+        if frame.kind == FrameKind::Unknown {
             return Err(loaded.newer(HEADER_BYTES, "frame"));
         }
         let ops = loaded.ops(&frame)?;
@@ -140,7 +140,7 @@ impl<'a> Replay<'a> {
         Ok(frame.end)
     }
 
-    fn changes(&mut self, loaded: &Loaded, frame: &Frame) -> Result<(), LogError> {
+    fn changes(&mut self, loaded: &Loaded, frame: &DiskFrame) -> Result<(), LogError> {
         let ops = loaded.ops(frame)?;
         self.apply(loaded, &ops, frame.body.start - HEAD_BYTES)
     }
@@ -153,7 +153,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    fn check_number(&self, loaded: &Loaded, at: usize, frame: &Frame) -> Result<(), LogError> {
+    fn check_number(&self, loaded: &Loaded, at: usize, frame: &DiskFrame) -> Result<(), LogError> {
         match self.next_frame {
             Some(next) if next != frame.number => {
                 Err(loaded.damaged(at, format!("found frame {}, expected frame {next}", frame.number)))
@@ -170,7 +170,7 @@ impl<'a> Replay<'a> {
         Ok(End::Last)
     }
 
-    /// Behind the last valid frame, or behind the seal, there may be one that was not finished, but nothing that is later than that.
+    /// Checks the data after the last valid frame or seal. A torn frame is allowed, but a valid later frame proves corruption.
     fn open_end(&self, loaded: &Loaded, end: usize, behind: usize) -> Result<End, LogError> {
         let content_end = frame::content_end(&loaded.bytes);
         let next = self.next_frame.unwrap_or(1);
@@ -204,13 +204,13 @@ impl Loaded {
 
     fn beginning_with(self, number: u64) -> Result<Self, LogError> {
         match frame::read(&self.bytes, HEADER_BYTES, &self.binding) {
-            Some(first) if first.kind == Kind::Start && first.number == number => Ok(self),
+            Some(first) if first.kind == FrameKind::Start && first.number == number => Ok(self),
             _ => Err(self.damaged(HEADER_BYTES, "the first frame does not match the header")),
         }
     }
 
     /// The ops of a frame, each with its offset in the segment.
-    pub fn ops(&self, frame: &Frame) -> Result<Vec<(u32, Op)>, LogError> {
+    pub fn ops(&self, frame: &DiskFrame) -> Result<Vec<(u32, Op)>, LogError> {
         let mut body = self.bytes.slice(frame.body.clone());
         let mut ops = Vec::new();
         while !body.is_empty() {
@@ -224,7 +224,7 @@ impl Loaded {
         Ok(ops)
     }
 
-    /// Its checksum holds, so this is what was written.
+    /// The error for an unknown frame or op type. The checksum is valid, so a newer version must have written it.
     pub fn newer(&self, offset: usize, what: &str) -> LogError {
         let what = format!("the {what} at byte {offset} has a type that this version does not know");
         LogError::Newer { file: self.segment.path.clone(), what }
@@ -235,7 +235,7 @@ impl Loaded {
     }
 }
 
-/// A file and all that is in it.
+/// Opens a file for reading and writing, and reads its whole content.
 pub(super) fn read_file(path: &PathBuf) -> Result<(File, Bytes), LogError> {
     let file = File::options().read(true).write(true).open(path).map_err(LogError::io(path, "open"))?;
     let bytes = std::fs::read(path).map_err(LogError::io(path, "read"))?;

@@ -1,10 +1,10 @@
-//! The one thread that writes.
+//! The log's writer thread.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
 
-use conclave_segments::frame::{self, Kind};
+use conclave_segments::frame::{self, FrameKind};
 use conclave_segments::segment;
 
 use super::error::LogError;
@@ -19,19 +19,18 @@ pub(super) struct Writer {
     pub output: Output,
     /// The frame being built; kept to reuse its allocation.
     buffer: Vec<u8>,
-    /// There may be old segments that are worth emptying.
+    /// Set after a purge or a roll: cleanup should check whether old segments are worth emptying.
     pub crowded: bool,
-    /// The bytes of callers that were written since the last look at the free space.
+    /// The callers' bytes written since the last check of the free space.
     pub unthrottled: usize,
 }
 
-/// Where the ops of a frame are.
+/// The location of each op of a written frame.
 struct Written {
     segment: u64,
     offsets: Vec<u32>,
 }
 
-/// Starts the thread.
 pub(super) fn start(shared: Arc<Shared>, output: Output) -> Result<JoinHandle<()>, LogError> {
     let dir = shared.settings.dir.clone();
     let mut writer = Writer { shared, output, buffer: Vec::new(), crowded: false, unthrottled: 0 };
@@ -65,21 +64,21 @@ impl Writer {
         jobs.into_iter().filter_map(|job| job.done).for_each(|done| done());
     }
 
-    /// Writes what no caller has asked for.
+    /// Writes the writer's own ops, such as the copies made by cleanup.
     pub fn write_own(&mut self, ops: &[Op]) {
         let ops: Vec<&Op> = ops.iter().collect();
         let written = self.write(&ops);
         self.shared.settle(&[], |state| account(state, &ops, &written));
     }
 
-    /// When this returns the frame is on disk.
+    /// Writes the ops as one frame and syncs it.
     fn write(&mut self, ops: &[&Op]) -> Written {
         frame::begin(&mut self.buffer);
         let starts: Vec<usize> = ops.iter().map(|op| push(op, &mut self.buffer)).collect();
         if !self.output.fits(self.buffer.len()) {
             self.roll();
         }
-        let offset = or_stop(self.output.put(Kind::Changes, &mut self.buffer));
+        let offset = or_stop(self.output.put(FrameKind::Changes, &mut self.buffer));
         or_stop(self.output.seal());
         self.shared.set_synced(self.output.synced(), ops);
         self.buffer.shrink_to(super::FRAME_BYTES_MAX);
@@ -95,7 +94,7 @@ impl Writer {
         self.crowded = true;
     }
 
-    /// Removes the segments in which nothing is in use any more, the oldest first.
+    /// Removes segments without live entries from the start of the log.
     pub fn remove_unused(&mut self) {
         loop {
             let oldest = self.shared.lock().index.take_unused(self.output.segment().number);
@@ -115,7 +114,7 @@ fn account(state: &mut State, ops: &[&Op], written: &Written) {
     state.count_frame(ops.iter().map(|op| op.entries()).sum());
     for (op, offset) in ops.iter().zip(&written.offsets) {
         if let Err(gap) = state.index.apply(op, written.segment, *offset) {
-            // What callers may do was checked when they did it.
+            // Each op was validated when it was queued.
             unreachable!("group {}: {gap}", op.group());
         }
     }

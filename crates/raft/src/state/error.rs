@@ -1,80 +1,48 @@
-//! What can go wrong with the state, sorted by who can do something about it.
+//! The errors of the state store and of snapshot files.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why state cannot be read, kept or taken.
+/// Why a state cannot be read, stored or received.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
     /// The data is corrupt. A database must be moved aside and rebuilt; a snapshot must be sent again.
     #[error("{} is corrupt: {reason}", path.display())]
-    Damaged {
-        /// The directory or file.
-        path: PathBuf,
-        /// What does not hold.
-        reason: String,
-    },
-    /// A newer version of this program wrote it; it may be quite whole.
+    Damaged { path: PathBuf, reason: String },
+    /// A newer version of this program wrote the data. It may be intact.
     #[error("{} was written by a newer version: it has format {found}, but this version reads format {known}", path.display())]
     Newer {
-        /// The directory or file.
         path: PathBuf,
-        /// Its format.
+        /// The format version of the data.
         found: u32,
-        /// The only one that we can read.
+        /// The only format version that this code reads.
         known: u32,
     },
-    /// The world failed.
+    /// A file operation failed.
     #[error("could not {what} {}: {source}", path.display())]
     Io {
-        /// The directory or file.
         path: PathBuf,
-        /// The call, in the infinitive.
+        /// The operation, as a verb that completes "could not ...".
         what: &'static str,
-        /// Its error.
         source: io::Error,
     },
     /// Another process has the database open.
     #[error("{} is locked by another process; is a node already running with this directory?", path.display())]
-    Held {
-        /// The directory.
-        path: PathBuf,
-    },
-    /// Our own user asks for more than can be kept.
+    Held { path: PathBuf },
+    /// A key, value or note exceeds its size limit.
     #[error("a {what} of {bytes} bytes is too large to store; the maximum is {max}")]
-    TooLong {
-        /// Key, value or note.
-        what: &'static str,
-        /// Its length.
-        bytes: usize,
-        /// The limit.
-        max: usize,
-    },
-    /// A checkpoint of this group waits already: wait for its `done` before the next.
+    TooLong { what: &'static str, bytes: usize, max: usize },
+    /// The group already has a queued checkpoint. Wait for its `done` callback before saving another.
     #[error("a checkpoint of group {group} is already pending")]
-    Busy {
-        /// The group.
-        group: u32,
-    },
+    Busy { group: u32 },
     /// A checkpoint that is older than the stored one.
     #[error("the checkpoint of group {group} at index {index} is older than the stored one at {stored}")]
-    Backwards {
-        /// The group.
-        group: u32,
-        /// Its index.
-        index: u64,
-        /// The later one that is stored.
-        stored: u64,
-    },
-    /// The store was closed.
+    Backwards { group: u32, index: u64, stored: u64 },
     #[error("the state database is closed")]
     Closed,
-    /// A peer sends what cannot be a snapshot of ours.
+    /// A peer's snapshot is invalid or incomplete.
     #[error("snapshot rejected: {reason}")]
-    Refused {
-        /// Why.
-        reason: String,
-    },
+    Refused { reason: String },
 }
 
 impl StateError {
@@ -86,7 +54,7 @@ impl StateError {
         StateError::Refused { reason: reason.into() }
     }
 
-    /// To be given to `map_err`.
+    /// Returns a closure for `map_err`.
     pub(super) fn io(path: &Path, what: &'static str) -> impl FnOnce(io::Error) -> StateError {
         move |source| StateError::Io { path: path.to_owned(), what, source }
     }

@@ -1,8 +1,9 @@
-//! What a node keeps of the state of its groups, on disk: checkpoints in one sled database, and snapshots as files of their own.
+//! Stores the states of a node's groups: checkpoints in one sled database, and snapshots as separate files.
 //!
-//! The state of a group is a set of pairs of opaque bytes. Its user holds it in memory; a [`StateStore`] has what it was at the last
-//! checkpoint, so that the log before that can go. A fault of it therefore costs a rebuild, from the log or from a peer, and never a change;
-//! but it must be seen. Hence a checksum on every record, a count and a hash over each group, and, beside the database, how often it was written.
+//! A group's state is a set of opaque key-value pairs, which the group's user holds in memory. A [`StateStore`] holds the state
+//! at the last checkpoint, so that older log entries can be purged. A corrupt store loses no data, because the log or a peer can
+//! rebuild it, but the corruption must be detected. So every record has a checksum, every group has a count and a hash, and a
+//! separate file counts the database's writes.
 
 mod alarm;
 mod block;
@@ -11,10 +12,10 @@ mod database;
 mod error;
 mod hash;
 mod head;
-mod incoming;
-mod loading;
+mod incoming_snapshot;
+mod leftovers;
+mod load;
 mod pairs;
-mod pending;
 mod record;
 mod replacement;
 mod saves;
@@ -31,35 +32,36 @@ use bytes::Bytes;
 
 pub use hash::StateHash;
 
-pub(crate) use {
-    error::StateError, incoming::Incoming, pending::pending, set_aside::set_aside, snapshot::SnapshotFile, store::StateStore,
-    store::Stored,
-};
+pub(crate) use error::StateError;
+pub(crate) use incoming_snapshot::Incoming;
+pub(crate) use leftovers::pending;
+pub(crate) use set_aside::set_aside;
+pub(crate) use snapshot::SnapshotFile;
+pub(crate) use store::{StateStore, Stored};
 
-/// Refuses what a newer version has written into this directory, as far as that is seen without changing anything.
+/// Fails if a newer version wrote the save counter or a received snapshot. Changes no file.
 pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {
     match saves::check_format(dir) {
         Err(newer @ StateError::Newer { .. }) => Err(newer),
-        _ => pending::check_formats(dir),
+        _ => leftovers::check_formats(dir),
     }
 }
 
 /// A key and its value.
 pub(crate) type Pair = (Bytes, Bytes);
 
-/// A key and its new value; none removes it.
+/// A key and its new value; `None` deletes the key.
 pub(crate) type Change = (Bytes, Option<Bytes>);
 
-/// Bytes of a key, at most: the longest that users make are a few JID parts of 255 bytes.
+/// The maximum bytes of a key. The longest real keys consist of a few JID parts of 255 bytes each.
 pub(crate) const KEY_BYTES_MAX: usize = 1024;
 
-/// Bytes of a value, at most: it is held in memory whole, on both sides of a transfer, and some hundred times what a room needs.
+/// The maximum bytes of a value, several hundred times what a room needs. Both sides of a transfer hold a whole value in memory.
 pub(crate) const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Bytes of a note, at most: it has to fit, with the rest of a head, into what sled keeps in its pages. Some forty nodes and their addresses.
+/// The maximum bytes of a note, enough for about forty nodes with addresses. It must fit into a sled page with its header.
 pub(crate) const NOTE_BYTES_MAX: usize = 3 * 1024;
 
-/// Refuses what is longer than can be kept.
 fn check_lengths(key: &[u8], value: Option<&[u8]>) -> Result<(), StateError> {
     check_length("key", key.len(), KEY_BYTES_MAX)?;
     check_length("value", value.map_or(0, <[u8]>::len), VALUE_BYTES_MAX)

@@ -1,44 +1,45 @@
-//! One pair as sled keeps it: a chain of chunks, none longer than sled keeps in its pages.
+//! Stores a pair in sled as a sequence of chunks, each small enough to stay inside sled's pages.
 //!
-//! The key of a chunk is `r`, group, generation, the first 20 bytes of the SHA-256 of the pair's key, and the chunk's number. The digest instead
-//! of the key itself keeps sled's keys short: its inner pages hold up to 256 of them, and a page over 128 KiB would go to a file that is never
-//! synced. The pair's key and value follow one another in the chunks. The first chunk has the pair's digest in front, so that a pair can be
-//! taken out of the hash without a look at the rest of it, and without 32 bytes of memory for each pair in the store.
+//! A chunk's key consists of `r`, the group, the generation, the first 20 bytes of the SHA-256 of the pair's key, and the chunk's
+//! number. Hashing keeps sled's keys short: an inner page holds up to 256 keys, and sled moves a page over 128 KiB to a file that
+//! it never syncs.
+//!
+//! The chunks hold the pair's key and then its value. The first chunk starts with the pair's digest. So the writer can subtract a
+//! pair from the state hash without reading the other chunks, and without keeping 32 bytes per pair in memory.
 
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
 
 use super::{KEY_BYTES_MAX, Pair, StateHash, VALUE_BYTES_MAX};
 
-/// Bytes of a chunk, at most, with its checksum: 17 of them, the most that are in one page of sled, stay far below 128 KiB.
+/// The maximum bytes of a chunk, including its checksum. A sled page holds at most 17 chunks, so it stays far below 128 KiB.
 pub(super) const CHUNK_BYTES_MAX: usize = 4096;
 
 const ID_BYTES: usize = 20;
 const CRC_BYTES: usize = 4;
-/// Checksum, digest, length of the key (2) and of the value (4).
+/// The header of the first chunk: checksum, digest, key length (2 bytes) and value length (4 bytes).
 const FIRST_HEAD_BYTES: usize = CRC_BYTES + StateHash::BYTES + 6;
 const FIRST_BODY_MAX: usize = CHUNK_BYTES_MAX - FIRST_HEAD_BYTES;
 const REST_BODY_MAX: usize = CHUNK_BYTES_MAX - CRC_BYTES;
 
 const TAG: u8 = b'r';
 const PREFIX_BYTES: usize = 9;
-/// Bytes of a chunk's key.
 const CHUNK_KEY_BYTES: usize = PREFIX_BYTES + ID_BYTES + 4;
 
-/// What the keys of all chunks of a group begin with.
+/// The key prefix of all chunks of a group.
 pub(super) fn group_prefix(group: u32) -> [u8; 5] {
     let [a, b, c, d] = group.to_be_bytes();
     [TAG, a, b, c, d]
 }
 
-/// Where a pair is.
+/// The key prefix of all chunks of one pair.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct PairLocation {
     prefix: [u8; PREFIX_BYTES],
     id: [u8; ID_BYTES],
 }
 
-/// What the keys of all chunks of a generation begin with.
+/// The key prefix of all chunks of a generation.
 pub(super) fn generation_prefix(group: u32, generation: u32) -> [u8; PREFIX_BYTES] {
     let mut prefix = [0; PREFIX_BYTES];
     prefix[..5].copy_from_slice(&group_prefix(group));
@@ -51,11 +52,11 @@ pub(super) fn generation_of(chunk_key: &[u8]) -> Option<u32> {
     Some(u32::from_be_bytes(chunk_key.get(5..PREFIX_BYTES)?.try_into().ok()?))
 }
 
-impl Place {
-    pub(super) fn of(group: u32, generation: u32, key: &[u8]) -> Place {
+impl PairLocation {
+    pub(super) fn of(group: u32, generation: u32, key: &[u8]) -> PairLocation {
         let mut id = [0; ID_BYTES];
         id.copy_from_slice(&Sha256::digest(key)[..ID_BYTES]);
-        Place { prefix: generation_prefix(group, generation), id }
+        PairLocation { prefix: generation_prefix(group, generation), id }
     }
 
     pub(super) fn chunk_key(&self, number: u32) -> [u8; CHUNK_KEY_BYTES] {
@@ -66,19 +67,19 @@ impl Place {
         key
     }
 
-    fn parse(chunk_key: &[u8]) -> Result<(Place, u32), String> {
+    fn parse(chunk_key: &[u8]) -> Result<(PairLocation, u32), String> {
         let chunk_key: &[u8; CHUNK_KEY_BYTES] =
             chunk_key.try_into().map_err(|_| format!("a record has a key of {} bytes", chunk_key.len()))?;
         let (mut prefix, mut id, mut number) = ([0; PREFIX_BYTES], [0; ID_BYTES], [0; 4]);
         prefix.copy_from_slice(&chunk_key[..PREFIX_BYTES]);
         id.copy_from_slice(&chunk_key[PREFIX_BYTES..PREFIX_BYTES + ID_BYTES]);
         number.copy_from_slice(&chunk_key[PREFIX_BYTES + ID_BYTES..]);
-        Ok((Place { prefix, id }, u32::from_be_bytes(number)))
+        Ok((PairLocation { prefix, id }, u32::from_be_bytes(number)))
     }
 }
 
-/// The chunks of a pair, in order.
-pub(super) fn encode(place: Place, digest: StateHash, key: &[u8], value: &[u8]) -> Vec<([u8; CHUNK_KEY_BYTES], Vec<u8>)> {
+/// Encodes a pair as its chunks, in order, each with its database key.
+pub(super) fn encode(place: PairLocation, digest: StateHash, key: &[u8], value: &[u8]) -> Vec<([u8; CHUNK_KEY_BYTES], Vec<u8>)> {
     let body = [key, value].concat();
     let (first, rest) = body.split_at(body.len().min(FIRST_BODY_MAX));
     let mut head = Vec::with_capacity(FIRST_HEAD_BYTES - CRC_BYTES + first.len());
@@ -90,7 +91,7 @@ pub(super) fn encode(place: Place, digest: StateHash, key: &[u8], value: &[u8]) 
     (0..).zip(chunks).map(|(number, bytes)| (place.chunk_key(number), seal(&place.chunk_key(number), bytes))).collect()
 }
 
-/// What the first chunk says of the whole.
+/// The header of a pair's first chunk.
 pub(super) struct First {
     pub(super) digest: StateHash,
     key_bytes: usize,
@@ -98,7 +99,7 @@ pub(super) struct First {
 }
 
 impl First {
-    /// Reads the first chunk; the rest of its bytes come with it.
+    /// Verifies a first chunk, and returns its header and the bytes after the header.
     pub(super) fn parse<'a>(chunk_key: &[u8], chunk: &'a [u8]) -> Result<(First, &'a [u8]), String> {
         let bytes = unseal(chunk_key, chunk)?;
         let (head, body) = bytes.split_at_checked(FIRST_HEAD_BYTES - CRC_BYTES).ok_or("a record is truncated")?;
@@ -115,7 +116,7 @@ impl First {
         Ok((first, body))
     }
 
-    /// Chunks that the pair has.
+    /// The number of chunks of the pair.
     pub(super) fn chunks(&self) -> u32 {
         1 + (self.body_bytes().saturating_sub(FIRST_BODY_MAX)).div_ceil(REST_BODY_MAX) as u32
     }
@@ -125,24 +126,24 @@ impl First {
     }
 }
 
-/// Puts pairs together from their chunks, in the order of the chunks' keys, and believes none of it unchecked.
+/// Reassembles and verifies pairs from chunks that arrive in key order.
 #[derive(Default)]
 pub(super) struct Assembly {
     begun: Option<Begun>,
 }
 
 struct Begun {
-    place: Place,
+    place: PairLocation,
     first: First,
-    /// The number of the chunk that has to come now.
+    /// The expected number of the next chunk.
     next: u32,
     body: BytesMut,
 }
 
 impl Assembly {
-    /// Takes the next chunk; gives the pair that it ends.
+    /// Adds the next chunk. Returns the pair and its digest if the chunk completes one.
     pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<(Pair, StateHash)>, String> {
-        let (place, number) = Place::parse(chunk_key)?;
+        let (place, number) = PairLocation::parse(chunk_key)?;
         let mut begun = match self.begun.take() {
             None if number == 0 => {
                 let (first, bytes) = First::parse(chunk_key, chunk)?;
@@ -168,7 +169,7 @@ impl Assembly {
         finish(&begun, (key, value)).map(Some)
     }
 
-    /// No chunk is left.
+    /// Call this after the last chunk. Fails if a pair is incomplete.
     pub(super) fn end(self) -> Result<(), String> {
         self.begun.map_or(Ok(()), |begun| Err(format!("chunk {} of a record is missing", begun.next)))
     }
@@ -188,7 +189,7 @@ fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<(Pair, StateHas
     Ok(((key, value), digest))
 }
 
-/// A checksum in front of the bytes, which covers where they are as well.
+/// Prefixes `bytes` with a checksum. The checksum also covers `place`, so data under the wrong key is detected.
 pub(super) fn seal(place: &[u8], bytes: &[u8]) -> Vec<u8> {
     let mut sealed = Vec::with_capacity(CRC_BYTES + bytes.len());
     sealed.extend(checksum(place, bytes).to_be_bytes());

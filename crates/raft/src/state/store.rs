@@ -1,4 +1,4 @@
-//! The store of all groups of a node: its face, and who may write when.
+//! The interface of the state store, and the locks that serialise its writes.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,28 +10,28 @@ use bytes::Bytes;
 use super::checkpoint::{self, Checkpoint, Done, Queue};
 use super::database::{Database, guarded};
 use super::head;
-pub(crate) use super::loading::Stored;
+pub(crate) use super::load::Stored;
 use super::saves::{self, Saves};
 use super::writer::Writer;
-use super::{Change, NOTE_BYTES_MAX, Pair, StateError, StateHash, check_length, check_lengths, loading, replacement};
+use super::{Change, NOTE_BYTES_MAX, Pair, StateError, StateHash, check_length, check_lengths, load, replacement};
 use crate::fatal;
 
-/// Where the database is, in the node's directory.
+/// The subdirectory of the data directory that holds the database.
 pub(super) const DIRECTORY: &str = "state";
 
-/// The state of all groups of a node, on disk. Clones are the same store; it is closed with [`StateStore::close`] or with the last of them.
+/// The checkpoints of all groups of a node. Clones share one store. [`StateStore::close`] or dropping the last clone closes it.
 #[derive(Clone)]
 pub(crate) struct StateStore {
     pub(super) shared: Arc<Shared>,
-    /// Ends the thread with the last clone.
+    /// Stops the checkpoint thread when the last clone is dropped.
     thread: Arc<Thread>,
 }
 
 impl StateStore {
-    /// Opens the database in `dir/state` and reads what groups it has; creates it when it is absent.
+    /// Opens or creates the database in `dir/state`, and reads the headers of its groups.
     ///
     /// # Errors
-    /// [`StateError::Damaged`] if it does not open, is behind what was saved, or is gone though there was one; nothing is removed then.
+    /// [`StateError::Damaged`] if the database does not open, lacks saved writes, or has disappeared. No file is removed then.
     pub fn open(dir: &Path) -> Result<StateStore, StateError> {
         let path = dir.join(DIRECTORY);
         let writer = guarded(&path, || open_writer(dir, &path))?;
@@ -45,21 +45,21 @@ impl StateStore {
         Ok(StateStore { shared, thread })
     }
 
-    /// What is stored of a group, every record verified; none if nothing is. Blocks, and checkpoints with it.
+    /// Loads and verifies a group's state; `None` if it has no checkpoint. Blocks the caller and all checkpoints meanwhile.
     pub fn load(&self, group: u32) -> Result<Option<Stored>, StateError> {
         guarded(&self.shared.path, || {
             let writer = self.shared.writer();
-            loading::load(writer.as_ref().ok_or(StateError::Closed)?, group)
+            load::load(writer.as_ref().ok_or(StateError::Closed)?, group)
         })
     }
 
-    /// Queues a checkpoint: all changes since the last, and the index they lead to. `done` is called with the new hash when the disk has it;
-    /// it must not block. It is never called if [`StateStore::replace`] or [`StateStore::forget`] comes first, nor after a fault: that ends
-    /// the process.
+    /// Queues a checkpoint at `index` with all changes since the previous one. `done` receives the new hash after the sync, and
+    /// must not block. It is never called if [`StateStore::replace`] or [`StateStore::forget`] discards the checkpoint first, or
+    /// if a disk failure ends the process.
     ///
     /// # Errors
-    /// One checkpoint of each group can wait, which bounds the queue: [`StateError::Busy`]. Keys, values and notes have limits:
-    /// [`StateError::TooLong`]. An index before the stored one: [`StateError::Backwards`].
+    /// [`StateError::Busy`] if the group already has a queued checkpoint. [`StateError::TooLong`] if a key, value or note exceeds
+    /// its limit. [`StateError::Backwards`] if `index` is lower than the stored one.
     pub fn save(&self, group: u32, index: u64, note: Bytes, changes: Vec<Change>, done: Done) -> Result<(), StateError> {
         check_length("note", note.len(), NOTE_BYTES_MAX)?;
         changes.iter().try_for_each(|(key, value)| check_lengths(key, value.as_deref()))?;
@@ -69,11 +69,10 @@ impl StateStore {
         }
     }
 
-    /// Replaces all of a group's state, and drops the checkpoint of it that may wait. Blocks until the disk has it. A crash leaves all of the
-    /// old or all of the new.
+    /// Replaces a group's whole state atomically, even across a crash, and discards its queued checkpoint. Blocks until the sync.
     ///
     /// # Errors
-    /// Those of `pairs`, and what cannot be kept. The old state is still there then.
+    /// An error from `pairs`, an oversized item, or a duplicate key. The old state then remains.
     pub fn replace(
         &self,
         group: u32,
@@ -85,7 +84,7 @@ impl StateStore {
         replacement::replace(&self.shared, group, (index, note), pairs)
     }
 
-    /// Removes all of a group's state. Blocks until the disk has that.
+    /// Deletes a group's whole state. Blocks until the sync.
     pub fn forget(&self, group: u32) -> Result<(), StateError> {
         replacement::forget(&self.shared, group)
     }
@@ -102,17 +101,17 @@ impl StateStore {
         heads.map(|(group, head)| (*group, (head.index, head.note.clone()))).collect()
     }
 
-    /// Writes what waits, and closes the database, for all clones. Not to be called from a `done`.
+    /// Writes the queued checkpoints and closes the database for all clones. Do not call it from a `done` callback.
     pub fn close(self) {
         self.thread.end();
         *self.shared.writer() = None;
     }
 }
 
-/// What the callers and the thread of checkpoints share. Who takes both locks takes the writer first, then the queue's.
+/// The state that callers share with the checkpoint thread. Lock order: the writer first, then the queue.
 pub(super) struct Shared {
     pub(super) path: PathBuf,
-    /// None once it is closed.
+    /// `None` once the store is closed.
     writer: Mutex<Option<Writer>>,
     pub(super) queue: Queue,
     summaries: Mutex<BTreeMap<u32, (u64, StateHash)>>,
@@ -127,7 +126,7 @@ impl Shared {
         self.summaries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does something with the live database. If that fails, or sled panics, the process ends; only a refusal comes back.
+    /// Runs `work` with the writer locked. An I/O error, corruption or a sled panic exits the process; other errors return.
     pub(super) fn live<T>(&self, what: &str, work: impl FnOnce(&mut Writer) -> Result<T, StateError>) -> Result<T, StateError> {
         let mut writer = self.writer();
         let writer = writer.as_mut().ok_or(StateError::Closed)?;
@@ -138,7 +137,7 @@ impl Shared {
     }
 }
 
-/// The thread of checkpoints.
+/// The handle of the checkpoint thread.
 struct Thread {
     shared: Arc<Shared>,
     handle: Mutex<Option<JoinHandle<()>>>,
@@ -148,7 +147,7 @@ impl Thread {
     fn end(&self) {
         self.shared.queue.close();
         let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner).take();
-        // The last clone may be in a `done`, and then this is that thread.
+        // A `done` callback on the checkpoint thread may drop the last clone, and a thread cannot join itself.
         if let Some(handle) = handle.filter(|handle| handle.thread().id() != std::thread::current().id()) {
             let _ = handle.join();
         }

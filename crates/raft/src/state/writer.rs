@@ -1,4 +1,4 @@
-//! Everything that writes the database goes through here, one at a time.
+//! Performs all writes to the database, one at a time.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -7,26 +7,26 @@ use sled::Batch;
 
 use super::database::Database;
 use super::head::{self, Head};
-use super::record::{First, Place, encode, generation_prefix};
+use super::record::{First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
 use super::{Change, StateError, StateHash};
 
-/// Keys removed in one batch when a generation goes.
+/// The number of keys removed in one batch while a generation is deleted.
 const SWEEP_KEYS: usize = 1000;
 
-/// The database, and what has to be known of it to write it.
+/// The database, with its save counter and a cache of its group headers.
 pub(super) struct Writer {
     pub(super) database: Database,
     saves: Saves,
-    /// How often the database was written.
+    /// The number of batches ever written to the database.
     count: u64,
     heads: BTreeMap<u32, Head>,
-    /// Higher than any that has records.
+    /// Higher than every generation that has records.
     next_generation: u32,
 }
 
 impl Writer {
-    /// Reads the heads of all groups and removes what is on its way out.
+    /// Reads the headers of all groups, and deletes the generations that have a cleanup marker.
     pub(super) fn new(database: Database, saves: Saves, count: u64) -> Result<Writer, StateError> {
         let mut heads = BTreeMap::new();
         for record in database.scan(head::HEAD_TAG)? {
@@ -57,7 +57,7 @@ impl Writer {
         &self.heads
     }
 
-    /// Writes a checkpoint, in one batch, and not synced.
+    /// Writes a checkpoint as one batch, without syncing it.
     pub(super) fn save(&mut self, group: u32, index: u64, note: Bytes, changes: Vec<Change>) -> Result<(), StateError> {
         let mut head = match self.heads.get(&group) {
             Some(head) => head.clone(),
@@ -65,7 +65,7 @@ impl Writer {
         };
         (head.index, head.note) = (index, note);
         let mut batch = Batch::default();
-        // Of two changes of one key only the last counts.
+        // If a key changes twice, only the last change counts.
         let changes: HashMap<Bytes, Option<Bytes>> = changes.into_iter().collect();
         for (key, value) in changes {
             self.change(&mut batch, group, &mut head, &key, value.as_deref())?;
@@ -73,7 +73,7 @@ impl Writer {
         self.write_head(batch, group, head)
     }
 
-    /// Adds records to a generation that is not yet a group's. A key that is there already is an error.
+    /// Adds records to a generation that is not current yet. A duplicate key is an error.
     pub(super) fn fill(&mut self, group: u32, head: &mut Head, pairs: &HashMap<Bytes, Bytes>) -> Result<(), StateError> {
         let mut batch = Batch::default();
         for (key, value) in pairs {
@@ -93,7 +93,7 @@ impl Writer {
         Ok(generation)
     }
 
-    /// Makes this the group's head, and the old one's records such that have to go; gives their generation.
+    /// Makes `head` the group's header. Marks the previous generation for cleanup and returns it, if there is one.
     pub(super) fn switch(&mut self, group: u32, head: Head) -> Result<Option<u32>, StateError> {
         let mut batch = Batch::default();
         batch.remove(head::sweep_key(group, head.generation));
@@ -105,7 +105,7 @@ impl Writer {
         Ok(old)
     }
 
-    /// Removes a group's head, and makes its records such that have to go; gives their generation.
+    /// Removes a group's header. Marks its generation for cleanup and returns it, if there is one.
     pub(super) fn forget(&mut self, group: u32) -> Result<Option<u32>, StateError> {
         let Some(old) = self.heads.remove(&group) else { return Ok(None) };
         let mut batch = Batch::default();
@@ -115,7 +115,7 @@ impl Writer {
         Ok(Some(old.generation))
     }
 
-    /// Removes some records of a marked generation; false when none is left, and the mark is gone too.
+    /// Deletes one batch of a marked generation's records. Once none is left, deletes the marker and returns false.
     pub(super) fn sweep(&mut self, group: u32, generation: u32) -> Result<bool, StateError> {
         let mut batch = Batch::default();
         let mut found = 0;
@@ -130,13 +130,13 @@ impl Writer {
         Ok(found > 0)
     }
 
-    /// When this returns, the disk has everything that was written, and then the count of it.
+    /// Syncs the database, and then writes and syncs the save counter's file.
     pub(super) fn sync(&self) -> Result<(), StateError> {
         self.database.sync()?;
         self.saves.write(self.count)
     }
 
-    /// Puts one change into the batch and takes it into the head's count and hash; tells if the key was there.
+    /// Adds one change to the batch, and updates the header's count and hash. Returns whether the key existed before.
     fn change(
         &self,
         batch: &mut Batch,
@@ -145,7 +145,7 @@ impl Writer {
         key: &[u8],
         value: Option<&[u8]>,
     ) -> Result<bool, StateError> {
-        let place = Place::of(group, head.generation, key);
+        let place = PairLocation::of(group, head.generation, key);
         let old = self.first(place)?;
         let new = value.map(|value| (StateHash::of_pair(key, value), value));
         if let (Some(old), Some((digest, _))) = (&old, &new)
@@ -170,7 +170,7 @@ impl Writer {
         Ok(old.is_some())
     }
 
-    fn first(&self, place: Place) -> Result<Option<First>, StateError> {
+    fn first(&self, place: PairLocation) -> Result<Option<First>, StateError> {
         let key = place.chunk_key(0);
         let Some(chunk) = self.database.get(&key)? else { return Ok(None) };
         First::parse(&key, &chunk).map(|(first, _)| Some(first)).map_err(|reason| self.damaged(&reason))

@@ -13,13 +13,13 @@ use tokio_util::sync::DropGuard;
 use tonic::body::Body;
 
 use super::Remembered;
-use super::greeting::{Failure, greet};
+use super::handshake::{Failure, greet};
 use super::identity::server_name;
 use super::local::Local;
 use super::peer::Peer;
 use super::socket::{End, Socket, connect, is_broken};
 
-/// Up, until it says otherwise or is dropped.
+/// An established connection. `ended` reports its end, and dropping this value closes it.
 pub(super) struct Connection {
     pub met: Remembered,
     pub sender: SendRequest<Body>,
@@ -27,7 +27,7 @@ pub(super) struct Connection {
     _cut: DropGuard,
 }
 
-/// Makes one to a peer at this address.
+/// Connects to a peer at this address, and performs all handshakes.
 pub(super) async fn open(local: &Local, peer: &Peer, address: SocketAddr) -> Result<Connection, Failure> {
     let tcp = connect(address, &local.limits).await.map_err(|error| {
         let reason = format!("could not connect to {address}: {error}");
@@ -61,11 +61,11 @@ async fn speak(local: &Local, stream: TlsStream<Socket>) -> Result<SendRequest<B
     builder.timer(TokioTimer::new());
     builder.initial_stream_window_size(limits.call_window_bytes);
     builder.initial_connection_window_size(limits.connection_window_bytes);
-    // With a larger buffer, a sender would not see how far a long message has got.
+    // A larger buffer would hide the progress of a long message from its sender.
     builder.max_send_buf_size(limits.unsent_bytes_max as usize);
     builder.keep_alive_interval(limits.ping_interval).keep_alive_timeout(limits.ping_max).keep_alive_while_idle(true);
-    // A call that was given up may be answered all the same. Who has forgotten it by then takes the answer for an error of the peer, and closes the
-    // connection after many.
+    // The peer may still answer a cancelled call. HTTP/2 treats a reply on a forgotten stream as a protocol error, and closes the
+    // connection after many of them. So it must remember as many reset streams as there can be calls.
     builder.max_concurrent_reset_streams(limits.calls_max);
     let made = builder.handshake(TokioIo::new(stream)).await;
     let (sender, connection) = made.map_err(|error| Failure::Other(format!("the HTTP/2 handshake failed: {error}")))?;

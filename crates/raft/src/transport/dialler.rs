@@ -1,7 +1,7 @@
 //! Maintains the connection to one peer, and checks at once whether the peer is down when the connection is lost.
 //!
-//! Proof of a death is this and nothing else: a connection with that life of the peer was broken by the other side, and the very address at which we
-//! had reached that life refuses the next connection (`ECONNREFUSED`). A process listens for as long as it lives.
+//! A peer counts as proven dead only if both hold: the other side closed or reset a connection with that run of the peer, and the
+//! address at which we reached that run refuses the next connection (`ECONNREFUSED`). A live process always listens.
 
 use std::io::ErrorKind::ConnectionRefused;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Death;
 use super::connection::{self, Connection};
-use super::greeting::Failure;
+use super::handshake::Failure;
 use super::local::Local;
 use super::peer::{Event, Link, Peer};
 use super::socket::{End, connect, is_broken};
@@ -24,21 +24,21 @@ use crate::node::held;
 /// one by one, and not necessarily the listener first.
 const LOOKS_AFTER_MILLIS: [u64; 8] = [0, 1, 2, 4, 8, 16, 32, 64];
 
-/// A process that dies closes what is left within this time.
+/// A dying process closes its remaining sockets within this time.
 const DYING_MAX: Duration = Duration::from_millis(200);
 
-/// Addresses of one name that are tried.
+/// The maximum number of addresses tried for one host name.
 const ADDRESSES_MAX: usize = 8;
 
-/// The task of one peer.
+/// The task that maintains the connection to one peer.
 pub(super) struct Dialler {
     local: Arc<Local>,
     peer: Arc<Peer>,
     events: mpsc::Receiver<Event>,
     address: watch::Receiver<String>,
-    /// The life that we reached last, and where.
+    /// The address and run id of the last successful connection.
     reached: Option<(SocketAddr, [u8; 16])>,
-    /// Until the next attempt, before it is varied.
+    /// The backoff before the next attempt, without jitter.
     pause: Duration,
 }
 
@@ -48,7 +48,7 @@ impl Dialler {
         Self { local, peer, events, address, reached: None, pause }
     }
 
-    /// Until the peer is one no more.
+    /// Runs until the peer is removed or this node shuts down.
     pub async fn run(mut self) {
         let revoked = self.peer.revoked.clone();
         revoked.run_until_cancelled(self.keep_up()).await;
@@ -69,7 +69,7 @@ impl Dialler {
         }
     }
 
-    /// Tries the peer's address, and then the hints. A failure is that of its address.
+    /// Tries the peer's address, and then the hints. If all fail, returns the error for the peer's address.
     async fn dial(&mut self) -> Result<Connection, Failure> {
         let address = self.address.borrow_and_update().clone();
         let made = self.dial_name(&address).await;
@@ -85,7 +85,7 @@ impl Dialler {
         made
     }
 
-    /// Tries all addresses of the name, and the one that the peer came from.
+    /// Tries every address that the name resolves to, and the address from which the peer last connected.
     async fn dial_name(&mut self, address: &str) -> Result<Connection, Failure> {
         let lookup = timeout(self.local.limits.connect_max, tokio::net::lookup_host(address)).await;
         let (named, reason) = match lookup {
@@ -109,7 +109,7 @@ impl Dialler {
         Err(last)
     }
 
-    /// One attempt at one address.
+    /// Makes one connection attempt, and publishes the connection on success.
     async fn reach(&mut self, address: SocketAddr) -> Result<Connection, Failure> {
         let connection = connection::open(&self.local, &self.peer, address).await?;
         self.reached = Some((address, connection.met.life));
@@ -118,7 +118,7 @@ impl Dialler {
         Ok(connection)
     }
 
-    /// For as long as the connection is up; then finds out what became of the peer.
+    /// Waits until the connection ends. Then reconnects, or checks whether the peer has died.
     async fn stay(&mut self, mut connection: Connection) -> Result<Connection, Failure> {
         let since = Instant::now();
         let end = self.watch(&mut connection.ended).await;
@@ -132,7 +132,7 @@ impl Dialler {
             Some(End::Broken) if brief => return self.glance(met).await,
             Some(End::Broken) => return self.check(met).await,
             Some(End::Failed(reason)) => Failure::Other(format!("the connection failed: {reason}")),
-            // Only who revokes the peer cuts its connections, and that ends this task as well.
+            // Only revoking the peer cuts this connection, and that cancels this task too.
             Some(End::Cut) => std::future::pending().await,
             Some(End::Closed) => {
                 let limit = self.local.limits.ping_max;
@@ -163,7 +163,7 @@ impl Dialler {
             if let Event::Broke { life } = event {
                 tokio::select! {
                     biased;
-                    // Ours is broken as well, and will be looked into.
+                    // Our outgoing connection has ended too, and the caller will check the peer.
                     end = &mut *ended => return Some(end.unwrap_or(End::Closed)),
                     gone = self.is_gone(life) => if gone { return None },
                 }
@@ -171,7 +171,7 @@ impl Dialler {
         }
     }
 
-    /// Our connection with this life of the peer was broken by the other side. The next attempt tells what that means.
+    /// Reconnects after the other side broke our connection to the run `life`. A refused reconnect proves that run dead.
     async fn check(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         let Some((address, _)) = self.reached.filter(|(_, reached)| *reached == life) else { return self.dial().await };
         self.peer.set(Link::Checking);
@@ -189,7 +189,7 @@ impl Dialler {
         made
     }
 
-    /// The same for a short-lived connection: probes, but does not reconnect at once, which could loop indefinitely.
+    /// Like `check`, for a short-lived connection: it probes, but does not reconnect at once, which could loop indefinitely.
     async fn glance(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         self.peer.set(Link::Checking);
         let gone = self.is_gone(life).await;
@@ -197,7 +197,7 @@ impl Dialler {
         Err(if gone { Failure::NobodyThere(reason) } else { Failure::Broke(reason) })
     }
 
-    /// A connection with this life of the peer was broken by the other side: looks whether it still listens where we had reached it.
+    /// Probes the address at which we reached the run `life`. Returns true, and reports the death, if it refuses the connection.
     async fn is_gone(&self, life: [u8; 16]) -> bool {
         let Some((address, _)) = self.reached.filter(|(_, reached)| *reached == life) else { return false };
         for pause in LOOKS_AFTER_MILLIS {
@@ -233,7 +233,7 @@ impl Dialler {
         self.peer.set(if matches!(failure, Failure::Refused(_)) { Link::Refused(reason) } else { Link::Unreachable(reason) });
     }
 
-    /// Until the next attempt: after a while, or when there is a reason to believe that it succeeds.
+    /// Waits for the backoff. Returns early if the peer's address changes or the peer connects to us.
     async fn rest(&mut self) {
         let pause = varied(self.pause);
         self.pause = (self.pause * 2).min(self.local.limits.retry_max);
@@ -255,10 +255,10 @@ impl Dialler {
     }
 }
 
-/// Between half of it and all of it, so that the nodes do not all come at once.
+/// Adds jitter: returns between 50% and 100% of `pause`, so that the nodes do not all reconnect at once.
 fn varied(pause: Duration) -> Duration {
     let mut byte = [0];
-    // Without randomness they do, which is no harm.
+    // If this fails there is no jitter, which is harmless.
     let _ = getrandom::fill(&mut byte);
     pause / 2 + pause / 2 * u32::from(byte[0]) / 255
 }

@@ -1,4 +1,4 @@
-//! The listener: lets in who proves to be a peer, and hands the connection on to HTTP/2.
+//! Accepts connections, authenticates the peer, and passes each connection to the HTTP/2 server.
 
 use std::convert::Infallible;
 use std::io;
@@ -21,7 +21,7 @@ use tonic::transport::Server;
 use tonic::transport::server::Connected;
 
 use super::Caller;
-use super::greeting::{Failure, answer};
+use super::handshake::{Failure, answer};
 use super::local::Local;
 use super::peer::Event;
 use super::peers::Peers;
@@ -30,10 +30,10 @@ use super::socket::{End, Socket};
 /// The maximum number of accepted connections that are queued to be served.
 const LET_IN_MAX: usize = 16;
 
-/// After the system could not accept (no descriptors left, say).
+/// The pause after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Accepts until it is dropped or cancelled.
+/// Accepts connections until it is dropped or cancelled.
 pub(super) struct Listener {
     pub local: Arc<Local>,
     pub peers: Arc<Peers>,
@@ -70,7 +70,7 @@ impl Listener {
     }
 }
 
-/// One connection that was accepted.
+/// Performs the handshakes of one accepted connection.
 struct Door {
     local: Arc<Local>,
     peers: Arc<Peers>,
@@ -83,7 +83,7 @@ impl Door {
         let opened = timeout(limit, self.open(tcp, from)).await;
         match opened.unwrap_or_else(|_| Err(Failure::Other("the handshake timed out".to_owned()))) {
             Ok(inbound) => drop(self.serve.send(Ok(inbound)).await),
-            // A look at whether we listen: peers do that.
+            // Peers connect and close again to probe whether we still listen, so this is not worth a warning.
             Err(Failure::Broke(reason)) => tracing::debug!(%from, reason, "rejected a connection"),
             Err(failure) => self.local.complaints.warn(from.ip(), &format!("rejected a connection: {}", failure.text())),
         }
@@ -119,7 +119,7 @@ async fn serve_calls(local: Arc<Local>, services: Routes, let_in: ReceiverStream
     let limits = &local.limits;
     let served = Server::builder()
         .max_concurrent_streams(u32::try_from(limits.calls_max).unwrap_or(u32::MAX))
-        // Calls end by their deadlines while a peer is stopped; when it goes on it finds them all at once, and that is no attack.
+        // Calls time out while this process is paused. When it resumes, it sees all their resets at once, which is not an attack.
         .http2_max_pending_accept_reset_streams(Some(limits.calls_max))
         .initial_stream_window_size(limits.call_window_bytes)
         .initial_connection_window_size(limits.connection_window_bytes)
@@ -133,7 +133,7 @@ async fn serve_calls(local: Arc<Local>, services: Routes, let_in: ReceiverStream
     }
 }
 
-/// A connection of a peer.
+/// An authenticated incoming connection.
 struct Inbound {
     stream: TlsStream<Socket>,
     caller: Caller,

@@ -1,7 +1,7 @@
 //! One connection from each node to each peer, shared by all groups and all other traffic between nodes: mutual TLS, a handshake
 //! in which both sides check each other, then gRPC. Also detects peers that are certainly dead.
 //!
-//! Knows nothing of Raft, but for carrying its calls.
+//! The transport carries Raft's calls, but does not interpret them.
 
 mod channel;
 mod complaints;
@@ -9,7 +9,7 @@ mod connection;
 mod death;
 mod dialler;
 mod error;
-mod greeting;
+mod handshake;
 mod hello;
 mod identity;
 mod limits;
@@ -54,7 +54,7 @@ use listener::Listener;
 use local::Local;
 use peers::Peers;
 
-/// This start of the node.
+/// Identifies the current run of this node's process.
 #[derive(Debug, Clone)]
 pub(crate) struct Life {
     /// A random id, generated with the data directory.
@@ -65,12 +65,12 @@ pub(crate) struct Life {
     pub life: [u8; 16],
 }
 
-/// Who called: among the extensions of each request that a service gets. Proven by the connection.
+/// The authenticated peer that sent a request. Services find it in each request's extensions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller {
-    /// The peer.
+    /// The peer's id.
     pub node: NodeId,
-    /// Which start of it.
+    /// The number of starts of the peer, including the current one.
     pub incarnation: u64,
 }
 
@@ -114,32 +114,32 @@ impl Transport {
         self.peers.replace(peers, last);
     }
 
-    /// Replaces the further addresses at which a peer is looked for while it does not answer at its own.
+    /// Replaces the fallback addresses to try while a peer does not answer at its own.
     pub fn set_hints(&self, node: NodeId, addresses: Vec<String>) {
         self.peers.get(node).inspect(|peer| *held(&peer.hints) = addresses);
     }
 
-    /// The table, without this node.
+    /// The address of each peer, excluding this node.
     pub fn peers(&self) -> BTreeMap<NodeId, String> {
         self.peers.addresses()
     }
 
-    /// For Raft's calls to a peer; see [`Channel`]. None: it is no peer.
+    /// A client for Raft's calls to a peer; see [`Channel`]. `None` if the node is not a peer.
     pub fn client(&self, node: NodeId) -> Option<RaftClient<Channel>> {
         let bytes_max = self.local.limits.message_bytes_max;
         let client = RaftClient::new(self.channel(node)?);
         Some(client.max_decoding_message_size(bytes_max).max_encoding_message_size(bytes_max))
     }
 
-    /// For calls of other services to a peer. None: it is no peer.
+    /// A channel for other services' calls to a peer. `None` if the node is not a peer.
     pub fn channel(&self, node: NodeId) -> Option<Channel> {
         let peer = self.peers.get(node)?;
         let origin = Authority::from_maybe_shared(identity::name(&self.local.cluster, node)).ok()?;
         Some(Channel::new(peer, origin, self.local.limits.wait_max))
     }
 
-    /// Waits until a message of this length may be sent to a peer, or asked of it; hold what comes until it has arrived. To be awaited before the time of the
-    /// call begins: a line that is busy is no reason to give up.
+    /// Waits for capacity to send or fetch a message of this size. Hold the permit until the message has arrived; a short message
+    /// needs none. Await this before starting the call's timeout, so that a busy link does not cause timeouts.
     pub async fn turn(&self, node: NodeId, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let limits = &self.local.limits;
         let peer = self.peers.get(node).filter(|_| bytes >= limits.long_bytes_min)?;
@@ -147,22 +147,23 @@ impl Transport {
         peer.long_bytes.clone().acquire_many_owned(bytes).await.ok()
     }
 
-    /// A peer's answer told how far its log is on its disk: it may never come back with less. Known at once, and on our disk within a second or two.
+    /// Records the last synced frame that a peer reported. The peer is rejected if it ever restarts with fewer frames. This takes
+    /// effect at once, and reaches our disk within a second or two.
     pub fn observe(&self, node: NodeId, synced: u64) {
         self.local.acquaintances.observe(node, synced);
     }
 
-    /// Deaths that are proven from now on.
+    /// Subscribes to notifications of peers that are proven dead.
     pub fn deaths(&self) -> broadcast::Receiver<Death> {
         self.local.deaths.subscribe()
     }
 
-    /// Whether it is proven that a peer is dead. Until it is connected again, in either direction.
+    /// Whether a peer is proven dead. A new connection in either direction clears that.
     pub fn is_dead(&self, node: NodeId) -> bool {
         self.peers.get(node).is_some_and(|peer| peer.is_dead())
     }
 
-    /// The same; but if the connection to it is up or has just broken, waits until it is proven or the time is over.
+    /// Like `is_dead`, but waits up to `within` for the proof if the connection is up or has just broken.
     pub async fn dies(&self, node: NodeId, within: Duration) -> bool {
         match self.peers.get(node) {
             Some(peer) => peer.dies(within).await,
@@ -170,13 +171,13 @@ impl Transport {
         }
     }
 
-    /// Waits until a peer refuses this node for good, because of what is in its data directory (another one, an old copy, a part of it) or because it was
-    /// removed, and says what the peer said. The node can do no good from then on.
+    /// Waits until a peer rejects this node permanently, and returns the peer's reason. Either this node was removed, or its data
+    /// directory was replaced, rolled back or truncated. The node should then exit.
     pub async fn refused_as_unfit(&self) -> String {
         let mut unfit = self.local.unfit.subscribe();
         match unfit.wait_for(Option::is_some).await.map(|reason| reason.clone()) {
             Ok(Some(reason)) => reason,
-            // The sender is in `self`.
+            // Unreachable, because `self` owns the sender.
             Ok(None) | Err(_) => std::future::pending().await,
         }
     }
@@ -186,12 +187,12 @@ impl Transport {
         self.local.strangers.subscribe()
     }
 
-    /// How each peer is reached.
+    /// The connection status of each peer.
     pub fn status(&self) -> Vec<PeerStatus> {
         self.peers.status()
     }
 
-    /// Closes all connections, then the listener. The peers may take this node for dead from then on, so nothing of it may act any more.
+    /// Closes all connections, then the listener. Peers may then consider this node dead, so stop all its groups first.
     pub async fn stop(&self) {
         self.local.stop.cancel();
         self.local.tasks.close();
@@ -201,7 +202,7 @@ impl Transport {
         self.listening.cancel();
         let listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(listener) = listener {
-            // It may have panicked, which is no reason to do so as well.
+            // Do not propagate a panic of the listener task.
             let _ = listener.await;
         }
     }

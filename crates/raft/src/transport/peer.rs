@@ -1,4 +1,4 @@
-//! One peer, as all of this node see it: how it is reached, whether it is dead, and the connections that go when it is no peer any more.
+//! The shared state of one peer: its address, its connections, and whether it is proven dead.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,22 +14,22 @@ use super::local::Local;
 use super::{Caller, PeerState, PeerStatus, Remembered};
 use crate::NodeId;
 
-/// Events that may wait for the task that keeps the connection up. One more is dropped: the task has reason enough to look already.
+/// The capacity of the dialler's event queue. Further events are dropped, because the queued ones already make it check the peer.
 const EVENTS_MAX: usize = 16;
 
-/// What the listener tells the one who connects.
+/// A notification from the listener to a peer's dialler.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// The peer has connected to us: it can be reached, most likely.
+    /// The peer has connected to us, so it is probably reachable.
     Arrived,
-    /// Its connection to us was broken by the other side.
+    /// The other side closed or reset the peer's incoming connection.
     Broke { life: [u8; 16] },
 }
 
 /// Our connection to the peer.
 #[derive(Clone)]
 pub(super) enum Link {
-    /// For the first time.
+    /// The first connection is being made, or a replacement for one that this node closed.
     Connecting,
     Up(SendRequest<Body>),
     /// The connection was just lost; we are checking whether the peer is down.
@@ -38,30 +38,30 @@ pub(super) enum Link {
     Unreachable(String),
 }
 
-/// Where things stand with a peer.
+/// The state of our connection to a peer, and what we know of its process.
 #[derive(Clone)]
-pub(super) struct Standing {
+pub(super) struct PeerCondition {
     pub link: Link,
-    /// Proven then, and nothing heard of it since.
+    /// When the peer was proven dead; cleared when it connects again.
     pub dead: Option<Instant>,
     /// The peer's latest run that we accepted.
     pub met: Option<Remembered>,
-    /// Where its latest connection to us came from. None: it is not there any more.
+    /// The source address of the peer's latest incoming connection; cleared when dialling that address fails.
     pub came_from: Option<IpAddr>,
 }
 
-/// A peer, from when it is named to when it is named no more.
+/// A peer. It exists for as long as the peer table lists the node.
 pub(super) struct Peer {
     pub node: NodeId,
-    /// Cuts all connections with it.
+    /// Cancelling this closes all connections with the peer.
     pub revoked: CancellationToken,
     pub address: watch::Sender<String>,
-    /// Addresses to which it may have moved.
+    /// Fallback addresses to which the peer may have moved.
     pub hints: Mutex<Vec<String>>,
-    pub standing: watch::Sender<Standing>,
-    /// Calls to it that wait for an answer.
+    pub standing: watch::Sender<PeerCondition>,
+    /// Limits the calls to the peer that await a reply.
     pub calls: Arc<Semaphore>,
-    /// Bytes of long messages that may still be sent to it or asked of it.
+    /// Limits the bytes of long messages that we are sending to the peer or fetching from it.
     pub long_bytes: Arc<Semaphore>,
     events: mpsc::Sender<Event>,
     /// Closes the peer's inbound connection.
@@ -77,7 +77,7 @@ impl Peer {
             revoked: local.stop.child_token(),
             address: watch::Sender::new(address),
             hints: Mutex::default(),
-            standing: watch::Sender::new(Standing { link: Link::Connecting, dead: None, met: None, came_from: None }),
+            standing: watch::Sender::new(PeerCondition { link: Link::Connecting, dead: None, met: None, came_from: None }),
             calls: Arc::new(Semaphore::new(local.limits.calls_max)),
             long_bytes: Arc::new(Semaphore::new(local.limits.long_bytes_max)),
             events,
@@ -90,7 +90,7 @@ impl Peer {
         self.standing.send_modify(|standing| standing.link = link);
     }
 
-    /// We have reached it.
+    /// Records a successful outgoing connection.
     pub fn reached(&self, met: Remembered, sender: SendRequest<Body>) {
         self.standing.send_modify(|standing| {
             (standing.link, standing.dead, standing.met) = (Link::Up(sender), None, Some(met));
@@ -102,7 +102,7 @@ impl Peer {
     pub fn arrived(&self, met: Remembered, from: IpAddr, accepted: Instant, cut: CancellationToken) {
         self.standing.send_modify(|standing| {
             standing.came_from = Some(from.to_canonical());
-            // What the dead one did before the proof of its death proves nothing; another life does.
+            // A connection that the same run made before it was proven dead does not clear the proof. A new run does.
             let same = standing.met.as_ref().is_some_and(|before| before.life == met.life);
             standing.dead = standing.dead.filter(|since| same && *since > accepted);
             standing.met = Some(met);
@@ -120,7 +120,7 @@ impl Peer {
         }
     }
 
-    /// It was refused when it called us, which tells more than that we do not reach it.
+    /// Records that we rejected the peer's incoming connection, unless ours is up. That reason is more useful than "unreachable".
     pub fn is_refused(&self, reason: String) {
         self.standing.send_if_modified(|standing| {
             let tells_more = !matches!(standing.link, Link::Up(_));
@@ -131,7 +131,7 @@ impl Peer {
         });
     }
 
-    /// This life of it has been proven to be over. False if that is known already, or a later life has been met.
+    /// Marks the run `life` as dead. Returns false if that was already known, or a later run has connected.
     pub fn died(&self, life: [u8; 16]) -> bool {
         self.standing.send_if_modified(|standing| {
             let news = standing.dead.is_none() && standing.met.as_ref().is_some_and(|met| met.life == life);
@@ -154,7 +154,7 @@ impl Peer {
         named
     }
 
-    /// It could not be reached there.
+    /// Forgets the peer's source address if it is `place`, where a connection attempt just failed.
     pub fn is_not_at(&self, place: SocketAddr) {
         self.standing.send_if_modified(|standing| {
             standing.came_from = standing.came_from.filter(|from| *from != place.ip());
@@ -166,7 +166,7 @@ impl Peer {
         self.standing.borrow().dead.is_some()
     }
 
-    /// Waits for it while it could be found out: the connection is up, so that its end may be on its way, or it has just broken.
+    /// Whether the peer is proven dead. Waits up to `within` for a proof while the connection is up or being checked.
     pub async fn dies(&self, within: Duration) -> bool {
         let mut standing = self.standing.subscribe();
         let known =

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use conclave_raft::{Identity, NodeId, Settings, Sizes, Timing};
+use conclave_raft::{Identity, NodeId, RaftSettings, Sizes, Timing};
 
 /// What the process was told.
 pub struct Arguments {
-    pub settings: Settings,
+    pub settings: RaftSettings,
     pub peer_listen: String,
     pub control_listen: String,
 }
@@ -36,7 +36,7 @@ impl Arguments {
         // How many groups there are is up to the commands.
         given.remove("groups");
         let accept_loss = format!("replicated-map accept-loss --dir {}", dir.display());
-        let settings = Settings { dir, identity, timing: timing(&mut given)?, sizes: sizes(&mut given)?, accept_loss };
+        let settings = RaftSettings { dir, identity, timing: timing(&mut given)?, sizes: sizes(&mut given)?, accept_loss };
         match given.keys().next() {
             Some(name) => Err(format!("unknown option --{name}")),
             None => Ok(Self { settings, peer_listen, control_listen }),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_raft::{Group, GroupId, Leader, Leadership, NodeId, NotCommitted, Refusal, StartError};
+use conclave_raft::{Group, GroupId, GroupRefusal, GroupStartError, Leader, Leadership, NodeId, NotCommitted};
 
 use crate::load;
 use crate::map::{Operation, Shared};
@@ -123,7 +123,7 @@ async fn set_peers(server: &Server, peers: &[&str]) -> Result<String, String> {
     Ok("ok".to_owned())
 }
 
-fn started(server: &Server, started: Result<(Group, conclave_raft::Applied), StartError>) -> Result<String, String> {
+fn started(server: &Server, started: Result<(Group, conclave_raft::Applied), GroupStartError>) -> Result<String, String> {
     let (group, applied) = started.map_err(|error| error.to_string())?;
     server.insert(group, applied);
     Ok("ok".to_owned())
@@ -133,10 +133,10 @@ async fn propose(group: &Group, token: Option<&str>, operation: Operation<'_>) -
     let leadership = match (token, group.leader().now()) {
         (Some(token), _) => parse_token(token),
         (None, Leader::Us(leadership)) => Some(leadership),
-        (None, Leader::Other(node)) => return refused(&Refusal::NotLeader { leader: Some(node) }),
+        (None, Leader::Other(node)) => return refused(&GroupRefusal::NotLeader { leader: Some(node) }),
         (None, Leader::Nobody) => None,
     };
-    let Some(leadership) = leadership else { return refused(&Refusal::NotLeader { leader: None }) };
+    let Some(leadership) = leadership else { return refused(&GroupRefusal::NotLeader { leader: None }) };
     match group.propose(leadership, operation.encode()).await {
         Ok(index) => format!("committed {index}"),
         Err(error) => not_committed(error),
@@ -217,7 +217,7 @@ fn not_committed(error: NotCommitted) -> String {
     }
 }
 
-fn refused(refusal: &Refusal) -> String {
+fn refused(refusal: &GroupRefusal) -> String {
     format!("refused {refusal}")
 }
 

@@ -1,10 +1,10 @@
-//! The state of one group: a map, folded from its entries.
+//! The state of one group: a map, built by applying its entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use conclave_raft::{Applied, Change, Step};
+use conclave_raft::{Applied, KeyChange, Step};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 
@@ -31,7 +31,7 @@ impl Operation<'_> {
     }
 }
 
-/// The map and the index up to which it is folded.
+/// The map and the index up to which it is applied.
 #[derive(Default)]
 pub struct Map {
     pub pairs: BTreeMap<Bytes, Bytes>,
@@ -40,7 +40,7 @@ pub struct Map {
 }
 
 impl Map {
-    fn fold(&mut self, entry: &[u8]) {
+    fn apply(&mut self, entry: &[u8]) {
         let mut parts = entry.splitn(3, |byte| *byte == b' ');
         let (Some(tag), Some(key), Some(value)) = (parts.next(), parts.next(), parts.next()) else {
             panic!("an entry that this program did not propose");
@@ -58,7 +58,7 @@ impl Map {
         self.dirty.insert(key);
     }
 
-    fn changes(&mut self) -> Vec<Change> {
+    fn changes(&mut self) -> Vec<KeyChange> {
         std::mem::take(&mut self.dirty).into_iter().map(|key| (key.clone(), self.pairs.get(&key).cloned())).collect()
     }
 
@@ -103,7 +103,7 @@ impl Shared {
         self.map.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until everything up to `index` is folded in.
+    /// Waits until everything up to `index` is applied.
     pub async fn reached(&self, index: u64) {
         let _ = self.applied.clone().wait_for(|next| *next > index).await;
     }
@@ -115,7 +115,7 @@ fn take(map: &mut Map, step: Step) {
         Step::Entry { index, proposal } => {
             assert!(map.applied.is_none_or(|applied| applied + 1 == index), "entry {index} after {:?}", map.applied);
             if let Some(entry) = proposal {
-                map.fold(&entry);
+                map.apply(&entry);
             }
             map.applied = Some(index);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use conclave_raft::{Applied, Group, GroupId, Node, OpenError};
+use conclave_raft::{Applied, Group, GroupId, OpenError, RaftNode};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
@@ -17,7 +17,7 @@ use crate::{EXIT_DATA, EXIT_IO};
 /// What the commands work on.
 #[derive(Clone)]
 pub struct Server {
-    pub node: Node,
+    pub node: RaftNode,
     groups: Arc<Mutex<BTreeMap<GroupId, (Group, Shared)>>>,
     pub quit: Arc<Notify>,
 }
@@ -61,7 +61,7 @@ enum Stop {
 async fn run(arguments: Arguments) -> Result<ExitCode, Stop> {
     let peers = TcpListener::bind(&arguments.peer_listen).await.map_err(Stop::Listen)?;
     let control = TcpListener::bind(&arguments.control_listen).await.map_err(Stop::Listen)?;
-    let node = Node::open(arguments.settings, peers).await.map_err(Stop::Open)?;
+    let node = RaftNode::open(arguments.settings, peers).await.map_err(Stop::Open)?;
     let server = Server { node, groups: Arc::default(), quit: Arc::new(Notify::new()) };
     println!("ready");
     loop {

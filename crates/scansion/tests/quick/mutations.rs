@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 
 use conclave_scansion::expect::{SCANSION, satisfies};
-use conclave_scansion::{Act, Script, files};
+use conclave_scansion::{Script, StepAction, files};
 use conclave_xmpp::element::Attribute;
-use conclave_xmpp::{Element, Node, ns};
+use conclave_xmpp::{Child, Element, ns};
 
 /// The way to an element from the stanza: which child, and which child of that.
 type Way = Vec<usize>;
@@ -85,7 +85,7 @@ fn expectations() -> Vec<(String, Element)> {
     for path in paths {
         let script = Script::read(&path).expect("a script");
         for step in script.steps {
-            if let Act::Receive(stanzas) = step.act {
+            if let StepAction::Receive(stanzas) = step.act {
                 found.extend(stanzas.into_iter().map(|(line, stanza)| (format!("{}:{line}", path.display()), stanza)));
             }
         }
@@ -102,8 +102,8 @@ fn satisfying(expected: &Element) -> Element {
     }
     for node in expected.nodes() {
         match node {
-            Node::Element(child) => stanza.push(satisfying(child)),
-            Node::Text(text) => stanza.push_text(text),
+            Child::Element(child) => stanza.push(satisfying(child)),
+            Child::Text(text) => stanza.push_text(text),
         }
     }
     stanza

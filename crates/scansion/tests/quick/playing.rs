@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::fake::{Fake, Lines};
-use conclave_scansion::{Hook, Options, Outcome, Reason, Script, play};
+use conclave_scansion::{FailureReason, Hook, Options, PlayOutcome, Script, play};
 use expect_test::{Expect, expect};
 
 const HEAD: &str = "# Mara asks\n\n[Client] Mara\n\tjid: mara@one.example/desk\n\tpassword: secret\n\
@@ -27,7 +27,7 @@ fn impatient(fake: &Fake) -> Options {
     Options { timeout: Duration::from_secs(1), ..options(fake) }
 }
 
-async fn played(lines: Lines, steps: &str) -> Outcome {
+async fn played(lines: Lines, steps: &str) -> PlayOutcome {
     let fake = Fake::start(lines).await;
     play(&script(steps), &impatient(&fake)).await.expect("no .extra file")
 }
@@ -110,7 +110,7 @@ async fn the_wrong_order_passes_only_if_order_is_given_up() {
     let fake = Fake::start(THREE).await;
     let script = script(&format!("{ASK}Mara receives:\n\t<message id='3'/>\nMara receives:\n\t<message id='1'/>\n"));
     let ordered = play(&script, &impatient(&fake)).await.expect("played");
-    assert!(matches!(ordered.failure.expect("a failure").reason, Reason::NotReceived { line: 16, .. }));
+    assert!(matches!(ordered.failure.expect("a failure").reason, FailureReason::NotReceived { line: 16, .. }));
     let unordered = play(&script, &Options { unordered: true, ..options(&fake) }).await.expect("played");
     assert!(unordered.passed(), "{unordered}");
 }
@@ -129,16 +129,16 @@ async fn one_stanza_satisfies_one_step() {
 async fn nothing_means_nothing() {
     assert_passes(&[], "Mara receives: nothing").await;
     let noisy = played(THREE, &format!("{ASK}Mara receives: nothing")).await;
-    assert!(matches!(noisy.failure.expect("a failure").reason, Reason::NotSilent));
+    assert!(matches!(noisy.failure.expect("a failure").reason, FailureReason::NotSilent));
 }
 
 #[tokio::test]
 async fn sending_after_leaving_is_ignored_and_before_coming_is_not() {
     assert_passes(&[], &format!("Mara disconnects\n{ASK}Mara receives: nothing\nMara connects\n{ASK}")).await;
     let early = played(&[], "Oren sends: <presence/>").await;
-    assert!(matches!(early.failure.expect("a failure").reason, Reason::NotOnline));
+    assert!(matches!(early.failure.expect("a failure").reason, FailureReason::NotOnline));
     let twice = played(&[], "Mara connects").await;
-    assert!(matches!(twice.failure.expect("a failure").reason, Reason::OnlineAlready));
+    assert!(matches!(twice.failure.expect("a failure").reason, FailureReason::OnlineAlready));
 }
 
 #[tokio::test]
@@ -247,7 +247,7 @@ impl Drop for Folder {
     }
 }
 
-async fn exactly(lines: Lines, steps: &str, folder: Option<&Folder>) -> Outcome {
+async fn exactly(lines: Lines, steps: &str, folder: Option<&Folder>) -> PlayOutcome {
     let fake = Fake::start(lines).await;
     let extra_dir = folder.map(|folder| folder.0.clone());
     play(&script(steps), &Options { exact: true, extra_dir, ..options(&fake) }).await.expect("played")
@@ -305,7 +305,7 @@ async fn exact_sees_what_comes_behind_the_last_step() {
         for steps in [ASK.to_owned(), format!("{ASK}Mara disconnects\n")] {
             let outcome = exactly(late, &steps, None).await;
             assert!(
-                matches!(outcome.failure, Some(ref f) if matches!(f.reason, Reason::NotExact { unexpected: 1, .. })),
+                matches!(outcome.failure, Some(ref f) if matches!(f.reason, FailureReason::NotExact { unexpected: 1, .. })),
                 "{outcome}"
             );
         }

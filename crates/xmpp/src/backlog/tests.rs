@@ -87,7 +87,7 @@ fn what_has_waited_for_a_resumption_has_its_own_time_once_here_and_at_another_no
 
 proptest! {
     #[test]
-    fn excerpts_fold_to_the_whole_backlog(steps in prop::collection::vec((0..7_u8, 0..4_u8), 1..80)) {
+    fn applied_excerpts_give_the_whole_backlog(steps in prop::collection::vec((0..7_u8, 0..4_u8), 1..80)) {
         let mut backlog = Backlog::new(3);
         backlog.begin_counting();
         let mut kept = backlog.excerpt(true);
@@ -99,7 +99,7 @@ proptest! {
                 4 => drop(written(&mut backlog, Amount { stanzas: 6, ..ROOMY })),
                 5 => drop(backlog.acknowledge(backlog.written.saturating_sub(choice.into()) as u32)),
                 _ => {
-                    kept.fold(backlog.excerpt(choice == 0));
+                    kept.apply(backlog.excerpt(choice == 0));
                     prop_assert_eq!(&kept, &backlog.whole());
                 }
             }

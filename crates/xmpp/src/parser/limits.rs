@@ -1,24 +1,25 @@
-//! How much a stream may ask of us.
+//! Limits on the resources that a stream can make the parser use.
 
-/// The limits of a parser. Passing one ends the stream with `policy-violation` and a text that names it.
+/// The limits of a parser. Exceeding one ends the stream with `policy-violation` and a message that names the limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Limits {
-    /// Bytes of one child of the stream, or of its header with what precedes it: the most that is ever held.
+pub struct ParserLimits {
+    /// The maximum size of one child of the stream, or of the header including its prolog. This bounds the parser's memory.
     pub stanza_bytes_max: usize,
-    /// Elements within each other, a stanza itself being the first: the tree is walked by recursion.
+    /// The maximum nesting depth; the stanza itself counts as 1. This bounds the recursion over the tree.
     pub depth_max: usize,
-    /// Attributes of one element, namespace declarations included: each is compared with the others.
+    /// The most attributes of one element, including namespace declarations. The check for duplicates is quadratic.
     pub attributes_max: usize,
-    /// Namespace declarations in scope at once, the header's included: every prefix is looked for among them. [`NAMESPACES_MAX`] is enough for clients.
+    /// The most namespace declarations in scope at once, including the header's. Prefix lookup is linear in their number.
+    /// [`NAMESPACES_MAX`] is enough for clients.
     pub namespaces_max: usize,
-    /// Bytes since the parser began; none for no limit. It bounds what somebody can send who has not logged in yet.
+    /// The most bytes that the parser consumes in total; `None` for no limit. This bounds what a client can send before login.
     pub stream_bytes_max: Option<usize>,
 }
 
-/// Namespace declarations that a client may have in scope at once. Stanzas met in the wild need fewer than ten.
+/// The most namespace declarations that a client may have in scope at once. Real stanzas need fewer than ten.
 pub const NAMESPACES_MAX: usize = 128;
 
-/// A stanza's namespaces, counted once for every element and attribute that has one, may take this many times
-/// `stanza_bytes_max`. A prefix of one byte can stand for a namespace of thousands, and both our memory and what we write
-/// hold the latter. Stanzas met in the wild stay below once.
+/// A stanza's expanded namespaces, summed over its elements and attributes, may take this many times `stanza_bytes_max`. A
+/// one-byte prefix can stand for a namespace of thousands of bytes, which the server stores and writes in full. Real stanzas stay
+/// below a factor of 1.
 pub(super) const NAMESPACE_BYTES_FACTOR: usize = 4;

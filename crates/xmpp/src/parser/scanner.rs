@@ -1,7 +1,7 @@
-//! Finds where tags and text end, one byte after the other, and looks at no byte twice.
+//! Splits the input into tags and text, and reads each byte only once.
 //!
-//! It knows as much of XML as that takes: quotes hide a `>`, and nothing hides a `<`. Whether a tag is a good one is
-//! asked elsewhere, once it is complete.
+//! The scanner knows just enough XML for that: a quoted `>` does not end a tag, and a `<` inside a tag is an error even if
+//! quoted. `well_formed` checks each tag once it is complete.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ use crate::stream_error::StreamCondition;
 const CDATA: &[u8] = b"[CDATA[";
 const INSTRUCTION: &str = "processing instructions are not allowed, except for an XML declaration at the very start";
 
-/// Where the scanner stands in the item: the header with all that precedes it, or a child of the stream.
+/// The scanner's progress through one item: the header with its prolog, or a child of the stream.
 #[derive(Default)]
 pub(super) struct Scanner {
     at: usize,
@@ -21,7 +21,7 @@ pub(super) struct Scanner {
     state: State,
 }
 
-/// A complete piece of an item.
+/// A complete tag, declaration, CDATA section or run of text.
 #[derive(Debug)]
 pub(super) struct Token {
     pub kind: TokenKind,
@@ -38,14 +38,14 @@ pub(super) enum TokenKind {
     CData,
 }
 
-/// What is around the bytes to come.
+/// Which elements are open at the scanner's position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Place {
-    /// Nothing yet: the header must come.
+pub(super) enum ScanContext {
+    /// None: the stream header has not arrived yet.
     Prolog,
-    /// The stream element only.
+    /// Only the stream element.
     Stream,
-    /// A child of the stream.
+    /// The stream element and a child of it.
     Stanza,
 }
 
@@ -53,9 +53,9 @@ pub(super) enum Place {
 enum State {
     #[default]
     Text,
-    /// Behind `<`.
+    /// After `<`.
     Markup,
-    /// In a start tag, perhaps in a quoted value.
+    /// In a start tag. Holds the opening quote while inside an attribute value.
     StartTag(Option<u8>),
     EndTag,
     /// After `<!` and this many bytes of `[CDATA[`.
@@ -64,18 +64,18 @@ enum State {
     CData(usize),
     /// After `<?` and this many bytes of `xml` and the following space.
     Question(usize),
-    /// In the XML declaration, behind a `?` or not.
+    /// In the XML declaration; true directly after a `?`.
     Declaration(bool),
 }
 
 impl Scanner {
-    /// Bytes of the item that were looked at.
+    /// How many bytes of the item have been scanned.
     pub fn at(&self) -> usize {
         self.at
     }
 
-    /// The next complete piece of `item`, which begins where it began the last time; none if more bytes are needed.
-    pub fn next(&mut self, item: &[u8], place: Place, attributes_max: usize) -> Result<Option<Token>, Fault> {
+    /// The next token, or `None` if more bytes are needed. `item` must start at the same byte in every call.
+    pub fn next(&mut self, item: &[u8], place: ScanContext, attributes_max: usize) -> Result<Option<Token>, Fault> {
         while self.at < item.len() {
             let token = match self.state {
                 State::Text => self.text(item, place)?,
@@ -91,9 +91,9 @@ impl Scanner {
         Ok(None)
     }
 
-    fn text(&mut self, item: &[u8], place: Place) -> Result<Option<TokenKind>, Fault> {
+    fn text(&mut self, item: &[u8], place: ScanContext) -> Result<Option<TokenKind>, Fault> {
         let rest = &item[self.at..];
-        if place != Place::Stanza {
+        if place != ScanContext::Stanza {
             self.at += blanks_len(rest);
             self.token_start = self.at;
             return match item.get(self.at) {
@@ -117,12 +117,12 @@ impl Scanner {
         None
     }
 
-    /// One byte of everything that is neither text nor a start tag.
-    fn markup(&mut self, byte: u8, place: Place) -> Result<Option<TokenKind>, Fault> {
+    /// Consumes one byte of markup other than a start tag.
+    fn markup(&mut self, byte: u8, place: ScanContext) -> Result<Option<TokenKind>, Fault> {
         self.state = match (&self.state, byte) {
             (State::Markup, b'/') => State::EndTag,
             (State::Markup, b'!') => State::Bang(0),
-            (State::Markup, b'?') if place == Place::Prolog && self.token_start == 0 => State::Question(0),
+            (State::Markup, b'?') if place == ScanContext::Prolog && self.token_start == 0 => State::Question(0),
             (State::Markup, b'?') => return Err(Fault::restricted(self.at, INSTRUCTION)),
             (State::Markup, _) => return self.begin_start_tag(byte, place),
             (State::EndTag, b'<') => return Err(Fault::malformed(self.at, "unexpected < inside an end tag")),
@@ -147,9 +147,9 @@ impl Scanner {
         Ok(None)
     }
 
-    fn begin_start_tag(&mut self, byte: u8, place: Place) -> Result<Option<TokenKind>, Fault> {
+    fn begin_start_tag(&mut self, byte: u8, place: ScanContext) -> Result<Option<TokenKind>, Fault> {
         match byte {
-            0 if place == Place::Prolog => Err(encoding(self.at)),
+            0 if place == ScanContext::Prolog => Err(encoding(self.at)),
             b'a'..=b'z' | b'A'..=b'Z' | b'_' | 0x80.. => {
                 self.attributes = 0;
                 self.state = State::StartTag(None);
@@ -159,7 +159,7 @@ impl Scanner {
         }
     }
 
-    /// The rest of a start tag, or what there is of it.
+    /// Scans to the end of a start tag, or to the end of the input.
     fn start_tag(&mut self, item: &[u8], mut quote: Option<u8>, attributes_max: usize) -> Result<Option<TokenKind>, Fault> {
         while let Some(byte) = item.get(self.at).copied() {
             match (quote, byte) {
@@ -189,19 +189,19 @@ impl Scanner {
     }
 }
 
-/// Something other than a blank outside of all stanzas.
-fn stray(at: usize, byte: u8, place: Place) -> Fault {
+/// The fault for a byte outside any stanza that is neither white space nor `<`.
+fn stray(at: usize, byte: u8, place: ScanContext) -> Fault {
     match byte {
-        // These begin no character of UTF-8; the last two begin UTF-16.
+        // No UTF-8 character starts with these bytes. 0xFE and 0xFF start a UTF-16 byte order mark.
         0x80..0xC2 | 0xF5.. => encoding(at),
-        0 if place == Place::Prolog => encoding(at),
+        0 if place == ScanContext::Prolog => encoding(at),
         0..0x20 => Fault::malformed(at, "this character is not allowed in XML"),
-        _ if place == Place::Prolog => Fault::malformed(at, "the stream must start with a stream header"),
+        _ if place == ScanContext::Prolog => Fault::malformed(at, "the stream must start with a stream header"),
         _ => Fault::new(StreamCondition::BadFormat, at, "text is not allowed outside a stanza"),
     }
 }
 
-/// RFC 6120 §11.6 allows UTF-8 only, and §4.9.3.22 names this condition for bytes that are not.
+/// The fault for invalid UTF-8. RFC 6120 §11.6 allows only UTF-8, and §4.9.3.22 names the condition.
 pub(super) fn encoding(at: usize) -> Fault {
     Fault::new(StreamCondition::UnsupportedEncoding, at, "invalid UTF-8")
 }

@@ -7,14 +7,14 @@ mod properties;
 mod stanzas;
 
 use super::*;
-use crate::element::Node;
+use crate::element::Child;
 use crate::ns;
 
 /// A header as clients send it.
 const HEADER: &str = "<?xml version='1.0'?><stream:stream to='c' version='1.0' xmlns='jabber:client' \
                       xmlns:stream='http://etherx.jabber.org/streams'>";
 
-const LIMITS: Limits = Limits {
+const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: 4096,
     depth_max: 8,
     attributes_max: 16,
@@ -23,7 +23,7 @@ const LIMITS: Limits = Limits {
 };
 
 /// What came of the bytes: one line for each event, and one for the error or for what is missing.
-fn outcome(limits: Limits, pieces: &[&[u8]]) -> String {
+fn outcome(limits: ParserLimits, pieces: &[&[u8]]) -> String {
     let mut parser = Parser::new(limits);
     let mut lines = Vec::new();
     for piece in pieces {
@@ -44,11 +44,11 @@ fn outcome(limits: Limits, pieces: &[&[u8]]) -> String {
     lines.join("\n")
 }
 
-fn line(event: &Event) -> String {
+fn line(event: &XmlEvent) -> String {
     match event {
-        Event::StreamOpen(header) => format!("open to={:?} in {:?}", header.to, header.default_namespace),
-        Event::Element(element) => visible(&element.to_string()),
-        Event::StreamClose => "close".to_owned(),
+        XmlEvent::StreamOpen(header) => format!("open to={:?} in {:?}", header.to, header.default_namespace),
+        XmlEvent::Element(element) => visible(&element.to_string()),
+        XmlEvent::StreamClose => "close".to_owned(),
     }
 }
 
@@ -59,13 +59,13 @@ fn visible(text: &str) -> String {
 }
 
 /// The children of the stream that come before anything is wrong.
-fn elements(limits: Limits, pieces: &[&[u8]]) -> Vec<Element> {
+fn elements(limits: ParserLimits, pieces: &[&[u8]]) -> Vec<Element> {
     let mut parser = Parser::new(limits);
     let mut elements = Vec::new();
     for piece in pieces {
         parser.push(piece);
         while let Ok(Some(event)) = parser.next() {
-            if let Event::Element(element) = event {
+            if let XmlEvent::Element(element) = event {
                 elements.push(element);
             }
         }
@@ -74,7 +74,7 @@ fn elements(limits: Limits, pieces: &[&[u8]]) -> Vec<Element> {
 }
 
 /// The outcome, which must not depend on how the bytes are cut.
-fn outcome_however_cut(limits: Limits, bytes: &[u8]) -> String {
+fn outcome_however_cut(limits: ParserLimits, bytes: &[u8]) -> String {
     let whole = outcome(limits, &[bytes]);
     let single: Vec<&[u8]> = bytes.chunks(1).collect();
     assert_eq!(outcome(limits, &single), whole, "byte by byte: {}", bytes.escape_ascii());

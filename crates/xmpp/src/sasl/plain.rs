@@ -4,20 +4,20 @@ use subtle::{Choice, ConstantTimeEq};
 
 use super::credentials::{Credentials, Decoy};
 use super::failure::Failure;
-use super::{Account, Step};
+use super::{Account, SaslStep};
 
-/// One attempt.
+/// The state of one PLAIN exchange.
 pub(crate) enum Plain {
     /// Waits for the client's only message.
     Start,
-    /// Waits for what is stored.
+    /// Waits for the account's credentials.
     LookedUp { account: Account, password: String },
-    /// Nothing follows.
+    /// The exchange has ended.
     Over,
 }
 
 impl Plain {
-    pub(crate) fn respond(&mut self, data: &[u8], domain: &str) -> Result<Step, Failure> {
+    pub(crate) fn respond(&mut self, data: &[u8], domain: &str) -> Result<SaslStep, Failure> {
         if !matches!(self, Plain::Start) {
             return Err(Failure::malformed("unexpected SASL response"));
         }
@@ -25,12 +25,12 @@ impl Plain {
         let (authzid, name, password) = parts(message)?;
         let account = Account::named(name, domain)?;
         account.check_authzid(authzid)?;
-        let look_up = Step::LookUp { account: account.jid().clone() };
+        let look_up = SaslStep::LookUp { account: account.jid().clone() };
         *self = Plain::LookedUp { account, password: password.to_owned() };
         Ok(look_up)
     }
 
-    pub(crate) fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<Step, Failure> {
+    pub(crate) fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<SaslStep, Failure> {
         let Plain::LookedUp { account, password } = std::mem::replace(self, Plain::Over) else {
             return Err(Failure::REJECTED);
         };
@@ -38,7 +38,7 @@ impl Plain {
         let known = Choice::from(u8::from(found.is_some()));
         let fits = u8::from(found.unwrap_or(&decoy).verify_plain(&password)).ct_eq(&1);
         if bool::from(known & fits) {
-            Ok(Step::Success { account: account.into_jid(), additional: None })
+            Ok(SaslStep::Success { account: account.into_jid(), additional: None })
         } else {
             Err(Failure::REJECTED)
         }
@@ -64,7 +64,7 @@ mod tests {
         let decoy = Decoy { secret: [1; 32], iterations: ITERATIONS_MIN };
         let step = plain.respond(message.as_bytes(), "localhost").and_then(|_| plain.credentials(stored, &decoy));
         match step {
-            Ok(Step::Success { account, .. }) => account.to_string(),
+            Ok(SaslStep::Success { account, .. }) => account.to_string(),
             Ok(other) => format!("{other:?}"),
             Err(failure) => failure.condition.as_str().to_owned(),
         }

@@ -9,14 +9,14 @@ use super::credentials::{Credentials, Decoy, ScramKeys};
 use super::failure::{Failure, FailureCondition};
 use super::hash::Hash;
 use super::scram_message::{BindingFlag, ClientFinal, ClientFirst};
-use super::{Account, Step};
+use super::{Account, SaslStep};
 
-/// One attempt.
+/// One SCRAM exchange.
 pub(crate) struct Scram {
     hash: Hash,
     /// Whether the client chose the -PLUS mechanism.
     plus: bool,
-    /// What the connection offers. Without any type, no -PLUS was offered.
+    /// The connection's channel bindings. If there are none, the server offered no -PLUS mechanism.
     binding: ChannelBinding,
     /// The server's part of the nonce: printable, no comma.
     nonce: String,
@@ -26,20 +26,20 @@ pub(crate) struct Scram {
 enum State {
     /// Waits for client-first-message.
     First,
-    /// Waits for what is stored.
+    /// Waits for the account's credentials.
     LookUp { account: Account, opening: Opening },
     /// Waits for client-final-message.
     Final { account: Account, opening: Opening, server_first: String, keys: ScramKeys, known: Choice },
-    /// Nothing follows.
+    /// The exchange has ended.
     Over,
 }
 
-/// What of client-first-message is needed later.
+/// The parts of client-first-message that later steps need.
 struct Opening {
     /// gs2-header and channel binding data: what `c=` must repeat.
     binding_input: Vec<u8>,
     bare: String,
-    /// Client's and server's part.
+    /// The client's nonce, followed by the server's.
     nonce: String,
 }
 
@@ -48,19 +48,19 @@ impl Scram {
         Scram { hash, plus, binding, nonce, state: State::First }
     }
 
-    pub(crate) fn respond(&mut self, data: &[u8], domain: &str) -> Result<Step, Failure> {
+    pub(crate) fn respond(&mut self, data: &[u8], domain: &str) -> Result<SaslStep, Failure> {
         match std::mem::replace(&mut self.state, State::Over) {
             State::First => self.first(data, domain),
             State::Final { account, opening, server_first, keys, known } => {
                 let signature = self.prove(data, &opening, &server_first, &keys, known)?;
                 let additional = format!("v={}", STANDARD.encode(signature)).into_bytes();
-                Ok(Step::Success { account: account.into_jid(), additional: Some(additional) })
+                Ok(SaslStep::Success { account: account.into_jid(), additional: Some(additional) })
             }
             State::LookUp { .. } | State::Over => Err(Failure::malformed("unexpected SASL response")),
         }
     }
 
-    pub(crate) fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<Step, Failure> {
+    pub(crate) fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<SaslStep, Failure> {
         let State::LookUp { account, opening } = std::mem::replace(&mut self.state, State::Over) else {
             return Err(Failure::REJECTED);
         };
@@ -69,14 +69,14 @@ impl Scram {
         let credentials = found.unwrap_or(&decoy);
         let salt = STANDARD.encode(&credentials.salt);
         let server_first = format!("r={},s={salt},i={}", opening.nonce, credentials.iterations);
-        let challenge = Step::Challenge(server_first.clone().into_bytes());
+        let challenge = SaslStep::Challenge(server_first.clone().into_bytes());
         let keys = credentials.keys(self.hash).clone();
         let known = Choice::from(u8::from(found.is_some()));
         self.state = State::Final { account, opening, server_first, keys, known };
         Ok(challenge)
     }
 
-    fn first(&mut self, data: &[u8], domain: &str) -> Result<Step, Failure> {
+    fn first(&mut self, data: &[u8], domain: &str) -> Result<SaslStep, Failure> {
         let first = ClientFirst::parse(data)?;
         let bound_to = self.binding_data(first.flag)?;
         let account = Account::named(&first.name, domain)?;
@@ -84,12 +84,12 @@ impl Scram {
         let binding_input = [first.header.as_bytes(), bound_to].concat();
         let nonce = format!("{}{}", first.nonce, self.nonce);
         let opening = Opening { binding_input, bare: first.bare.to_owned(), nonce };
-        let look_up = Step::LookUp { account: account.jid().clone() };
+        let look_up = SaslStep::LookUp { account: account.jid().clone() };
         self.state = State::LookUp { account, opening };
         Ok(look_up)
     }
 
-    /// RFC 5802 §6: judges the flag, and gives the data that the client must bind to; empty without -PLUS.
+    /// Checks the client's flag (RFC 5802 §6). Returns the data that the client must bind to, which is empty without -PLUS.
     fn binding_data(&self, flag: BindingFlag<'_>) -> Result<&[u8], Failure> {
         match flag {
             BindingFlag::Used(name) if self.plus => self
@@ -107,7 +107,7 @@ impl Scram {
         }
     }
 
-    /// RFC 5802 §3: checks the proof and gives the server's signature.
+    /// Verifies the client's proof, and returns the server's signature (RFC 5802 §3).
     fn prove(
         &self,
         data: &[u8],

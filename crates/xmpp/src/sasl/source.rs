@@ -1,26 +1,26 @@
-//! Which addresses count as one client for the limits per address.
+//! Groups IP addresses into the sources to which per-address limits apply.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The first 96 bits of an address that a translator has made of an IPv4 address (RFC 6052 §2.1).
+/// The NAT64 prefix 64:ff9b::/96, under which an IPv6 address embeds an IPv4 address (RFC 6052 §2.1).
 const TRANSLATED: u128 = 0x0064_ff9b << 64;
 
-/// An IPv4 address, or the /64 of an IPv6 address: one host may use all of that (RFC 4291 §2.5.1, RFC 8981).
+/// An IPv4 address, or the /64 prefix of an IPv6 address, since one host can use a whole /64 (RFC 4291 §2.5.1, RFC 8981).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Source(IpAddr);
+pub struct LoginSource(IpAddr);
 
-impl Source {
+impl LoginSource {
     /// The source that this address belongs to.
-    pub fn of(address: IpAddr) -> Source {
-        // A listener on [::] sees IPv4 addresses as ::ffff:192.0.2.7, a balancer names them as they are.
-        Source(match address.to_canonical() {
+    pub fn of(address: IpAddr) -> LoginSource {
+        // A listener on [::] reports IPv4 addresses as ::ffff:192.0.2.7, but a load balancer reports them as plain IPv4.
+        LoginSource(match address.to_canonical() {
             IpAddr::V6(v6) if v6.to_bits() >> 32 == TRANSLATED => Ipv4Addr::from_bits(v6.to_bits() as u32).into(),
             IpAddr::V6(v6) if !v6.is_loopback() => Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64).into(),
             address => address,
         })
     }
 
-    /// Whether it is this machine or in a private network, as a proxy usually is.
+    /// Whether the address is localhost, private or link-local, as a proxy's address usually is.
     pub(super) fn is_private(self) -> bool {
         match self.0 {
             IpAddr::V4(v4) => v4 == Ipv4Addr::LOCALHOST || v4.is_private() || v4.is_link_local(),
@@ -43,7 +43,11 @@ mod tests {
             ("64:ff9b::192.0.2.1", "192.0.2.1", true),
             ("64:ff9b::192.0.2.1", "64:ff9b::192.0.2.2", false),
         ] {
-            assert_eq!(Source::of(one.parse().unwrap()) == Source::of(other.parse().unwrap()), is_same, "{one} {other}");
+            assert_eq!(
+                LoginSource::of(one.parse().unwrap()) == LoginSource::of(other.parse().unwrap()),
+                is_same,
+                "{one} {other}"
+            );
         }
     }
 }

@@ -11,11 +11,11 @@ fn stored(salt: &str) -> Credentials {
     Credentials::derive("pencil", &STANDARD.decode(salt).unwrap(), ITERATIONS_MIN).unwrap()
 }
 
-fn text(step: Result<Step, Failure>) -> String {
+fn text(step: Result<SaslStep, Failure>) -> String {
     match step {
-        Ok(Step::Challenge(data)) => String::from_utf8(data).unwrap(),
-        Ok(Step::LookUp { account }) => format!("look up {account}"),
-        Ok(Step::Success { account, additional }) => {
+        Ok(SaslStep::Challenge(data)) => String::from_utf8(data).unwrap(),
+        Ok(SaslStep::LookUp { account }) => format!("look up {account}"),
+        Ok(SaslStep::Success { account, additional }) => {
             format!("{account} {}", String::from_utf8(additional.unwrap_or_default()).unwrap())
         }
         Err(Failure { condition, text: Some(text) }) => format!("{}: {text}", condition.as_str()),
@@ -153,7 +153,7 @@ fn who_proves_the_password_is_in() {
     }
 }
 
-/// The right proof with a byte behind it.
+/// The right proof with an extra byte after it.
 fn lengthened(message: String) -> String {
     let (before, proof) = message.split_once(",p=").unwrap();
     let proof = [&STANDARD.decode(proof).unwrap()[..], &[0]].concat();

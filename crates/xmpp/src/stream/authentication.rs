@@ -8,10 +8,10 @@ use super::{Action, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, f
 use crate::element::Element;
 use crate::jid::BareJid;
 use crate::ns;
-use crate::sasl::{Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, Step};
+use crate::sasl::{Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, SaslStep};
 use crate::stream_error::{StreamCondition, StreamError};
 
-/// What an attempt comes to: nothing yet, or a reason to end the stream.
+/// `Err` ends the stream. A failed login that the client may retry is `Ok`.
 type Done = Result<(), StreamError>;
 
 impl Stream {
@@ -22,13 +22,13 @@ impl Stream {
             ns::SASL2 if self.negotiation.as_ref().is_some_and(|negotiation| negotiation.tls.is_some()) => {
                 self.sasl(&element, out)
             }
-            // RFC 6120 §4.9.3.12.
+            // RFC 6120 §4.9.3.12: no stanzas before authentication.
             ns::CLIENT => Err(error(StreamCondition::NotAuthorized, "log in first")),
             _ => Err(unknown(&element)),
         }
     }
 
-    /// Takes what is stored of the account that wants to log in.
+    /// Continues the exchange with the account's stored credentials.
     pub(super) fn looked_up(&mut self, found: Option<&Credentials>, out: &mut Vec<Action>) -> Done {
         let decoy = Decoy { secret: self.settings.decoy_secret, iterations: self.settings.iterations };
         self.with_exchange(|exchange| exchange.credentials(found, &decoy), out)
@@ -74,7 +74,7 @@ impl Stream {
         let nonce = negotiation.nonces.make("scram");
         negotiation.exchange = Some(Exchange::new(mechanism, &self.settings.domain, binding, nonce));
         let Some(initial) = initial else {
-            // RFC 6120 §6.4.2: the client speaks first in all our mechanisms, and here it waits to be asked.
+            // RFC 6120 §6.4.2: all our mechanisms start with the client, so an empty challenge requests its initial response.
             out.push(send(&Element::new("challenge", self.profile())));
             return Ok(());
         };
@@ -93,7 +93,7 @@ impl Stream {
         Err(NOT_OFFERED)
     }
 
-    fn with_exchange(&mut self, run: impl FnOnce(&mut Exchange) -> Result<Step, Failure>, out: &mut Vec<Action>) -> Done {
+    fn with_exchange(&mut self, run: impl FnOnce(&mut Exchange) -> Result<SaslStep, Failure>, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = self.negotiation.as_deref_mut() else { return Ok(()) };
         let Some(exchange) = &mut negotiation.exchange else { return Ok(()) };
         let result = run(exchange);
@@ -106,18 +106,18 @@ impl Stream {
         Ok(())
     }
 
-    pub(super) fn take_step(&mut self, result: Result<Step, Failure>, out: &mut Vec<Action>) -> Done {
+    pub(super) fn take_step(&mut self, result: Result<SaslStep, Failure>, out: &mut Vec<Action>) -> Done {
         match result {
-            Ok(Step::Challenge(data)) => {
+            Ok(SaslStep::Challenge(data)) => {
                 out.push(send(&Element::new("challenge", self.profile()).with_text(&STANDARD.encode(data))));
                 Ok(())
             }
-            Ok(Step::LookUp { account }) => {
+            Ok(SaslStep::LookUp { account }) => {
                 self.stage = Stage::Waiting(Question::Credentials);
                 out.push(Action::LookUp { account });
                 Ok(())
             }
-            Ok(Step::Success { account, additional }) => {
+            Ok(SaslStep::Success { account, additional }) => {
                 self.logged_in(account, additional.map(|data| STANDARD.encode(data)), out)
             }
             Err(failure) => self.failed(failure, out),
@@ -127,7 +127,7 @@ impl Stream {
     fn logged_in(&mut self, account: BareJid, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         let is_inline = negotiation.inline.is_some();
-        // XEP-0388 §2.3. In RFC 6120 the next header is checked instead.
+        // XEP-0388 §2.3: the header's `from` must match the account. With RFC 6120, the next header is checked instead.
         if is_inline && negotiation.from.as_ref().is_some_and(|from| *from != account) {
             return self.failed(
                 Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),
@@ -170,7 +170,7 @@ impl Stream {
 const NOT_OFFERED: Failure =
     Failure { condition: FailureCondition::InvalidMechanism, text: Some("the mechanism is not offered in the stream features") };
 
-/// RFC 6120 §4.9.3.24.
+/// The error for an unsupported child of the stream (RFC 6120 §4.9.3.24).
 pub(super) fn unknown(element: &Element) -> StreamError {
     let text = format!("<{} xmlns='{}'/> is not supported here", element.name(), element.namespace());
     error(StreamCondition::UnsupportedStanzaType, text)
@@ -180,7 +180,7 @@ fn out_of_turn(text: &'static str) -> Failure {
     Failure { condition: FailureCondition::MalformedRequest, text: Some(text) }
 }
 
-/// RFC 6120 §6.4.2: base64, canonical and without white space; a lone `=` is nothing.
+/// Decodes SASL data, which is canonical base64 without white space. A lone `=` means empty data (RFC 6120 §6.4.2).
 fn decode(element: &Element) -> Result<Vec<u8>, Failure> {
     if element.children().next().is_some() {
         return Err(out_of_turn("SASL data must be text, not elements"));

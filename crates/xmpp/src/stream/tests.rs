@@ -16,7 +16,7 @@
 use expect_test::{Expect, expect};
 
 use super::*;
-use crate::parser::{Limits, NAMESPACES_MAX};
+use crate::parser::{NAMESPACES_MAX, ParserLimits};
 use crate::sasl::ITERATIONS_MIN;
 use crate::stanza_error::Condition;
 use crate::web_socket::tests::masked;
@@ -30,7 +30,7 @@ mod order;
 mod stanzas;
 mod web;
 
-const LIMITS: Limits = Limits {
+const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: 10_000,
     depth_max: 16,
     attributes_max: 32,
@@ -60,7 +60,7 @@ fn check(way: Way, script: &str, expected: Expect) {
     expected.assert_eq(&whole);
 }
 
-/// Plays scripts that begin alike, each on a stream of its own, and compares what comes behind the beginning.
+/// Plays scripts with a common beginning, each on its own stream, and compares the output after that beginning.
 fn check_each(way: Way, before: &str, scripts: &[&str], expected: Expect) {
     let transcript: String = scripts.iter().map(|script| play_after(way, before, script)).collect();
     expected.assert_eq(&transcript);

@@ -1,11 +1,11 @@
-//! A stream over WebSocket (RFC 7395 §3): messages become the events that the parser makes of a stream over TCP.
+//! A stream over WebSocket (RFC 7395 §3). Converts messages to the same events that the parser yields for a TCP stream.
 
 use std::sync::Arc;
 
 use super::{Action, Stream, StreamSettings, error};
 use crate::element::Element;
 use crate::ns;
-use crate::parser::{Event, StreamHeader};
+use crate::parser::{StreamHeader, XmlEvent};
 use crate::sasl::ChannelBinding;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{self, Framing, Received};
@@ -14,7 +14,7 @@ use crate::web_socket::{self, Framing, Received};
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 
 impl Stream {
-    /// As [`Stream::new`], after the upgrade of an HTTP connection. `tls` is there if the client came over TLS.
+    /// Like [`Stream::new`], for an HTTP connection upgraded to WebSocket. `tls` is `Some` if the client connected over TLS.
     pub fn over_web(settings: Arc<StreamSettings>, seed: [u8; 32], tls: Option<ChannelBinding>) -> Stream {
         let mut stream = Stream::new(settings, seed, tls);
         stream.frames = Some(Box::default());
@@ -30,11 +30,11 @@ impl Stream {
     }
 
     /// The next event in either framing; `None` if more bytes are needed.
-    pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<Event>, StreamError> {
+    pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<XmlEvent>, StreamError> {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
         while let Some(frames) = &mut self.frames {
             let received = frames.next(limits.stanza_bytes_max);
-            // A limit of its own, so that the elements may have all the bytes that the features announce.
+            // Framing overhead has a separate limit, so that the elements can use all the bytes that the features announce.
             if let Some(max) = limits.stream_bytes_max.filter(|max| frames.overhead > *max) {
                 let text = format!("WebSocket: more than {max} bytes of framing and blanks were sent before authentication");
                 return Err(error(StreamCondition::PolicyViolation, text));
@@ -60,11 +60,11 @@ impl Stream {
         self.parser.next()
     }
 
-    /// §3.3.3: a message is a whole document.
+    /// Parses a message, which must be exactly one complete element (§3.3.3).
     fn only_element(&mut self, xml: &[u8]) -> Result<Element, StreamError> {
         self.parser.push(xml);
         match self.parser.next()? {
-            Some(Event::Element(element)) if self.parser.unread() == 0 => Ok(element),
+            Some(XmlEvent::Element(element)) if self.parser.unread() == 0 => Ok(element),
             _ => Err(error(StreamCondition::BadFormat, "WebSocket: a message must contain exactly one complete element")),
         }
     }
@@ -74,16 +74,16 @@ fn without_declaration(message: &[u8]) -> &[u8] {
     message.strip_prefix(b"<?xml ").and_then(|rest| rest.splitn(2, |byte| *byte == b'>').nth(1)).unwrap_or(message)
 }
 
-/// The only policy of the framing is the size of a message, which is one stanza.
+/// Adds `stanza-too-big` to a `policy-violation`. The framing's only policy is the size of a message, which is one stanza.
 fn with_size_condition(error: StreamError) -> StreamError {
     if error.condition == StreamCondition::PolicyViolation { error.stanza_too_big() } else { error }
 }
 
-fn event(element: Element) -> Result<Event, StreamError> {
+fn event(element: Element) -> Result<XmlEvent, StreamError> {
     match (element.name(), element.namespace()) {
-        ("open", ns::FRAMING) => Ok(Event::StreamOpen(StreamHeader::of(&element, ns::CLIENT))),
+        ("open", ns::FRAMING) => Ok(XmlEvent::StreamOpen(StreamHeader::of(&element, ns::CLIENT))),
         ("open", _) => Err(error(StreamCondition::InvalidNamespace, format!("<open/> must be in the namespace {}", ns::FRAMING))),
-        ("close", ns::FRAMING) => Ok(Event::StreamClose),
-        _ => Ok(Event::Element(element)),
+        ("close", ns::FRAMING) => Ok(XmlEvent::StreamClose),
+        _ => Ok(XmlEvent::Element(element)),
     }
 }

@@ -14,7 +14,7 @@ use crate::arena::Arena;
 use crate::arena::awaiting::within;
 use crate::arena::faults::Class;
 use crate::arena::versions::{told, versions};
-use crate::judge::history::{Event, FaultLine, Stage};
+use crate::judge::history::{Event, FaultLine, FaultStage};
 use crate::judge::run_dir::Run;
 use crate::traffic::Profile;
 use crate::traffic::recorder::Recorder;
@@ -32,7 +32,7 @@ const BACK_MAX: Duration = Duration::from_secs(90);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Upgrades a cluster of three nodes so many times while people talk, judges the run, and prints a table of the steps. Returns
-/// whether all promises were kept and nobody was seen leaving.
+/// whether all invariants were kept and nobody was seen leaving.
 ///
 /// An upgrade from one program to another also fails on a silence that is too long. A rolling restart of one program does not,
 /// because the test suite plays it on machines of any speed.
@@ -62,7 +62,7 @@ pub(super) fn play(arena: &Arena, recorder: &Recorder, rounds: u32) -> Result<()
     for _ in 0..rounds {
         for node in in_turn(&status(arena)?) {
             step += 1;
-            let record = |stage: Stage, detail: String| {
+            let record = |stage: FaultStage, detail: String| {
                 let line = FaultLine { fault: step, class: CLASS.to_owned(), stage, detail };
                 recorder.record("injector", node, "", Event::Fault(line));
             };
@@ -85,8 +85,8 @@ fn in_turn(status: &ClusterStatus) -> Vec<u32> {
 }
 
 /// Changes the program of one node, and waits until the cluster is whole again.
-fn change(arena: &Arena, node: u32, record: impl Fn(Stage, String)) -> Result<(), String> {
-    record(Stage::Begun, told(&status(arena)?));
+fn change(arena: &Arena, node: u32, record: impl Fn(FaultStage, String)) -> Result<(), String> {
+    record(FaultStage::Begun, told(&status(arena)?));
     match arena.with_other_program().into_iter().find(|other| *other != node) {
         // Programs of level 2 drain at once, and do not know how to wait until it is safe.
         None => arena.by_any(Some(node), |by| arena.drain(by, node))?,
@@ -98,11 +98,11 @@ fn change(arena: &Arena, node: u32, record: impl Fn(Stage, String)) -> Result<()
         let leads = status.groups.iter().any(|group| group.leader == Some(node));
         if is_drained && !leads { Ok(status) } else { Err(told(&status)) }
     })?;
-    record(Stage::Felt, told(&drained));
+    record(FaultStage::Felt, told(&drained));
     arena.restart_with_other(node)?;
     arena.await_serving(node, BACK_MAX)?;
     arena.await_whole_again(BACK_MAX)?;
-    record(Stage::Ended, told(&status(arena)?));
+    record(FaultStage::Ended, told(&status(arena)?));
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::judge::history::{Event, FaultLine, History, Line, Phase, Stage};
+use crate::judge::history::{Event, FaultLine, FaultStage, History, Line, Phase};
 use crate::judge::silence::{Silence, silences};
 use crate::traffic::client::{codes, is_unavailable, stanza};
 
@@ -74,11 +74,11 @@ fn steps(history: &History) -> Vec<Step<'_>> {
     for line in &history.lines {
         let Event::Fault(FaultLine { stage, detail, .. }) = &line.event else { continue };
         match (stage, steps.last_mut()) {
-            (Stage::Begun, _) => {
+            (FaultStage::Begun, _) => {
                 steps.push(Step { node: line.node, begun: line.at, drained: line.at, ended: line.at, versions: detail });
             }
-            (Stage::Felt, Some(step)) => (step.drained, step.ended) = (line.at, line.at),
-            (Stage::Ended, Some(step)) => (step.ended, step.versions) = (line.at, detail),
+            (FaultStage::Felt, Some(step)) => (step.drained, step.ended) = (line.at, line.at),
+            (FaultStage::Ended, Some(step)) => (step.ended, step.versions) = (line.at, detail),
             _ => {}
         }
     }

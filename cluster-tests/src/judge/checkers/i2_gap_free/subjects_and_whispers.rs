@@ -4,20 +4,21 @@
 use std::collections::BTreeSet;
 
 use crate::judge::evidence::{Room, Session, Sight, Stay};
-use crate::judge::journal::{Deed, Entry};
+use crate::judge::journal::{Deed, LoggedEntry};
 use crate::judge::verdict::{Breach, Findings};
 
 /// Checks every stay of which the first entry is known.
 pub(super) fn check(room: &Room<'_>) -> Findings {
-    let for_somebody = |entry: &&&Entry| is_subject(entry).is_some() || matches!(entry.deed, Deed::Whisper { send: Some(_), .. });
-    let due: Vec<&Entry> = room.entries.iter().filter(for_somebody).copied().collect();
+    let for_somebody =
+        |entry: &&&LoggedEntry| is_subject(entry).is_some() || matches!(entry.deed, Deed::Whisper { send: Some(_), .. });
+    let due: Vec<&LoggedEntry> = room.entries.iter().filter(for_somebody).copied().collect();
     if room.seating.vague || due.is_empty() {
         return Findings::default();
     }
     room.stays().map(|(session, stay)| of_stay(room, session, stay, &due)).collect()
 }
 
-fn of_stay(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, due: &[&Entry]) -> Findings {
+fn of_stay(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, due: &[&LoggedEntry]) -> Findings {
     let Some(entered) = stay.entered() else { return Findings::default() };
     let sights = || stay.lines.iter().filter_map(|(_, sight)| sight.as_ref());
     let heard = sights().filter_map(|sight| match sight {
@@ -45,14 +46,14 @@ fn of_stay(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, due: &[&Entr
 }
 
 /// The sender's id of a message that only sets the subject.
-fn is_subject(entry: &Entry) -> Option<&str> {
+fn is_subject(entry: &LoggedEntry) -> Option<&str> {
     match &entry.deed {
         Deed::Message { send: Some(send), body: None, subject: Some(_), .. } => Some(send),
         _ => None,
     }
 }
 
-fn sits(room: &Room<'_>, session: &Session<'_>, nick: &str, entry: &Entry) -> bool {
+fn sits(room: &Room<'_>, session: &Session<'_>, nick: &str, entry: &LoggedEntry) -> bool {
     room.seating.seats.iter().any(|seat| seat.jid == session.jid && seat.nick == nick && seat.covers(entry.index))
 }
 
@@ -60,9 +61,9 @@ fn sits(room: &Room<'_>, session: &Session<'_>, nick: &str, entry: &Entry) -> bo
 mod tests {
     use crate::judge::evidence::Evidence;
     use crate::judge::sketch::run;
-    use crate::judge::verdict::Verdict;
+    use crate::judge::verdict::InvariantVerdict;
 
-    fn judged(text: &str) -> Verdict {
+    fn judged(text: &str) -> InvariantVerdict {
         super::super::check(&Evidence::of(&run(text)))
     }
 
@@ -74,7 +75,7 @@ mod tests {
         let whisper = format!("{BOTH}A whisper w1 bob x\n= whisper w1 ada bob A x\n");
         let missed = judged(&format!("{whisper}{SAID}B received 1 s1"));
         assert_eq!(missed.breaches(), ["B is not shown the private message w1"]);
-        assert_eq!(judged(&format!("{whisper}B whispered ada w1\n{SAID}B received 1 s1")), Verdict::Pass { checked: 3 });
+        assert_eq!(judged(&format!("{whisper}B whispered ada w1\n{SAID}B received 1 s1")), InvariantVerdict::Pass { checked: 3 });
     }
 
     #[test]
@@ -82,6 +83,6 @@ mod tests {
         let subject = format!("{BOTH}A subject t1 x\n= subject 9 t1 ada A x\nA topic t1\n");
         let missed = judged(&format!("{subject}{SAID}B received 1 s1"));
         assert_eq!(missed.breaches(), ["B is not shown the subject t1"]);
-        assert_eq!(judged(&format!("{subject}B topic t1\n{SAID}B received 1 s1")), Verdict::Pass { checked: 4 });
+        assert_eq!(judged(&format!("{subject}B topic t1\n{SAID}B received 1 s1")), InvariantVerdict::Pass { checked: 4 });
     }
 }

@@ -1,12 +1,12 @@
-//! Folds a room's entries. This code follows from what the entries mean, and shares nothing with the program under test.
+//! Applies a room's entries. This code follows from what the entries mean, and shares nothing with the program under test.
 
 use std::collections::BTreeMap;
 
-use super::{Departure, Gone, Seat, Seating, Standing};
+use super::{Departure, Gone, Seat, Seating, SenderState};
 use crate::judge::evidence::bare;
-use crate::judge::journal::{Deed, Entry, Standing as Item};
+use crate::judge::journal::{Deed, LoggedEntry, NewRank as Item};
 
-/// A room while its entries are folded.
+/// A room while its entries are applied.
 #[derive(Default)]
 struct Room<'a> {
     found: Seating<'a>,
@@ -32,7 +32,7 @@ struct Sitting<'a> {
     seat: usize,
 }
 
-pub(super) fn fold<'a>(entries: &[&'a Entry]) -> Seating<'a> {
+pub(super) fn apply<'a>(entries: &[&'a LoggedEntry]) -> Seating<'a> {
     let mut room = Room::default();
     for (at, entry) in entries.iter().enumerate() {
         if let Deed::Message { stanza_id, .. } = &entry.deed {
@@ -54,7 +54,7 @@ pub(super) fn fold<'a>(entries: &[&'a Entry]) -> Seating<'a> {
 }
 
 impl<'a> Room<'a> {
-    fn entry(&mut self, entry: &'a Entry) {
+    fn entry(&mut self, entry: &'a LoggedEntry) {
         match &entry.deed {
             Deed::Join { .. } => self.join(entry),
             Deed::Leave { jid, expired, since } => self.leave(entry, jid, *expired, *since),
@@ -80,7 +80,7 @@ impl<'a> Room<'a> {
         }
     }
 
-    fn join(&mut self, entry: &'a Entry) {
+    fn join(&mut self, entry: &'a LoggedEntry) {
         let Deed::Join { jid, nick, role, creates, replaces } = &entry.deed else { return };
         if *creates {
             self.clear(entry);
@@ -108,7 +108,7 @@ impl<'a> Room<'a> {
     }
 
     /// A new life of the room begins. The seats end that the journal has not ended.
-    fn clear(&mut self, entry: &'a Entry) {
+    fn clear(&mut self, entry: &'a LoggedEntry) {
         for (nick, occupant) in &self.occupants {
             self.found.turns.push((entry.index, nick, false));
             for sitting in &occupant.sessions {
@@ -119,7 +119,7 @@ impl<'a> Room<'a> {
     }
 
     /// Gives a session a seat. A session under a nick that is taken already has the role of the occupant.
-    fn take(&mut self, entry: &'a Entry, jid: &'a str, nick: &'a str, role: &'a str) -> usize {
+    fn take(&mut self, entry: &'a LoggedEntry, jid: &'a str, nick: &'a str, role: &'a str) -> usize {
         self.nicks.insert(jid, nick);
         let roles = vec![(entry.index, self.occupants.get(nick).map_or(role, |occupant| occupant.role))];
         self.found.seats.push(Seat {
@@ -135,7 +135,7 @@ impl<'a> Room<'a> {
         self.found.seats.len() - 1
     }
 
-    fn leave(&mut self, entry: &'a Entry, jid: &'a str, expired: bool, since: Option<u64>) {
+    fn leave(&mut self, entry: &'a LoggedEntry, jid: &'a str, expired: bool, since: Option<u64>) {
         let Some(nick) = self.nick_of(jid) else { return };
         let detached = self.sitting(nick, jid).and_then(|sitting| sitting.detached);
         let is_void = expired && (detached.is_none() || (since.is_some() && since != detached));
@@ -144,7 +144,7 @@ impl<'a> Room<'a> {
         }
     }
 
-    fn rename(&mut self, entry: &'a Entry, jid: &'a str, from: &'a str, to: &'a str) {
+    fn rename(&mut self, entry: &'a LoggedEntry, jid: &'a str, from: &'a str, to: &'a str) {
         let Some(occupant) = self.occupants.get_mut(from) else { return };
         let Some(at) = occupant.sessions.iter().position(|sitting| sitting.jid == jid) else { return };
         let (mut sitting, role, bare) = (occupant.sessions.remove(at), occupant.role, occupant.bare);
@@ -160,13 +160,13 @@ impl<'a> Room<'a> {
         self.occupants.entry(to).or_insert_with(|| Occupant { bare, role, sessions: Vec::new() }).sessions.push(sitting);
     }
 
-    fn speaks(&mut self, entry: &'a Entry, nick: &'a str) {
+    fn speaks(&mut self, entry: &'a LoggedEntry, nick: &'a str) {
         let sits = entry.by.as_deref().and_then(|jid| self.nick_of(jid));
         let role = self.occupants.get(nick).map_or("", |occupant| occupant.role);
-        self.found.standing.insert(entry.index, Standing { nick: sits, role });
+        self.found.standing.insert(entry.index, SenderState { nick: sits, role });
     }
 
-    fn moderate(&mut self, entry: &'a Entry, item: &'a Item) {
+    fn moderate(&mut self, entry: &'a LoggedEntry, item: &'a Item) {
         match item {
             Item::Role { nick, role } if role == "none" => self.remove(entry, nick, Gone::Kicked),
             Item::Role { nick, role } => self.set_role(entry, nick, role),
@@ -177,7 +177,7 @@ impl<'a> Room<'a> {
         }
     }
 
-    fn set_role(&mut self, entry: &'a Entry, nick: &str, role: &'a str) {
+    fn set_role(&mut self, entry: &'a LoggedEntry, nick: &str, role: &'a str) {
         let Some(occupant) = self.occupants.get_mut(nick) else { return };
         occupant.role = role;
         for sitting in &occupant.sessions {
@@ -185,14 +185,14 @@ impl<'a> Room<'a> {
         }
     }
 
-    fn end(&mut self, entry: &'a Entry) {
+    fn end(&mut self, entry: &'a LoggedEntry) {
         self.found.destroyed.push(entry.index);
         for nick in self.occupants.keys().copied().collect::<Vec<_>>() {
             self.remove(entry, nick, Gone::Destroyed);
         }
     }
 
-    fn detach(&mut self, entry: &'a Entry, place: (u32, u32)) {
+    fn detach(&mut self, entry: &'a LoggedEntry, place: (u32, u32)) {
         let (occupants, seats) = (&mut self.occupants, &mut self.found.seats);
         for sitting in occupants.values_mut().flat_map(|occupant| &mut occupant.sessions) {
             if sitting.via == Some(place) && sitting.detached.is_none() {
@@ -218,7 +218,7 @@ impl<'a> Room<'a> {
         }
     }
 
-    fn lose(&mut self, entry: &'a Entry, place: (u32, u32)) {
+    fn lose(&mut self, entry: &'a LoggedEntry, place: (u32, u32)) {
         // A node that was taken for dead goes on with its sessions as a later incarnation. So earlier incarnations count, too.
         let went = |seat: &&mut Seat<'_>| seat.via.is_some_and(|(node, life)| node == place.0 && life <= place.1);
         for seat in self.found.seats.iter_mut().filter(went) {
@@ -233,7 +233,7 @@ impl<'a> Room<'a> {
     }
 
     /// Removes all sessions of a nick.
-    fn remove(&mut self, entry: &'a Entry, nick: &str, how: Gone) {
+    fn remove(&mut self, entry: &'a LoggedEntry, nick: &str, how: Gone) {
         let sessions = self.occupants.get(nick).map(|occupant| occupant.sessions.iter().map(|sitting| sitting.jid).collect());
         let Some((nick, _)) = self.occupants.get_key_value(nick) else { return };
         let nick = *nick;
@@ -242,7 +242,7 @@ impl<'a> Room<'a> {
     }
 
     /// Removes one session. The nick becomes free with its last session.
-    fn vacate(&mut self, entry: &'a Entry, nick: &'a str, jid: &str, how: Gone) {
+    fn vacate(&mut self, entry: &'a LoggedEntry, nick: &'a str, jid: &str, how: Gone) {
         self.take_out(entry, nick, jid, how);
         let Some(occupant) = self.occupants.get(nick).filter(|occupant| occupant.sessions.is_empty()) else { return };
         let departure = Departure { entry, nick, bare: occupant.bare, how };
@@ -250,7 +250,7 @@ impl<'a> Room<'a> {
         self.departs(departure);
     }
 
-    fn arrives(&mut self, entry: &'a Entry, nick: &'a str, bare: &'a str) {
+    fn arrives(&mut self, entry: &'a LoggedEntry, nick: &'a str, bare: &'a str) {
         self.found.turns.push((entry.index, nick, true));
         self.found.arrivals.push((entry, nick, bare));
     }
@@ -260,7 +260,7 @@ impl<'a> Room<'a> {
         self.found.departures.push(departure);
     }
 
-    fn take_out(&mut self, entry: &'a Entry, nick: &str, jid: &str, how: Gone) {
+    fn take_out(&mut self, entry: &'a LoggedEntry, nick: &str, jid: &str, how: Gone) {
         let Some(occupant) = self.occupants.get_mut(nick) else { return };
         let Some(at) = occupant.sessions.iter().position(|sitting| sitting.jid == jid) else { return };
         let sitting = occupant.sessions.remove(at);

@@ -1,34 +1,33 @@
-//! The edges that attend a replica: it lets them in, sends them frames, and sends them away.
+//! The edges that subscribe to a replica: it accepts them, sends them frames, and disconnects them.
 
-use super::{Leader, Output, ReplicaDriver};
+use super::{KnownLeader, ReplicaDriver, ReplicaDriverOutput};
 use crate::delivery::frame::Frame;
 use crate::delivery::{EncodedFrame, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
-use crate::replica::Attendance;
-use crate::wire::delivery::{Attend, ToEdge};
+use crate::replica::Subscription;
+use crate::wire::delivery::{Subscribe, ToEdge};
 
-/// An edge that attends.
 #[derive(Debug)]
 pub(super) struct Subscriber {
     edge: Incarnation,
     pub stream_id: u64,
-    /// The last entry up to which the edge has everything.
+    /// The index up to which all frames were sent to the edge.
     last: u64,
-    /// Whether the edge attends this replica as the home, and not just for frames.
+    /// Whether the edge uses this replica as the home. If false, it only receives frames.
     pub at_home: bool,
 }
 
 impl<O: Copy + PartialEq> ReplicaDriver<O> {
-    pub(super) fn attend(&mut self, edge: Incarnation, attend: &Attend, stream_id: u64) {
-        let at_home = !attend.away_from_home;
-        match self.replica.attend(edge, attend, &mut self.decided) {
-            Attendance::NotHome => self.refuse(stream_id, ToEdge::NotHome { home: self.known_home() }),
-            // Meta will say in a moment that the edge lives. The edge asks again.
-            Attendance::Unknown => self.refuse(stream_id, ToEdge::NotHome { home: Some(self.me.node) }),
-            Attendance::Missing => self.refuse(stream_id, ToEdge::Missing),
-            Attendance::Joined { epoch, from, reset, frames } => {
-                self.out.push_back(Output::Say { stream_id, said: ToEdge::Joined { epoch, from, reset } });
+    pub(super) fn subscribe(&mut self, edge: Incarnation, subscribe: &Subscribe, stream_id: u64) {
+        let at_home = !subscribe.away_from_home;
+        match self.replica.subscribe(edge, subscribe, &mut self.decided) {
+            Subscription::NotHome => self.refuse(stream_id, ToEdge::NotHome { home: self.known_home() }),
+            // The local copy of meta will soon list the edge as live, so the edge should retry here.
+            Subscription::Unknown => self.refuse(stream_id, ToEdge::NotHome { home: Some(self.me.node) }),
+            Subscription::Missing => self.refuse(stream_id, ToEdge::Missing),
+            Subscription::Joined { epoch, from, reset, frames } => {
+                self.out.push_back(ReplicaDriverOutput::Say { stream_id, said: ToEdge::Joined { epoch, from, reset } });
                 let last = if planted::is(Bug::MissedFramesSkipped) { self.replica.shard().applied() } else { from };
                 let mut subscriber = Subscriber { edge, stream_id, last, at_home };
                 for frame in frames {
@@ -36,21 +35,22 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                     self.out.extend(subscriber.takes(&frame).map(|previous| say(&subscriber, previous, &prepared)));
                 }
                 let former = |other: &mut Subscriber| other.edge.node == edge.node && other.at_home == at_home;
-                self.out.extend(self.subscribers.extract_if(.., former).map(|former| Output::Close(former.stream_id)));
+                self.out
+                    .extend(self.subscribers.extract_if(.., former).map(|former| ReplicaDriverOutput::Close(former.stream_id)));
                 self.subscribers.push(subscriber);
             }
         }
     }
 
     fn refuse(&mut self, stream_id: u64, said: ToEdge) {
-        self.out.extend([Output::Say { stream_id, said }, Output::Close(stream_id)]);
+        self.out.extend([ReplicaDriverOutput::Say { stream_id, said }, ReplicaDriverOutput::Close(stream_id)]);
     }
 
-    /// Answers the edges that came early, once it is clear whether this replica serves as the home.
+    /// Answers the waiting subscriptions, once it is clear whether this replica serves as the home.
     pub(super) fn let_in_the_early(&mut self) {
         if !self.is_about_to_serve() {
-            for (edge, attend, stream_id) in std::mem::take(&mut self.early) {
-                self.attend(edge, &attend, stream_id);
+            for (edge, subscribe, stream_id) in std::mem::take(&mut self.early) {
+                self.subscribe(edge, &subscribe, stream_id);
             }
         }
     }
@@ -59,7 +59,6 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.is_home() && self.replica.serves().is_none()
     }
 
-    /// Whether an edge attends by this stream.
     pub(super) fn has_subscriber(&self, stream_id: u64) -> bool {
         self.subscribers.iter().any(|subscriber| subscriber.stream_id == stream_id)
     }
@@ -75,16 +74,17 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Tells edges that they have everything, if the latest entries did not concern them.
+    /// Sends the applied index to edges that the latest entries did not concern, so that they know they are up to date.
     pub(super) fn say_positions(&mut self) {
         let applied = self.replica.shard().applied();
         for subscriber in self.subscribers.iter_mut().filter(|subscriber| subscriber.last < applied) {
             subscriber.last = applied;
-            self.out.push_back(Output::Say { stream_id: subscriber.stream_id, said: ToEdge::Position(applied) });
+            self.out.push_back(ReplicaDriverOutput::Say { stream_id: subscriber.stream_id, said: ToEdge::Position(applied) });
         }
     }
 
-    /// Ends the streams of edges that attend the home, so that they look for another one. Edges that only take frames stay.
+    /// Closes the streams of edges that use this replica as the home, so that they look for the new one. Edges that only receive
+    /// frames stay.
     pub(super) fn send_away(&mut self) {
         let home = self.known_home();
         let stream_ids: Vec<u64> = self.subscribers.extract_if(.., |edge| edge.at_home).map(|edge| edge.stream_id).collect();
@@ -93,16 +93,16 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     fn known_home(&self) -> Option<u32> {
         match self.leader {
-            Leader::Other(node) => Some(node),
-            Leader::Us(_) => Some(self.me.node),
-            Leader::Nobody => None,
+            KnownLeader::Other(node) => Some(node),
+            KnownLeader::Us(_) => Some(self.me.node),
+            KnownLeader::Nobody => None,
         }
     }
 }
 
 impl Subscriber {
-    /// The entry before this frame, if the edge is to get the frame. It does not get a frame that it has already. Frames that are
-    /// not logged go only to edges that attend the home.
+    /// Returns the index of the edge's previous frame, or `None` if the edge should not get this frame. It never gets a frame
+    /// twice, and gets unlogged frames only from the home.
     fn takes(&mut self, frame: &Frame) -> Option<u64> {
         let previous = self.last;
         match frame.index {
@@ -116,6 +116,6 @@ impl Subscriber {
     }
 }
 
-fn say<O>(to: &Subscriber, previous: u64, frame: &std::sync::Arc<SharedFrame>) -> Output<O> {
-    Output::Say { stream_id: to.stream_id, said: ToEdge::Frame { previous, frame: frame.narrowed_to(to.edge.node) } }
+fn say<O>(to: &Subscriber, previous: u64, frame: &std::sync::Arc<SharedFrame>) -> ReplicaDriverOutput<O> {
+    ReplicaDriverOutput::Say { stream_id: to.stream_id, said: ToEdge::Frame { previous, frame: frame.narrowed_to(to.edge.node) } }
 }

@@ -1,8 +1,8 @@
-//! Public rooms, and the question for a page of them.
+//! The encoding of public room listings, and of queries for a page of them.
 
 use conclave_muc::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 use conclave_xmpp::BareJid;
-use conclave_xmpp::result_set::{PageRequest, Place};
+use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 
 use super::{Decoded, proto};
 use crate::wire::Undecodable;
@@ -45,10 +45,10 @@ pub(super) fn decode_page(page: proto::RoomPage) -> RoomPage {
 pub(super) fn encode_query(query: &RoomQuery) -> proto::RoomQuery {
     use proto::room_query::Place as To;
     let place = match &query.page.place {
-        Place::Index(index) => To::Index(*index as u64),
-        Place::After(key) => To::After(key.clone()),
-        Place::Before(key) => To::Before(key.clone()),
-        Place::Last => To::Last(proto::Nothing {}),
+        PageAnchor::Index(index) => To::Index(*index as u64),
+        PageAnchor::After(key) => To::After(key.clone()),
+        PageAnchor::Before(key) => To::Before(key.clone()),
+        PageAnchor::Last => To::Last(proto::Nothing {}),
     };
     proto::RoomQuery {
         words: query.words.clone(),
@@ -64,10 +64,10 @@ pub(super) fn encode_query(query: &RoomQuery) -> proto::RoomQuery {
 pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
     use proto::room_query::Place as From;
     let place = match query.place.ok_or_else(|| Undecodable::lacks("a page cursor"))? {
-        From::Index(index) => Place::Index(size(index)),
-        From::After(key) => Place::After(key),
-        From::Before(key) => Place::Before(key),
-        From::Last(_) => Place::Last,
+        From::Index(index) => PageAnchor::Index(size(index)),
+        From::After(key) => PageAnchor::After(key),
+        From::Before(key) => PageAnchor::Before(key),
+        From::Last(_) => PageAnchor::Last,
     };
     Ok(RoomQuery {
         words: query.words,
@@ -77,7 +77,7 @@ pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
     })
 }
 
-/// No shard has more rooms than a number can count.
+/// Saturates, which is safe: no shard has more than `usize::MAX` rooms.
 fn size(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }

@@ -1,51 +1,53 @@
-//! The events in a room, as a frame has them.
+//! The encoding of the room events in a frame.
 
 use bytes::Bytes;
 use conclave_muc::{Audience, SeatChange};
 use conclave_xmpp::{Attachment, Encoded, Nick, StanzaName};
 
 use super::{Decoded, full_jid, name, proto, read_session, session};
-use crate::delivery::{Part, Views};
+use crate::delivery::{RoomEvent, Views};
 use crate::wire::Undecodable;
 
-pub(super) fn encode_part(part: &Part) -> proto::Part {
+pub(super) fn encode_event(part: &RoomEvent) -> proto::Part {
     use proto::part::Part as To;
     let part = match part {
-        Part::Seat(SeatChange::Taken { session: taken, attachment, nick, moderator, versioned }) => To::Taken(proto::Taken {
-            session: Some(session(taken)),
-            attachment: attachment.0,
-            nick: nick.to_string(),
-            moderator: *moderator,
-            versioned: *versioned,
-        }),
-        Part::Seat(SeatChange::Left(jid)) => To::Left(jid.to_string()),
-        Part::Seat(SeatChange::Moderator(nick, moderator)) => {
+        RoomEvent::Seat(SeatChange::Taken { session: taken, attachment, nick, moderator, versioned }) => {
+            To::Taken(proto::Taken {
+                session: Some(session(taken)),
+                attachment: attachment.0,
+                nick: nick.to_string(),
+                moderator: *moderator,
+                versioned: *versioned,
+            })
+        }
+        RoomEvent::Seat(SeatChange::Left(jid)) => To::Left(jid.to_string()),
+        RoomEvent::Seat(SeatChange::Moderator(nick, moderator)) => {
             To::Moderator(proto::Moderator { nick: nick.to_string(), moderator: *moderator })
         }
-        Part::Seat(SeatChange::RealJidsForAll(shown)) => To::RealJidsForAll(*shown),
-        Part::Send { to, shown_nick, views, only: _ } => To::Send(encode_send(to, shown_nick.as_ref(), views)),
+        RoomEvent::Seat(SeatChange::RealJidsForAll(shown)) => To::RealJidsForAll(*shown),
+        RoomEvent::Send { to, shown_nick, views, only: _ } => To::Send(encode_send(to, shown_nick.as_ref(), views)),
     };
     proto::Part { part: Some(part) }
 }
 
-pub(super) fn decode_part(part: proto::Part) -> Decoded<Part> {
+pub(super) fn decode_event(part: proto::Part) -> Decoded<RoomEvent> {
     use proto::part::Part as From;
     Ok(match part.part.ok_or_else(|| Undecodable::lacks("a part"))? {
-        From::Taken(taken) => Part::Seat(SeatChange::Taken {
+        From::Taken(taken) => RoomEvent::Seat(SeatChange::Taken {
             session: read_session(taken.session)?,
             attachment: Attachment(taken.attachment),
             nick: Nick::from_stored(&taken.nick),
             moderator: taken.moderator,
             versioned: taken.versioned,
         }),
-        From::Left(jid) => Part::Seat(SeatChange::Left(full_jid(&jid)?)),
-        From::Moderator(change) => Part::Seat(SeatChange::Moderator(Nick::from_stored(&change.nick), change.moderator)),
-        From::RealJidsForAll(shown) => Part::Seat(SeatChange::RealJidsForAll(shown)),
+        From::Left(jid) => RoomEvent::Seat(SeatChange::Left(full_jid(&jid)?)),
+        From::Moderator(change) => RoomEvent::Seat(SeatChange::Moderator(Nick::from_stored(&change.nick), change.moderator)),
+        From::RealJidsForAll(shown) => RoomEvent::Seat(SeatChange::RealJidsForAll(shown)),
         From::Send(send) => decode_send(send)?,
     })
 }
 
-/// The whole audience, and which part of it is meant.
+/// Returns the base audience, and the `versioned` filter if only a part of it is addressed.
 fn encode_audience(to: &Audience) -> (proto::send::To, Option<bool>) {
     use proto::send::To;
     let to = match to {
@@ -81,7 +83,7 @@ fn encode_send(to: &Audience, shown_nick: Option<&Nick>, views: &Views) -> proto
     }
 }
 
-fn decode_send(send: proto::Send) -> Decoded<Part> {
+fn decode_send(send: proto::Send) -> Decoded<RoomEvent> {
     use proto::send::To;
     let to = match send.to.ok_or_else(|| Undecodable::lacks("receivers"))? {
         To::Everyone(_) => Audience::Everyone,
@@ -108,5 +110,5 @@ fn decode_send(send: proto::Send) -> Decoded<Part> {
         Some(same) => Views::Same(same),
         None => Views::Each([encoded(send.plain)?, encoded(send.real_jids)?, encoded(send.own)?]),
     };
-    Ok(Part::Send { to, shown_nick: send.shown_nick.as_deref().map(Nick::from_stored), views, only: None })
+    Ok(RoomEvent::Send { to, shown_nick: send.shown_nick.as_deref().map(Nick::from_stored), views, only: None })
 }

@@ -1,7 +1,7 @@
 //! Changes of a room.
 
 use conclave_muc::change::{self, Change, Creation, HistoryWish};
-use conclave_muc::versions::{Follows, Named, Version};
+use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
 use conclave_muc::{ClockTime, Seat};
 use conclave_xmpp::{Attachment, BareJid, Fragment, MessageKind, Nick, Timestamp};
 
@@ -18,7 +18,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
     use proto::entry::Change as To;
     match change {
         Change::Join(join) => To::Join(encode_join(join, level)),
-        // No home decides this or the next one below level 4.
+        // Homes propose `Admit` and `Token` only from level 4 on.
         Change::Admit(admission) => To::Admission(proto::Admission {
             token: admission.token.to_string(),
             membership: Some(encode_item(&admission.membership, level)),
@@ -39,19 +39,19 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             renamed: rename.renamed && level >= 2,
         }),
         Change::Message(said) => To::Message(encode_said(said, level)),
-        // No home decides this or the next one below level 3.
+        // Homes propose `Announce` and `Create` only from level 3 on.
         Change::Announce(announcement) => To::Announcement(proto::Announcement {
             id: announcement.id.as_ref().map(ToString::to_string),
             content: announcement.content.as_str().to_owned(),
         }),
-        // No home decides this below level 4.
+        // Homes propose this only from level 4 on.
         Change::Retract(retraction) => To::Retract(proto::Retraction {
             id: retraction.id.to_string(),
             by: retraction.by.to_string(),
             reason: retraction.reason.clone(),
             revisions: encode_revisions(&retraction.revisions, level),
         }),
-        // No home decides this below level 6.
+        // Homes propose this only from level 6 on.
         Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
         Change::Create(whole) => To::Create(proto::WholeRoom {
             config: Some(encode_config(&whole.config)),
@@ -67,12 +67,12 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             To::NotedModeration(encode_moderation(moderation, level))
         }
         Change::Moderate(moderation) => To::Moderation(encode_moderation(moderation, level)),
-        // No home decides this or the next one below level 6.
+        // Homes propose `Invite` and `Reaffirm` only from level 6 on.
         Change::Invite(change) => To::Invitations(encode_invitations(change, level)),
         Change::Reaffirm(items) => {
             To::Reaffirm(proto::Moderation { actor: None, items: items.iter().map(|item| encode_item(item, level)).collect() })
         }
-        // No home decides this below level 4.
+        // Homes propose this only from level 4 on.
         Change::Unmute(unmute) => {
             To::Unmute(proto::Unmute { jid: unmute.jid.to_string(), heard: unmute.heard.iter().map(Nick::to_string).collect() })
         }
@@ -92,9 +92,9 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             alternate: end.alternate.as_ref().map(BareJid::to_string),
             password: end.password.clone(),
             reason: end.reason.clone(),
-            grave_until_ms: end.grave_until.map(|until| until.0).filter(|_| level >= 4),
+            grave_until_ms: end.tombstone_until.map(|until| until.0).filter(|_| level >= 4),
         }),
-        // No home decides this or the next one below level 4.
+        // Homes propose `VCard` and `Hat` only from level 4 on.
         Change::VCard(vcard) => To::Vcard(looks::encode_vcard(vcard.as_deref())),
         Change::Hat(change) => To::Hat(looks::encode_hat_change(change)),
         Change::Detach { attachment } => To::Detach(attachment.0),
@@ -176,7 +176,7 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
             alternate: end.alternate.as_deref().map(BareJid::from_stored),
             password: end.password,
             reason: end.reason,
-            grave_until: end.grave_until_ms.map(Timestamp),
+            tombstone_until: end.grave_until_ms.map(Timestamp),
         }),
         From::Vcard(vcard) => Change::VCard(looks::decode_vcard(vcard)),
         From::Hat(change) => Change::Hat(looks::decode_hat_change(change)?),
@@ -267,7 +267,10 @@ fn decode_join(join: proto::Join) -> Decoded<change::Join> {
             stanzas: join.history_stanzas,
             since: join.history_since_ms.map(Timestamp),
         },
-        known: Named { affiliations: join.known_affiliations.map(Version), presences: join.known_presences.map(Version) },
+        known: NamedVersions {
+            affiliations: join.known_affiliations.map(ListVersion),
+            presences: join.known_presences.map(ListVersion),
+        },
         creation: creation.transpose()?,
     })
 }
@@ -329,7 +332,7 @@ fn encode_private(private: &change::Private) -> proto::Private {
     let kind = match private.kind {
         MessageKind::Chat => proto::MessageKind::Chat,
         MessageKind::Headline => proto::MessageKind::Headline,
-        // A room never takes a message of type `groupchat` or `error` for a private one.
+        // A room never accepts a private message of type `groupchat` or `error`.
         MessageKind::Normal | MessageKind::Groupchat | MessageKind::Error => proto::MessageKind::Normal,
     };
     proto::Private {

@@ -1,7 +1,7 @@
-//! Roles and affiliations that are given.
+//! The encoding of role and affiliation changes.
 
 use conclave_muc::change::{self, Item, Mute};
-use conclave_muc::{Affiliation, ClockTime, End, Role};
+use conclave_muc::{Affiliation, ClockTime, Expiry, Role};
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use super::configuration::{read_role, role};
@@ -55,12 +55,12 @@ pub(super) fn decode_item(item: proto::Item) -> Decoded<Item> {
     })
 }
 
-fn encode_end(end: End) -> proto::End {
+fn encode_end(end: Expiry) -> proto::End {
     proto::End { clock_ms: end.clock.0, shown_ms: end.shown.0 }
 }
 
-fn decode_end(end: proto::End) -> End {
-    End { clock: ClockTime(end.clock_ms), shown: Timestamp(end.shown_ms) }
+fn decode_end(end: proto::End) -> Expiry {
+    Expiry { clock: ClockTime(end.clock_ms), shown: Timestamp(end.shown_ms) }
 }
 
 pub(super) fn encode_roles(roles: &[(Nick, Role)]) -> Vec<proto::NickRole> {

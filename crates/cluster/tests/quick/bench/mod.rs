@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
-use conclave_cluster::delivery::request::{Ask, Request};
-use conclave_cluster::home::{HomeSettings, Output};
+use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::home::{HomeOutput, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
-use conclave_muc::archive::{self, InMemory, Kept};
+use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::{ClockTime, Context, Effect, Letter, Service, View};
 use conclave_xmpp::{BareJid, Element, FullJid, Session, Stanza, Timestamp, ns};
 
@@ -31,7 +31,7 @@ pub struct Bench {
     pub frames: Vec<EncodedFrame>,
     /// The last frame, logged or not.
     pub last_frame: EncodedFrame,
-    kept: Vec<Kept>,
+    kept: Vec<ArchivedMessage>,
 }
 
 impl Bench {
@@ -79,16 +79,16 @@ impl Bench {
 
     /// Sends a request to the room. Keeps the proposals, and returns what is delivered at once.
     pub fn ask(&mut self, who: &str, stanza: Element) -> Vec<String> {
-        let ask = Ask::Room(self.room.clone(), Stanza::from_element(stanza).unwrap());
+        let ask = RequestKind::Room(self.room.clone(), Stanza::from_element(stanza).unwrap());
         self.put(who, ask)
     }
 
     /// The session leaves all rooms.
     pub fn leave(&mut self, who: &str) -> Vec<String> {
-        self.put(who, Ask::LeaveRooms(Vec::new()))
+        self.put(who, RequestKind::LeaveRooms(Vec::new()))
     }
 
-    pub fn put(&mut self, who: &str, ask: Ask) -> Vec<String> {
+    pub fn put(&mut self, who: &str, ask: RequestKind) -> Vec<String> {
         self.number += 1;
         let request = Request { session: session(who), generation: 0, number: self.number, floor: self.number, ask };
         self.repeat(&request)
@@ -96,12 +96,12 @@ impl Bench {
 
     /// Like `ask`, for any room, and from a session on another edge.
     pub fn ask_by(&mut self, edge: Incarnation, who: &str, room: &str, stanza: Element) -> Vec<String> {
-        let ask = Ask::Room(BareJid::parse(room).unwrap(), Stanza::from_element(stanza).unwrap());
+        let ask = RequestKind::Room(BareJid::parse(room).unwrap(), Stanza::from_element(stanza).unwrap());
         self.put_by(edge, session(who), ask)
     }
 
     /// Sends any request, from a session on another edge.
-    pub fn put_by(&mut self, edge: Incarnation, session: Session, ask: Ask) -> Vec<String> {
+    pub fn put_by(&mut self, edge: Incarnation, session: Session, ask: RequestKind) -> Vec<String> {
         self.number += 1;
         let request = Request { session, generation: 0, number: self.number, floor: self.number, ask };
         let mut out = Vec::new();
@@ -124,7 +124,7 @@ impl Bench {
         self.sort(out);
     }
 
-    /// The office ends, and another one begins `later` milliseconds later.
+    /// The activation ends, and another one begins `later` milliseconds later.
     pub fn begin_again(&mut self, later: u64) {
         self.context.now = self.context.now.plus(later);
         self.replica.end();
@@ -150,7 +150,7 @@ impl Bench {
     }
 
     /// The messages of all archives.
-    pub fn kept(&mut self) -> &[Kept] {
+    pub fn kept(&mut self) -> &[ArchivedMessage] {
         self.replica.take_archived().into_iter().for_each(|change| change.apply_to(&mut self.kept));
         &self.kept
     }
@@ -165,33 +165,33 @@ impl Bench {
     }
 
     /// Sorts the outputs of the replica: keeps proposals, passes every barrier at once, and returns the rest as text.
-    pub fn sort(&mut self, out: Vec<Output>) -> Vec<String> {
+    pub fn sort(&mut self, out: Vec<HomeOutput>) -> Vec<String> {
         let mut delivered = Vec::new();
         for output in out {
             match output {
-                Output::Propose(entry) => self.log.push_back(entry),
-                Output::Frame(frame) => {
+                HomeOutput::Propose(entry) => self.log.push_back(entry),
+                HomeOutput::Frame(frame) => {
                     delivered.extend(sent(&frame));
                     self.last_frame = EncodedFrame::of(&frame);
                     self.frames.extend(frame.index.map(|_| self.last_frame.clone()));
                 }
-                Output::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
-                Output::Read(reading) => {
+                HomeOutput::Cleared(account, _) => delivered.push(format!("cleared: {account}")),
+                HomeOutput::Read(reading) => {
                     let Ok(answer) = archive::answer(&reading.query, &InMemory(self.kept()));
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
                     let mut out = Vec::new();
                     self.replica.was_read(reading, Ok(answer), &mut out);
                     delivered.extend(self.sort(out));
                 }
-                Output::LookUp(asked) => {
+                HomeOutput::LookUp(asked) => {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
                     let mut out = Vec::new();
                     self.replica.looked_up(&asked, revisions, &mut out);
                     delivered.extend(self.sort(out));
                 }
-                Output::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
-                Output::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
-                Output::Barrier => {
+                HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
+                HomeOutput::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
+                HomeOutput::Barrier => {
                     let mut out = Vec::new();
                     self.replica.barrier_ended(true, &mut out);
                     delivered.extend(self.sort(out));

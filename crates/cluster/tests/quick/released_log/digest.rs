@@ -14,7 +14,7 @@ pub fn digest(recorded: &[u8]) -> String {
     for (shard, index, entry) in entries(recorded) {
         let entry = log::decode(entry).unwrap();
         let shard = shards.entry(shard).or_default();
-        shard.fold(index, &entry);
+        shard.apply(index, &entry);
         let mut changes = shard.changes();
         changes.sort();
         for (key, value) in changes {

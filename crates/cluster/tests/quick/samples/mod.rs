@@ -4,8 +4,8 @@
 
 use conclave_muc::change::*;
 use conclave_muc::config::{AllowPm, PresenceBroadcast};
-use conclave_muc::versions::{Follows, Named, Version};
-use conclave_muc::{Affiliation, Change, ClockTime, End, Role, RoomConfig, Seat, VCard};
+use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
+use conclave_muc::{Affiliation, Change, ClockTime, Expiry, Role, RoomConfig, Seat, VCard};
 use conclave_xmpp::{Attachment, BareJid, Element, Fragment, FullJid, MessageKind, Nick, Session, Timestamp, ns};
 
 pub fn bare(text: &str) -> BareJid {
@@ -35,8 +35,8 @@ pub fn seat() -> Seat {
     }
 }
 
-pub fn end() -> End {
-    End { clock: ClockTime(8), shown: Timestamp(9) }
+pub fn end() -> Expiry {
+    Expiry { clock: ClockTime(8), shown: Timestamp(9) }
 }
 
 pub fn said(historic: bool) -> Said {
@@ -108,7 +108,7 @@ pub fn changes() -> Vec<Change> {
         renamed: true,
         replaces: FullJid::parse("ann@h/desk").ok(),
         history: HistoryWish { chars: Some(1), stanzas: Some(0), since: Some(Timestamp(3)) },
-        known: Named { affiliations: Some(Version(0)), presences: Some(Version(u64::MAX)) },
+        known: NamedVersions { affiliations: Some(ListVersion(0)), presences: Some(ListVersion(u64::MAX)) },
         creation: Some(Box::new(creation)),
     };
     let plain_join = Join { history: HistoryWish::default(), creation: None, renamed: false, role: Role::None, ..join.clone() };
@@ -154,7 +154,7 @@ pub fn changes() -> Vec<Change> {
         alternate: Some(bare("s@c")),
         password: Some("p".into()),
         reason: Some("r".into()),
-        grave_until: Some(Timestamp(9)),
+        tombstone_until: Some(Timestamp(9)),
     };
     let allow = |allow_pm| configure(RoomConfig { allow_pm, secret: None, ..RoomConfig::default() }, Vec::new());
     vec![
@@ -287,7 +287,7 @@ fn changes_of_tokens() -> Vec<Change> {
         renamed: false,
         replaces: None,
         history: HistoryWish::default(),
-        known: Named::default(),
+        known: NamedVersions::default(),
         creation: None,
     };
     vec![

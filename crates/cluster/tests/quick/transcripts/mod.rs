@@ -9,7 +9,7 @@
 //! elect 1             node 1 leads the log
 //! ada on 2            a session of ada on node 2
 //! ada enters Ada      or: says hello, leaves
-//! pass                everything under way arrives, in its order; `pass 1` lets one word arrive
+//! pass                everything under way arrives, in its order; `pass 1` lets one message arrive
 //! commit              everything that was proposed is committed; `commit 1` commits one entry
 //! break 2             the streams of node 2's edge break, and lose what is under way
 //! wait 300            300 milliseconds pass
@@ -23,12 +23,12 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use conclave_cluster::delivery::Part;
-use conclave_cluster::delivery::request::{Ask, Request};
+use conclave_cluster::delivery::RoomEvent;
+use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::driver::{self, EdgeDriver};
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::FEATURE_LEVEL;
-use conclave_cluster::replica::driver::{Leader, Moment, Output, ReplicaDriver, TICK};
+use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput, TICK};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Lives, Sessions};
 use conclave_muc::Service;
@@ -70,7 +70,7 @@ struct Node {
     replica: ReplicaDriver<u64>,
 }
 
-/// A word on a stream between an edge and a replica.
+/// A message on a stream between an edge and a replica.
 enum Word {
     ToHome(ToHome),
     ToEdge(ToEdge),
@@ -85,7 +85,7 @@ struct Play {
     term: u64,
     proposed: VecDeque<Vec<u8>>,
     committed: u64,
-    /// The edge's node, the edge's number for the stream, the node at its other end, and the word.
+    /// The edge's node, the edge's number for the stream, the node at its other end, and the message.
     under_way: VecDeque<(u32, u64, u32, Word)>,
     streams: BTreeMap<(u32, u64), u32>,
     /// The node and session of each person, and the number of its next request.
@@ -187,7 +187,7 @@ impl Play {
         self.term += 1;
         let (term, at) = (self.term, self.at());
         for (node, parts) in &mut self.nodes {
-            parts.replica.note_leader(if *node == leader { Leader::Us(term) } else { Leader::Other(leader) }, at);
+            parts.replica.note_leader(if *node == leader { KnownLeader::Us(term) } else { KnownLeader::Other(leader) }, at);
             parts.edge.note_leader(Some(leader), at.now);
         }
         self.settle();
@@ -195,7 +195,7 @@ impl Play {
 
     fn ask(&mut self, who: &str, stanza: Element) {
         let (node, session, number) = self.people.get_mut(who).expect("somebody of this name is here");
-        let ask = Ask::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
+        let ask = RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
         let request = Request { session: session.clone(), generation: 0, number: *number, floor: *number, ask };
         *number += 1;
         self.nodes.get_mut(node).unwrap().edge.ask(request, self.now);
@@ -266,34 +266,34 @@ impl Play {
         }
         let Some(output) = edge.next_output() else { return false };
         match output {
-            driver::Output::Open { link, node: to, attend } => {
-                self.say(&format!("  edge {node} opens a stream to node {to}: {}", told::attend(&attend)));
+            driver::EdgeDriverOutput::Open { link, node: to, subscribe } => {
+                self.say(&format!("  edge {node} opens a stream to node {to}: {}", told::subscribe(&subscribe)));
                 self.streams.insert((node, link), to);
-                self.under_way.push_back((node, link, to, Word::ToHome(ToHome::Attend(attend))));
+                self.under_way.push_back((node, link, to, Word::ToHome(ToHome::Subscribe(subscribe))));
             }
-            driver::Output::Say { link, word } => {
+            driver::EdgeDriverOutput::Say { link, word } => {
                 if let Some(to) = self.streams.get(&(node, link)).copied() {
                     self.say(&format!("  edge {node} to node {to}: {}", told::to_home(&word)));
                     self.under_way.push_back((node, link, to, Word::ToHome(word)));
                 }
             }
-            driver::Output::Close(link) => {
+            driver::EdgeDriverOutput::Close(link) => {
                 if let Some(to) = self.streams.remove(&(node, link)) {
                     self.nodes.get_mut(&to).unwrap().replica.left(stream(node, link));
                 }
             }
-            driver::Output::Home(home) => self.say(&format!(
+            driver::EdgeDriverOutput::Home(home) => self.say(&format!(
                 "  edge {node} has {}",
                 home.map_or("no home".to_owned(), |home| format!("its home on node {home}"))
             )),
-            driver::Output::Answered { session, number, verdict } => {
+            driver::EdgeDriverOutput::Answered { session, number, verdict } => {
                 self.say(&format!("  edge {node}: request {number} of session {session}: {verdict:?}"))
             }
-            driver::Output::Bounce(bounce) => {
+            driver::EdgeDriverOutput::Bounce(bounce) => {
                 self.say(&format!("  edge {node} sends back {}", String::from_utf8_lossy(&bounce.stanza)))
             }
-            driver::Output::Hole(hole) => self.say(&format!("  edge {node} lacks frames: {hole:?}")),
-            driver::Output::Missed => self.say(&format!("  edge {node} has missed frames for good")),
+            driver::EdgeDriverOutput::Hole(hole) => self.say(&format!("  edge {node} lacks frames: {hole:?}")),
+            driver::EdgeDriverOutput::Missed => self.say(&format!("  edge {node} has missed frames for good")),
         }
         true
     }
@@ -303,17 +303,17 @@ impl Play {
         let replica = &mut self.nodes.get_mut(&node).unwrap().replica;
         let Some(output) = replica.next_output() else { return false };
         match output {
-            Output::Propose { entry, .. } => {
+            ReplicaDriverOutput::Propose { entry, .. } => {
                 self.say(&format!("  node {node} proposes {}", told::entry(&entry)));
                 self.proposed.push_back(entry);
             }
             // A majority confirms the home at once.
-            Output::Barrier(round) => replica.barrier_ended(round, true, at),
-            Output::Say { stream_id: link, said } => {
+            ReplicaDriverOutput::Barrier(round) => replica.barrier_ended(round, true, at),
+            ReplicaDriverOutput::Say { stream_id: link, said } => {
                 let (edge, link) = (link as u32 / 1000, link % 1000);
                 if let ToEdge::Frame { frame, .. } = &said {
                     let mut parts = frame.encoded.sections.iter().flat_map(|(_, parts)| parts);
-                    let is_foreign = |part: &Part| matches!(part, Part::Send { only: Some(only), .. } if *only != edge);
+                    let is_foreign = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(only), .. } if *only != edge);
                     assert!(!parts.any(is_foreign), "the queue to edge {edge} holds the stanzas of another node");
                 }
                 if self.streams.contains_key(&(edge, link)) {
@@ -321,11 +321,15 @@ impl Play {
                     self.under_way.push_back((edge, link, node, Word::ToEdge(said)));
                 }
             }
-            Output::Close(link) => self.under_way.push_back((link as u32 / 1000, link % 1000, node, Word::End)),
-            Output::Bounce(bounce) => self.say(&format!("  node {node} sends back {}", String::from_utf8_lossy(&bounce.stanza))),
-            Output::Letter(letter) => self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to)),
-            Output::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
-            Output::Read(_) | Output::LookUp(_) => self.say(&format!("  node {node} reads an archive")),
+            ReplicaDriverOutput::Close(link) => self.under_way.push_back((link as u32 / 1000, link % 1000, node, Word::End)),
+            ReplicaDriverOutput::Bounce(bounce) => {
+                self.say(&format!("  node {node} sends back {}", String::from_utf8_lossy(&bounce.stanza)))
+            }
+            ReplicaDriverOutput::Letter(letter) => {
+                self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to))
+            }
+            ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
+            ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::LookUp(_) => self.say(&format!("  node {node} reads an archive")),
         }
         true
     }

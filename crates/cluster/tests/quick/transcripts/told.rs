@@ -1,27 +1,27 @@
-//! Words between edges and homes, each as a line.
+//! Messages between edges and homes, each as a line.
 
-use conclave_cluster::delivery::request::Ask;
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::shard::entry::ShardChange;
-use conclave_cluster::wire::delivery::{Attend, ToEdge, ToHome};
+use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::wire::log;
 
-pub fn attend(attend: &Attend) -> String {
-    let after = attend.after.map_or("it has nothing".to_owned(), |after| format!("it has everything up to {after}"));
+pub fn subscribe(subscribe: &Subscribe) -> String {
+    let after = subscribe.after.map_or("it has nothing".to_owned(), |after| format!("it has everything up to {after}"));
     let more = [
-        (attend.away_from_home, ", any replica will do"),
-        (attend.asked_others, ", nobody else has more"),
-        (attend.astray, ", it was told to begin again"),
+        (subscribe.away_from_home, ", any replica will do"),
+        (subscribe.asked_others, ", nobody else has more"),
+        (subscribe.astray, ", it was told to begin again"),
     ];
     more.iter().filter(|(is_so, _)| *is_so).fold(after, |line, (_, words)| line + words)
 }
 
 pub fn to_home(word: &ToHome) -> String {
     match word {
-        ToHome::Attend(word) => attend(word),
+        ToHome::Subscribe(word) => subscribe(word),
         ToHome::Acknowledge(index) => format!("everything up to {index} is here"),
         ToHome::Request(request) => {
             let what = match &request.ask {
-                Ask::Room(_, stanza) => {
+                RequestKind::Room(_, stanza) => {
                     format!("{} {:?}", variant(stanza), stanza.head().to.as_ref().map(ToString::to_string).unwrap_or_default())
                 }
                 other => variant(other),

@@ -1,12 +1,13 @@
-//! XEP-0463: a version is a digest of the lists that a client may read, the XOR of the keyed hashes of their items. So a change
-//! that the client may not see leaves its version as it is, and the room finds earlier versions by taking changes back.
+//! XEP-0463, affiliation versioning. A version is a digest of the lists that a client may read: the XOR of their items' keyed
+//! hashes. So a change that the client may not see does not change its version, and the room can find earlier versions by undoing
+//! changes.
 
 use std::collections::BTreeMap;
 
 use conclave_xmpp::{BareJid, Element, Encoded, Session, StanzaName, StanzaWriter, ns};
 use rpds::QueueSync;
 
-use super::{CHANGES_MAX, Version};
+use super::{CHANGES_MAX, ListVersion};
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
 use crate::features::affiliation_change;
@@ -14,7 +15,7 @@ use crate::occupant::Occupant;
 use crate::refusal::{By, Refusal};
 use crate::room::Existing;
 
-/// Items in one message, at most. Clients limit the size of a stanza.
+/// The maximum number of items per message, because clients limit the size of a stanza.
 const MESSAGE_ITEMS_MAX: usize = 200;
 
 const LISTS: [Affiliation; 4] = [Affiliation::Outcast, Affiliation::Member, Affiliation::Admin, Affiliation::Owner];
@@ -28,7 +29,7 @@ pub struct AffiliationVersions {
     pub changes: QueueSync<Reaffiliated>,
 }
 
-/// An account or a domain got another affiliation.
+/// One change to the affiliation of an account or a domain.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reaffiliated {
     /// The account or the domain.
@@ -41,7 +42,7 @@ pub struct Reaffiliated {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Readable([bool; 4]);
 
-/// The items in which a client's lists may differ from the room's, each with the affiliation that it had then.
+/// The JIDs whose affiliation may have changed since a client's version, each with its affiliation in that version.
 type Outdated<'a> = BTreeMap<&'a BareJid, Affiliation>;
 
 impl AffiliationVersions {
@@ -67,24 +68,30 @@ impl AffiliationVersions {
         }
     }
 
-    /// This comes after [`news`], which needs all changes of the entry.
+    /// Drops the oldest changes beyond the limit. Call this after [`news`], which needs all changes of the entry.
     pub(super) fn trim(&mut self) {
         while self.changes.len() > CHANGES_MAX {
             self.changes.dequeue_mut();
         }
     }
 
-    /// The present version for an occupant; `None` if it may read no list.
-    pub(super) fn seen_by(&self, existing: &Existing, occupant: &Occupant) -> Option<Version> {
+    /// The current version for an occupant; `None` if it may read no list.
+    pub(super) fn seen_by(&self, existing: &Existing, occupant: &Occupant) -> Option<ListVersion> {
         Readable::to(existing, occupant).map(|readable| self.current(readable))
     }
 
-    fn current(&self, readable: Readable) -> Version {
-        Version(self.digests.iter().zip(readable.0).filter(|(_, is_read)| *is_read).fold(0, |all, (digest, _)| all ^ digest))
+    fn current(&self, readable: Readable) -> ListVersion {
+        ListVersion(self.digests.iter().zip(readable.0).filter(|(_, is_read)| *is_read).fold(0, |all, (digest, _)| all ^ digest))
     }
 
-    /// §5.2.1: the messages that bring a newcomer from the version `known` to the present one.
-    pub(super) fn since(&self, room: &BareJid, existing: &Existing, newcomer: &Occupant, known: Option<Version>) -> Vec<Encoded> {
+    /// §5.2.1: the messages that update a newcomer from the version `known` to the current one.
+    pub(super) fn since(
+        &self,
+        room: &BareJid,
+        existing: &Existing,
+        newcomer: &Occupant,
+        known: Option<ListVersion>,
+    ) -> Vec<Encoded> {
         let Some(readable) = Readable::to(existing, newcomer) else { return vec![forbidden(room)] };
         match known.and_then(|known| self.outdated(existing, readable, &newcomer.jid, known)) {
             Some(outdated) => messages(room, existing, readable, known, &outdated),
@@ -92,9 +99,9 @@ impl AffiliationVersions {
         }
     }
 
-    /// Takes changes back until the lists have the version `known`. §6: the search ends at the last change of the reader's own
-    /// affiliation, because the lists from before may not have been for it.
-    fn outdated(&self, existing: &Existing, readable: Readable, reader: &BareJid, known: Version) -> Option<Outdated<'_>> {
+    /// Undoes changes until the lists have the version `known`; `None` if that version is not found. §6: the search stops at the
+    /// last change of the reader's own affiliation, because the reader may have had no right to the earlier lists.
+    fn outdated(&self, existing: &Existing, readable: Readable, reader: &BareJid, known: ListVersion) -> Option<Outdated<'_>> {
         let mut changes: Vec<&Reaffiliated> = self.changes.iter().collect();
         let (mut version, mut outdated) = (self.current(readable), Outdated::new());
         while version != known {
@@ -107,21 +114,21 @@ impl AffiliationVersions {
 }
 
 impl Readable {
-    /// §5.2.3: the rights are those for the lists of XEP-0045. `None` if the occupant may read no list.
+    /// The lists that an occupant may read, by the rules of XEP-0045 (§5.2.3); `None` if it may read no list.
     fn to(existing: &Existing, occupant: &Occupant) -> Option<Readable> {
         let rank = existing.affiliation(&occupant.jid);
         let lists = LISTS.map(|list| affiliation_change::may_read(&existing.config, rank, occupant.role, list));
         lists.contains(&true).then_some(Readable(lists))
     }
 
-    /// To the client, an item of a list that it may not read has no affiliation.
+    /// The affiliation as the client sees it: `None` if the client may not read that affiliation's list.
     fn shows(self, affiliation: Affiliation) -> Affiliation {
         if LISTS.into_iter().zip(self.0).any(|list| list == (affiliation, true)) { affiliation } else { Affiliation::None }
     }
 }
 
-/// §5.2.2: tells the sessions that follow the lists what an entry has changed in them, or in their right to read them. The
-/// broadcasts of XEP-0045 cannot do that: their receivers are chosen by who sees real JIDs, not by who reads a list.
+/// §5.2.2: notifies the sessions that use affiliation versioning of an entry's changes to the lists, or to their right to read
+/// them. The broadcasts of XEP-0045 are no substitute: they reach those who see real JIDs, not those who may read a list.
 pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer: Option<&Session>) -> Vec<Effect> {
     let Some((old, new)) = before.versions.as_deref().zip(after.versions.as_deref()) else { return Vec::new() };
     let mut outdated = Outdated::new();
@@ -155,25 +162,26 @@ fn listed(existing: &Existing, jid: &BareJid) -> Affiliation {
 }
 
 fn hash(key: &[u8; 32], jid: &BareJid, affiliation: Affiliation) -> u64 {
-    if affiliation == Affiliation::None { 0 } else { Version::of(key, &format!("{} {jid}", affiliation.as_str())).0 }
+    if affiliation == Affiliation::None { 0 } else { ListVersion::of(key, &format!("{} {jid}", affiliation.as_str())).0 }
 }
 
 /// The version after one item has moved between two lists.
-fn step(existing: &Existing, version: Version, jid: &BareJid, from: Affiliation, to: Affiliation) -> Version {
-    Version(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
+fn step(existing: &Existing, version: ListVersion, jid: &BareJid, from: Affiliation, to: Affiliation) -> ListVersion {
+    ListVersion(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
 }
 
-/// A full response is the way from empty lists to the present ones.
+/// A full response, built as the difference between empty lists and the current ones.
 fn whole(room: &BareJid, existing: &Existing, readable: Readable) -> Vec<Encoded> {
     messages(room, existing, readable, None, &existing.affiliates.keys().map(|jid| (jid, Affiliation::None)).collect())
 }
 
-/// Each message begins at the version with which the one before has ended. Only a full response may be empty.
+/// Splits the changes into messages. Each message's `since` is the `until` of the previous one. Only a full response may have no
+/// items.
 fn messages(
     room: &BareJid,
     existing: &Existing,
     readable: Readable,
-    mut since: Option<Version>,
+    mut since: Option<ListVersion>,
     outdated: &Outdated,
 ) -> Vec<Encoded> {
     let items = outdated.iter().map(|(jid, former)| (*jid, readable.shows(*former), readable.shows(listed(existing, jid))));
@@ -199,7 +207,7 @@ fn forbidden(room: &BareJid) -> Encoded {
     of_room(room).attribute("type", "error").element(&refusal.to_error(room).to_element()).finish()
 }
 
-pub(super) fn element(since: Option<Version>, until: Version) -> Element {
+pub(super) fn element(since: Option<ListVersion>, until: ListVersion) -> Element {
     let since = since.map(|since| since.to_string());
     Element::new("mav", ns::AFFILIATION_VERSIONS).with_some("since", since.as_deref()).with("until", &until.to_string())
 }

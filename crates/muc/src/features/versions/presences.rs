@@ -1,11 +1,12 @@
-//! XEP-0436: each presence that the room broadcasts makes a version. The room remembers whose presence it was, not its content.
+//! XEP-0436, presence versioning. Each broadcast presence creates a new version. The room remembers whose presence it was, not
+//! its content.
 
 use std::collections::BTreeMap;
 
 use conclave_xmpp::{BareJid, Element, Nick, StanzaName, StanzaWriter, ns};
 use rpds::QueueSync;
 
-use super::{CHANGES_MAX, Version};
+use super::{CHANGES_MAX, ListVersion};
 use crate::change::Entry;
 use crate::effect::{Shown, View, What};
 use crate::occupant::Occupant;
@@ -14,8 +15,8 @@ use crate::room::Existing;
 /// The versions of the presences in a room.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PresenceVersions {
-    /// The present version.
-    pub current: Version,
+    /// The current version.
+    pub current: ListVersion,
     /// The last broadcasts, the oldest first.
     pub changes: QueueSync<PresenceChange>,
 }
@@ -23,24 +24,24 @@ pub struct PresenceVersions {
 /// The room has broadcast the presence of a nick.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PresenceChange {
-    /// The version before it.
-    pub from: Version,
+    /// The version before the broadcast.
+    pub from: ListVersion,
     /// The nick.
     pub nick: Nick,
-    /// The account that clients with that version know under the nick; `None` if the nick is new to them.
+    /// The account that held the nick in version `from`; `None` if that version did not show the nick.
     pub bearer: Option<BareJid>,
 }
 
 impl PresenceVersions {
     pub(super) fn first(existing: &Existing, entry: &Entry) -> PresenceVersions {
-        PresenceVersions { current: next(existing, entry, Version::default()), changes: QueueSync::default() }
+        PresenceVersions { current: next(existing, entry, ListVersion::default()), changes: QueueSync::default() }
     }
 
-    /// A broadcast makes the next version.
+    /// Records a broadcast presence, which creates the next version.
     pub(super) fn note(&mut self, before: &Existing, entry: &Entry, what: &What) {
         let from = self.current;
         self.current = next(before, entry, from);
-        // An absent affiliate may have no nick to remember it by.
+        // Changes are recorded by nick, and an absent affiliate may have none.
         let What::Presence(shown) = what else { return self.forget() };
         let Occupant { nick, jid, .. } = shown.occupant.as_ref();
         let was_shown = shown.unavailable || shown_occupant(before, nick).is_some();
@@ -50,14 +51,20 @@ impl PresenceVersions {
         }
     }
 
-    /// From now on, clients with an earlier version get all presences.
+    /// Drops the recorded changes, so that clients with an earlier version get the full list.
     pub(super) fn forget(&mut self) {
         self.changes = QueueSync::default();
     }
 
-    /// The presences that differ from the version `known`; `None` if the room does not know that version. The newcomer learns
-    /// nothing of people who came and went while it was away.
-    pub(super) fn since(&self, room: &BareJid, existing: &Existing, newcomer: &Occupant, known: Version) -> Option<Vec<What>> {
+    /// The presences that have changed since the version `known`; `None` if the room does not know that version. Users who joined
+    /// and left while the newcomer was away are omitted.
+    pub(super) fn since(
+        &self,
+        room: &BareJid,
+        existing: &Existing,
+        newcomer: &Occupant,
+        known: ListVersion,
+    ) -> Option<Vec<What>> {
         let known = as_seen(known, existing.shows_jids_to(newcomer.role));
         let mut changed = BTreeMap::new();
         for change in self.changes.iter().skip_while(|change| change.from != known) {
@@ -69,7 +76,7 @@ impl PresenceVersions {
         changed.remove(&newcomer.nick);
         let now = |(nick, bearer): (&Nick, &Option<BareJid>)| match shown_occupant(existing, nick) {
             Some(occupant) => Some(What::Presence(Box::new(Shown::of(room, existing, occupant)))),
-            // The newcomer may have had no right to the real JID while its bearer was there.
+            // Hide the real JID: the newcomer may have had no right to see it while that occupant was in the room.
             None => bearer.clone().map(|jid| {
                 let left = What::Absent {
                     room: room.clone(),
@@ -89,28 +96,29 @@ fn shown_occupant<'a>(existing: &'a Existing, nick: &Nick) -> Option<&'a std::sy
     existing.occupants.get(nick).filter(|occupant| existing.config.presence_broadcast.shows(occupant.role))
 }
 
-/// With the time in it, a cluster that was restored from a backup repeats no version of the former one.
-fn next(existing: &Existing, entry: &Entry, from: Version) -> Version {
-    Version::of(&existing.occupant_key, &format!("presences {from} {} {}", entry.index, entry.time.0))
+/// The version after `from`. It hashes the time too, so that a cluster restored from a backup never repeats an earlier version.
+fn next(existing: &Existing, entry: &Entry, from: ListVersion) -> ListVersion {
+    ListVersion::of(&existing.occupant_key, &format!("presences {from} {} {}", entry.index, entry.time.0))
 }
 
-/// Presences with real JIDs have other versions than those without. So a client that now sees more, or less, gets all again. The
-/// function is its own inverse.
-pub(super) fn as_seen(version: Version, sees_jids: bool) -> Version {
-    Version(version.0 ^ u64::from(sees_jids))
+/// Maps a version to the one for a viewer who does or does not see real JIDs. The two differ, so a client whose right to see JIDs
+/// changes gets the full list again. The function is its own inverse.
+pub(super) fn as_seen(version: ListVersion, sees_jids: bool) -> ListVersion {
+    ListVersion(version.0 ^ u64::from(sees_jids))
 }
 
-/// Whether an entry has changed the presences of absent affiliates, or the rule for who is shown.
+/// Whether an entry changed presences in a way that the per-nick records cannot express: it changed which roles are shown, or the
+/// absent affiliates.
 pub(super) fn cannot_be_told_by_nicks(before: &Existing, after: &Existing) -> bool {
     let broadcast = &after.config.presence_broadcast;
     before.config.presence_broadcast != *broadcast || (broadcast.none && !before.affiliates.ptr_eq(&after.affiliates))
 }
 
-pub(super) fn element(version: Version) -> Element {
+pub(super) fn element(version: ListVersion) -> Element {
     Element::new("version", ns::PRESENCE_VERSIONS).with("ver", &version.to_string())
 }
 
-/// §4.2: the client forgets the presences that it has kept. Its version is the empty one (§5) until it has the whole list.
+/// §4.2: tells the client to discard its cached presences. Its version is the empty string (§5) until it has the whole list.
 pub(super) fn reset(room: &BareJid) -> What {
     let x = Element::new("x", ns::MUC_USER).with_child(Element::new("reset", ns::PRESENCE_VERSIONS).with("ver", ""));
     What::Stanza(StanzaWriter::new(StanzaName::Presence).attribute("from", room.as_str()).element(&x).finish())

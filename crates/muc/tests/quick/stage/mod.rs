@@ -5,16 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use conclave_muc::archive::{self, InMemory, Kept};
+use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{
-    Asked, Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, Request, Room, Seats, Service, View,
-    What,
+    Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest, Seats, Service,
+    View, What,
 };
-use conclave_xmpp::parser::{Event, Limits, NAMESPACES_MAX, Parser};
+use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Message, Session, Stanza, Timestamp};
 
-const LIMITS: Limits = Limits {
+const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: 4_000_000,
     depth_max: 50,
     attributes_max: 50,
@@ -34,7 +34,7 @@ pub struct Stage {
     out: String,
     wire: Vec<(FullJid, String)>,
     /// The archive of the room.
-    pub kept: Vec<Kept>,
+    pub kept: Vec<ArchivedMessage>,
 }
 
 impl Stage {
@@ -90,11 +90,11 @@ impl Stage {
                     self.places.insert(who.to_owned(), self.index + 100);
                     *self.ids.entry(who.to_owned()).or_insert(1) += 1;
                 }
-                "GONE" => self.ask(who, Asked::Gone { presence: Vec::new() }),
+                "GONE" => self.ask(who, RequestBody::Gone { presence: Vec::new() }),
                 "BOUND ANEW" => *self.ids.entry(who.to_owned()).or_insert(1) += 1,
                 // From now on `who` is the session that was bound before.
                 "FORMER" => *self.ids.entry(who.to_owned()).or_insert(1) -= 1,
-                stanza => self.ask(who, Asked::Stanza(parse(stanza))),
+                stanza => self.ask(who, RequestBody::Stanza(parse(stanza))),
             }
         }
         std::mem::take(&mut self.out)
@@ -110,7 +110,7 @@ impl Stage {
 
     /// Lets the service itself ask, and returns what was sent because of that.
     pub fn serve(&mut self, request: &ServiceRequest) -> String {
-        self.ask(SERVICE, Asked::Stanza(request.stanza(&self.room.jid().clone())));
+        self.ask(SERVICE, RequestBody::Stanza(request.stanza(&self.room.jid().clone())));
         std::mem::take(&mut self.out)
     }
 
@@ -153,13 +153,19 @@ impl Stage {
         self.places.insert(who.to_owned(), place.0);
     }
 
-    fn ask(&mut self, who: &str, what: Asked) {
-        let request =
-            Request { session: self.session(who), attachment: self.attachment(who), number: 1, floor: 1, what, revisions: None };
+    fn ask(&mut self, who: &str, what: RequestBody) {
+        let request = RoomRequest {
+            session: self.session(who),
+            attachment: self.attachment(who),
+            number: 1,
+            floor: 1,
+            what,
+            revisions: None,
+        };
         self.judge(request);
     }
 
-    fn judge(&mut self, request: Request) {
+    fn judge(&mut self, request: RoomRequest) {
         let context = Context {
             now: self.now,
             clock: ClockTime(self.now.0),
@@ -170,8 +176,8 @@ impl Stage {
         match self.room.decide(&request, &context) {
             Ok(Outcome::Log(change)) => {
                 let (iq, presence) = match &request.what {
-                    Asked::Stanza(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
-                    Asked::Stanza(Stanza::Presence(presence)) => (None, presence.head.id.clone()),
+                    RequestBody::Stanza(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
+                    RequestBody::Stanza(Stanza::Presence(presence)) => (None, presence.head.id.clone()),
                     _ => (None, None),
                 };
                 self.index += 1;
@@ -198,11 +204,11 @@ impl Stage {
             }
             Ok(Outcome::LookUp(lookup)) => {
                 let Ok(revisions) = archive::look_up(&lookup, &InMemory(&self.kept));
-                self.judge(Request { revisions: Some(revisions), ..request });
+                self.judge(RoomRequest { revisions: Some(revisions), ..request });
             }
             Ok(Outcome::Nothing) => {}
             Err(refusal) => {
-                let Asked::Stanza(stanza) = &request.what else { panic!("only stanzas are refused") };
+                let RequestBody::Stanza(stanza) = &request.what else { panic!("only stanzas are refused") };
                 if let Some(reply) = stanza.error_reply(&refusal.to_error(self.room.jid())) {
                     self.write(&request.session.jid, &reply);
                 }
@@ -220,7 +226,7 @@ impl Stage {
     fn send(&mut self, effects: &[Effect]) {
         for effect in effects {
             match effect {
-                Effect::Seat(change) => self.seats.fold(change, |session| Some(session.jid.clone())),
+                Effect::Seat(change) => self.seats.apply(change, |session| Some(session.jid.clone())),
                 Effect::Send { to, what } => {
                     let mut receivers = Vec::new();
                     match to {
@@ -297,7 +303,7 @@ fn parse(stanza: &str) -> Stanza {
     parser.push(stanza.as_bytes());
     loop {
         match parser.next().expect(stanza) {
-            Some(Event::Element(element)) => return Stanza::from_element(element).expect(stanza),
+            Some(XmlEvent::Element(element)) => return Stanza::from_element(element).expect(stanza),
             Some(_) => {}
             None => panic!("incomplete: {stanza}"),
         }

@@ -1,6 +1,6 @@
 //! Whatever happens to the files: all that was acknowledged is there, or the log is refused. Only what stands unsealed at the very end may go.
 
-use conclave_segments::frame::{self, Binding, HEAD_BYTES, Kind};
+use conclave_segments::frame::{self, Binding, FrameKind, HEAD_BYTES};
 use conclave_segments::segment::HEADER_BYTES;
 
 use super::*;
@@ -37,7 +37,7 @@ fn last_frame(file: &Path) -> (usize, usize) {
     let (bytes, binding) = (fs::read(file).unwrap(), Binding::new(&STORAGE, number(file)));
     let mut at = HEADER_BYTES;
     let mut last = (at, at);
-    while let Some(frame) = frame::read(&bytes, at, &binding).filter(|frame| frame.kind != Kind::Seal) {
+    while let Some(frame) = frame::read(&bytes, at, &binding).filter(|frame| frame.kind != FrameKind::Seal) {
         last = (at, frame.end);
         at = frame.end;
     }
@@ -125,9 +125,9 @@ fn every_frame_replaced_by_zeros() {
             zeroed[at..frame.end].fill(0);
             write(&file, &zeroed);
             let result = content_of(dir.path());
-            let is_harmless = frame.kind == Kind::Seal && *result.as_ref().unwrap() == expected;
+            let is_harmless = frame.kind == FrameKind::Seal && *result.as_ref().unwrap() == expected;
             assert!(is_harmless || is_refused(&result, &file), "frame {} at {at}: {result:?}", frame.number);
-            if frame.kind == Kind::Seal {
+            if frame.kind == FrameKind::Seal {
                 break;
             }
             at = frame.end;
@@ -186,7 +186,7 @@ fn frames_and_changes_of_a_newer_version_are_not_called_damage() {
     let whole = fs::read(&file).unwrap();
     let ((begin, end), binding) = (last_frame(&file), Binding::new(&STORAGE, number(&file)));
     let next = frame::read(&whole, begin, &binding).unwrap().number + 1;
-    for (kind, body) in [(Kind::Unknown, [1; 5]), (Kind::Changes, [9; 5])] {
+    for (kind, body) in [(FrameKind::Unknown, [1; 5]), (FrameKind::Changes, [9; 5])] {
         let mut later = Vec::new();
         frame::begin(&mut later);
         later.extend(body);

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::FileExt as _;
 
-use conclave_segments::frame::{self, HEAD_BYTES, Kind};
+use conclave_segments::frame::{self, FrameKind, HEAD_BYTES};
 
 use super::*;
 use crate::log::index::Index;
@@ -148,7 +148,7 @@ fn entries_that_do_not_follow_are_refused() {
     let add = |output: &mut Output, ops: &[Op]| {
         let mut buffer = vec![0; HEAD_BYTES];
         ops.iter().for_each(|op| op.write(&mut buffer));
-        output.put(Kind::Changes, &mut buffer).unwrap() as usize
+        output.put(FrameKind::Changes, &mut buffer).unwrap() as usize
     };
     let append = |first| Op::Append { group: 1, first, entries: vec![entry("entry")] };
     add(&mut output, &[append(0), Op::Purge { group: 1, upto: 8, note: entry("note") }, append(9)]);
@@ -168,7 +168,7 @@ fn a_frame_whose_number_does_not_follow_is_refused() {
     let mut skipping = Output::new(&settings, output.segment().clone(), example.end as u64, output.synced() + 2);
     let mut buffer = vec![0; HEAD_BYTES];
     Op::Forget { group: 1 }.write(&mut buffer);
-    skipping.put(Kind::Changes, &mut buffer).unwrap();
+    skipping.put(FrameKind::Changes, &mut buffer).unwrap();
     match content_of(example.dir.path()) {
         Err(LogError::Damaged { offset, .. }) => assert_eq!(offset as usize, example.end),
         other => panic!("{other:?}"),

@@ -18,7 +18,7 @@ use conclave_segments::segment;
 use tempfile::TempDir;
 
 use super::shared::Shared;
-use super::{Done, Extent, Log, LogError, LogSettings, reading, recovery};
+use super::{Done, Extent, Log, LogError, LogSettings, reader, recovery};
 
 /// Of every log here.
 const STORAGE: [u8; 16] = *b"storage of tests";
@@ -89,7 +89,7 @@ fn content_of(dir: &Path) -> Result<Content, LogError> {
     let groups: Vec<_> = state.groups.iter().map(|(group, seen)| (*group, seen.span.clone(), seen.slots.clone())).collect();
     drop(state);
     let read = |(group, span, slots): (u32, super::span::Span, BTreeMap<u64, Bytes>)| {
-        let entries = reading::read(&shared, group, 0..u64::MAX, usize::MAX).unwrap();
+        let entries = reader::read(&shared, group, 0..u64::MAX, usize::MAX).unwrap();
         let extent = Extent { last: span.last(), first: span.first, purged: span.purged };
         (group, (extent, entries, slots.into_iter().collect()))
     };

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-use super::peer::{Link, Standing};
+use super::peer::{Link, PeerCondition};
 use super::{Caller, Identity, Life, Memory, PeerState, Remembered, Transport, TransportLimits};
 use crate::NodeId;
 use crate::wire;
@@ -190,7 +190,7 @@ impl Node {
     }
 
     /// Waits until things stand like this with a peer.
-    async fn stands(&self, peer: NodeId, what: &str, so: impl FnMut(&Standing) -> bool) {
+    async fn stands(&self, peer: NodeId, what: &str, so: impl FnMut(&PeerCondition) -> bool) {
         let mut standing = self.transport.peers.get(peer).expect("a peer").standing.subscribe();
         if timeout(LIMIT, standing.wait_for(so)).await.is_err() {
             panic!("node {}: node {peer} never became {what}: {:?}", self.id, self.transport.status());

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use conclave_client::LIMITS;
 use conclave_scansion::Targets;
-use conclave_xmpp::{Element, Event, Parser, ns};
+use conclave_xmpp::{Element, Parser, XmlEvent, ns};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -59,16 +59,16 @@ impl Session {
         let mut bytes = [0; 4096];
         loop {
             match parser.next().expect("XML") {
-                Some(Event::StreamOpen(_)) => {
+                Some(XmlEvent::StreamOpen(_)) => {
                     let offer = if self.user.is_empty() { self.said("FEATURES").unwrap_or(PLAIN) } else { BIND };
                     self.say(&format!("{HEADER}{offer}</stream:features>")).await;
                 }
-                Some(Event::Element(stanza)) if stanza.is("auth", ns::SASL) => {
+                Some(XmlEvent::Element(stanza)) if stanza.is("auth", ns::SASL) => {
                     self.log_in(&stanza).await;
                     parser = Parser::new(LIMITS);
                 }
-                Some(Event::Element(stanza)) => self.answer(&stanza).await,
-                Some(Event::StreamClose) => {
+                Some(XmlEvent::Element(stanza)) => self.answer(&stanza).await,
+                Some(XmlEvent::StreamClose) => {
                     self.note("closed");
                     self.say(self.said("CLOSE").unwrap_or("</stream:stream>")).await;
                 }

@@ -8,7 +8,7 @@ use super::*;
 
 const TABLE: &str = include_str!("expat.txt");
 
-const WIDE: Limits = Limits { depth_max: 100, attributes_max: 100, ..LIMITS };
+const WIDE: ParserLimits = ParserLimits { depth_max: 100, attributes_max: 100, ..LIMITS };
 
 #[test]
 fn we_differ_from_expat_only_where_xmpp_is_stricter() {
@@ -79,9 +79,9 @@ fn verdict(stream: &[u8]) -> (String, &'static str) {
     let mut found = String::new();
     loop {
         match parser.next() {
-            Ok(Some(Event::StreamOpen(_))) => {}
-            Ok(Some(Event::Element(element))) => show(&mut found, &element),
-            Ok(Some(Event::StreamClose)) => return (found, ""),
+            Ok(Some(XmlEvent::StreamOpen(_))) => {}
+            Ok(Some(XmlEvent::Element(element))) => show(&mut found, &element),
+            Ok(Some(XmlEvent::StreamClose)) => return (found, ""),
             Ok(None) => return ("-".to_owned(), "unfinished"),
             Err(error) => return ("-".to_owned(), error.condition.as_str()),
         }
@@ -97,8 +97,8 @@ fn show(out: &mut String, element: &Element) {
     for node in element.nodes() {
         out.push(' ');
         match node {
-            Node::Element(child) => show(out, child),
-            Node::Text(text) => out.push_str(&format!("\"{}\"", escaped(text))),
+            Child::Element(child) => show(out, child),
+            Child::Text(text) => out.push_str(&format!("\"{}\"", escaped(text))),
         }
     }
     out.push(')');

@@ -53,7 +53,7 @@ fn every_attribute_of_a_header_is_read() {
         id: some("7"),
         default_namespace: ns::CLIENT.to_owned(),
     };
-    assert_eq!(parser.next(), Ok(Some(Event::StreamOpen(header))));
+    assert_eq!(parser.next(), Ok(Some(XmlEvent::StreamOpen(header))));
 }
 
 #[test]
@@ -157,12 +157,12 @@ fn wrong_headers_are_refused() {
 fn a_restart_forgets_the_stream_and_keeps_the_bytes() {
     let mut parser = Parser::new(LIMITS);
     parser.push(HEADER.replace("xmlns=", "xmlns:x='urn:x' xmlns=").as_bytes());
-    assert!(matches!(parser.next(), Ok(Some(Event::StreamOpen(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::StreamOpen(_)))));
     parser.push(format!("<x:a/>{HEADER}<x:a/>").as_bytes());
-    assert!(matches!(parser.next(), Ok(Some(Event::Element(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::Element(_)))));
     assert_eq!(parser.unread(), HEADER.len() + "<x:a/>".len());
     parser.restart();
-    assert!(matches!(parser.next(), Ok(Some(Event::StreamOpen(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::StreamOpen(_)))));
     let error = parser.next().unwrap_err();
     assert_eq!(error.condition, StreamCondition::NotWellFormed, "the prefix was another stream's");
     parser.restart();
@@ -173,9 +173,9 @@ fn a_restart_forgets_the_stream_and_keeps_the_bytes() {
 fn blanks_count_as_unread_until_they_are_met() {
     let mut parser = Parser::new(LIMITS);
     parser.push(HEADER.as_bytes());
-    assert!(matches!(parser.next(), Ok(Some(Event::StreamOpen(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::StreamOpen(_)))));
     parser.push(b"<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>\n");
-    assert!(matches!(parser.next(), Ok(Some(Event::Element(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::Element(_)))));
     assert_eq!(parser.unread(), 1);
     assert_eq!(parser.next(), Ok(None));
     assert_eq!(parser.unread(), 0);

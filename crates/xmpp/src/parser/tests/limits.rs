@@ -3,10 +3,10 @@
 use super::*;
 
 /// Pushes pieces until there is an error; that, and the bytes pushed.
-fn refused(limits: Limits, piece: &str, pieces_max: usize) -> (String, usize) {
+fn refused(limits: ParserLimits, piece: &str, pieces_max: usize) -> (String, usize) {
     let mut parser = Parser::new(limits);
     parser.push(HEADER.as_bytes());
-    assert!(matches!(parser.next(), Ok(Some(Event::StreamOpen(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::StreamOpen(_)))));
     for count in 1..=pieces_max {
         parser.push(piece.as_bytes());
         loop {
@@ -26,7 +26,7 @@ fn line_of(error: &StreamError) -> String {
 
 #[test]
 fn the_byte_that_passes_a_limit_is_the_last() {
-    let strict = Limits { stream_bytes_max: Some(HEADER.len() + 100), ..LIMITS };
+    let strict = ParserLimits { stream_bytes_max: Some(HEADER.len() + 100), ..LIMITS };
     for (limits, first, piece, expected, bytes) in [
         (LIMITS, "<a>", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
         (LIMITS, "<a b='", "t", "policy-violation: the stanza exceeds the maximum of 4096 bytes", 4097),
@@ -61,7 +61,7 @@ fn the_byte_that_passes_a_limit_is_the_last() {
 
 #[test]
 fn ten_megabytes_without_an_end_are_refused_at_once() {
-    let limits = Limits { stanza_bytes_max: 65_536, ..LIMITS };
+    let limits = ParserLimits { stanza_bytes_max: 65_536, ..LIMITS };
     let piece = format!("<a>{}", "t".repeat(9_997));
     assert_eq!(
         refused(limits, &piece, 1000),
@@ -88,7 +88,7 @@ fn a_short_prefix_does_not_hide_a_long_namespace() {
     let few = format!("<a xmlns:x='{namespace}'>{}</a>", "<x:b/>".repeat(5));
     let declared: String = (0..15).map(|number| format!(" xmlns:x{number}='urn:x'")).collect();
     let nested = |depth| format!("<a{declared}>").repeat(depth) + &"</a>".repeat(depth);
-    let wider = Limits { depth_max: 1000, ..LIMITS };
+    let wider = ParserLimits { depth_max: 1000, ..LIMITS };
     for (stanza, expected) in [
         (many, "policy-violation: the stanza's expanded namespaces exceed the maximum of 16384 bytes"),
         (few, "<a>"),
@@ -103,14 +103,14 @@ fn a_short_prefix_does_not_hide_a_long_namespace() {
 
 #[test]
 fn limits_may_change_on_the_way() {
-    let mut parser = Parser::new(Limits { stream_bytes_max: Some(HEADER.len() + 10), ..LIMITS });
+    let mut parser = Parser::new(ParserLimits { stream_bytes_max: Some(HEADER.len() + 10), ..LIMITS });
     parser.push(HEADER.as_bytes());
-    assert!(matches!(parser.next(), Ok(Some(Event::StreamOpen(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::StreamOpen(_)))));
     parser.push(b"<a>12345");
     assert_eq!(parser.next(), Ok(None));
     parser.set_limits(LIMITS);
     parser.push(b"67890</a>");
-    assert!(matches!(parser.next(), Ok(Some(Event::Element(_)))));
+    assert!(matches!(parser.next(), Ok(Some(XmlEvent::Element(_)))));
 }
 
 #[test]

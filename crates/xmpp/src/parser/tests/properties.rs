@@ -6,7 +6,7 @@ use super::*;
 use crate::element::Attribute;
 
 /// Room for what is written longer than it was read.
-const WIDE: Limits = Limits { stanza_bytes_max: 1 << 20, ..LIMITS };
+const WIDE: ParserLimits = ParserLimits { stanza_bytes_max: 1 << 20, ..LIMITS };
 
 /// Every kind of character that XML allows, those that need escaping more often.
 fn text() -> impl Strategy<Value = String> {

@@ -20,7 +20,7 @@ impl Node {
     fn parallel(&mut self, attempts: impl IntoIterator<Item = (String, Attempt)>) -> Vec<Option<u64>> {
         let (start, mut outcomes, mut waiting) = (self.1, Vec::new(), Vec::new());
         for (address, attempt) in attempts {
-            let source = address.parse().ok().map(Source::of);
+            let source = address.parse().ok().map(LoginSource::of);
             if let Err(delay) = self.0.admit(source, &attempt, start) {
                 waiting.push((delay, outcomes.len(), source, attempt));
             }

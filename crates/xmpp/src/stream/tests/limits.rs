@@ -6,7 +6,7 @@ const TOO_BIG: &str = "<stanza-too-big xmlns='urn:xmpp:errors'/></stream:error>"
 
 /// A stream with a smaller limit before the login, on all its bytes together.
 fn strict(way: Way) -> Stream {
-    let before_authentication = Limits { stanza_bytes_max: 1000, stream_bytes_max: Some(1000), ..LIMITS };
+    let before_authentication = ParserLimits { stanza_bytes_max: 1000, stream_bytes_max: Some(1000), ..LIMITS };
     let settings = Arc::new(StreamSettings { before_authentication, ..StreamSettings::clone(&open(way).settings) });
     let stream = match way {
         Way::Web => Stream::over_web(settings, [2; 32], Some(bindable())),

@@ -91,7 +91,7 @@ fn a_message_that_is_not_one_element_ends_the_stream() {
 
 /// The status with which a new stream is closed after these bytes; `None` if it stays open.
 fn closed_with(bytes: &[u8]) -> Option<u16> {
-    let before_authentication = Limits { stanza_bytes_max: 1000, stream_bytes_max: Some(1000), ..LIMITS };
+    let before_authentication = ParserLimits { stanza_bytes_max: 1000, stream_bytes_max: Some(1000), ..LIMITS };
     let settings = StreamSettings { before_authentication, ..StreamSettings::clone(&open(Way::Web).settings) };
     let (mut stream, mut out) = (Stream::over_web(Arc::new(settings), [2; 32], None), Vec::new());
     bytes.chunks(100).for_each(|bytes| stream.received(bytes, &mut out));

@@ -1,0 +1,85 @@
+//! Batches the entries of a busy shard. A Raft round, and a write to each occupant, cost nearly the same for one entry as for
+//! fifty. So a home waits briefly until it has as many entries as it last had in flight. A quiet shard never waits.
+
+/// The home waits one millisecond for this many expected entries. So batches keep growing, up to the longest wait, only in a
+/// shard with more than 2000 entries a second.
+const ENTRIES_PER_MS: usize = 2;
+
+/// The longest wait, in milliseconds. It is too short to notice in a conversation.
+const WAIT_MS_MAX: u64 = 20;
+
+/// The batch of entries that a home has proposed, but that are not yet submitted to the log.
+#[derive(Debug, Default)]
+pub struct BatchDelay {
+    waiting: usize,
+    /// When the first entry of the batch was proposed.
+    since: u64,
+    /// The peak number of entries in flight while the previous batch was collected. `most` is the peak since then.
+    expected: usize,
+    most: usize,
+}
+
+impl BatchDelay {
+    /// Adds a proposed entry. `in_flight` counts all the home's entries in flight, including this batch.
+    pub fn add(&mut self, in_flight: usize, now: u64) {
+        if self.waiting == 0 {
+            self.since = now;
+        }
+        self.waiting += 1;
+        self.most = self.most.max(in_flight);
+    }
+
+    /// When the batch must be submitted; `None` if it is empty.
+    pub fn due(&self) -> Option<u64> {
+        let wait = if self.waiting >= self.expected { 0 } else { WAIT_MS_MAX.min((self.expected / ENTRIES_PER_MS) as u64) };
+        (self.waiting > 0).then_some(self.since + wait)
+    }
+
+    /// Returns the number of entries to submit now: the whole batch, or 0 if it is not due.
+    pub fn release(&mut self, now: u64) -> usize {
+        if self.due().is_none_or(|due| due > now) {
+            return 0;
+        }
+        self.expected = std::mem::take(&mut self.most);
+        std::mem::take(&mut self.waiting)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Adds `entries` entries at the time `now`, each with one more in flight. Returns the sizes of the released batches.
+    fn propose(batch_delay: &mut BatchDelay, entries: usize, now: u64) -> Vec<usize> {
+        let released = (1..=entries).map(|in_flight| {
+            batch_delay.add(in_flight, now);
+            batch_delay.release(now)
+        });
+        released.filter(|released| *released > 0).collect()
+    }
+
+    #[test]
+    fn a_client_that_waits_for_each_answer_never_waits_here() {
+        let mut batch_delay = BatchDelay::default();
+        for now in 0..10 {
+            assert_eq!(propose(&mut batch_delay, 1, now), [1]);
+        }
+    }
+
+    #[test]
+    fn entries_that_were_in_flight_together_go_together_next_time() {
+        let mut batch_delay = BatchDelay::default();
+        assert_eq!(propose(&mut batch_delay, 64, 0), [1, 1, 2, 4, 8, 16, 32]);
+        assert_eq!(propose(&mut batch_delay, 64, 30), [64]);
+    }
+
+    #[test]
+    fn after_a_rush_one_entry_waits_and_the_next_does_not() {
+        let mut batch_delay = BatchDelay::default();
+        propose(&mut batch_delay, 64, 0);
+        assert_eq!(propose(&mut batch_delay, 1, 30), []);
+        assert_eq!(batch_delay.due(), Some(30 + WAIT_MS_MAX));
+        assert_eq!([49, 50].map(|now| batch_delay.release(now)), [0, 1]);
+        assert_eq!(propose(&mut batch_delay, 1, 51), [1]);
+    }
+}

@@ -1,0 +1,107 @@
+//! §10.9: the tombstone of a destroyed persistent room. For a month, requests to its address get the error `gone`, with the
+//! alternate room. Temporary rooms leave no tombstone, because users do not expect to find them again.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Condition, PresenceKind, Stanza, Timestamp};
+
+use crate::change::Destruction;
+use crate::features::join;
+use crate::percent;
+use crate::refusal::{By, Refusal};
+use crate::request::{Context, RequestBody, RoomRequest};
+use crate::room::{Existing, Room};
+
+/// The lifetime of a room tombstone: 31 days, as on other servers. Users who visit once a month thus learn that the room is gone.
+const LASTS_MS: u64 = 31 * 24 * 3_600_000;
+
+/// The record that a destroyed persistent room leaves at its address.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RoomTombstone {
+    /// When the tombstone expires, and the address becomes free.
+    pub until: Timestamp,
+    /// An alternate room, where the conversation continues.
+    pub alternate: Option<BareJid>,
+    /// The reason that the owner gave.
+    pub reason: Option<String>,
+    /// The archive, if the owners chose to keep it. A room that an operator creates at this address inherits it.
+    pub kept: Option<KeptArchive>,
+}
+
+/// The archive of a destroyed room.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct KeptArchive {
+    /// The id of the archive.
+    pub archive: u64,
+    /// The key from which the archive's occupant ids and stanza ids were derived.
+    pub occupant_key: [u8; 32],
+}
+
+/// When the tombstone of a room that is destroyed now expires; `None` for a temporary room, which leaves no tombstone.
+pub(crate) fn until(existing: &Existing, context: &Context) -> Option<Timestamp> {
+    existing.config.persistent.then(|| context.now.plus(LASTS_MS))
+}
+
+/// The tombstone that a destroyed room leaves, if any.
+pub(crate) fn of(existing: &Existing, destruction: &Destruction) -> Option<Arc<RoomTombstone>> {
+    let Destruction { alternate, reason, tombstone_until, .. } = destruction.clone();
+    let archive = existing.archive.filter(|_| existing.config.keeps_archive);
+    let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key });
+    Some(Arc::new(RoomTombstone { until: tombstone_until?, alternate, reason, kept }))
+}
+
+impl Room {
+    /// The address `jid` with the tombstone of a destroyed room.
+    pub fn with_tombstone(jid: BareJid, tombstone: Arc<RoomTombstone>) -> Room {
+        let mut room = Room::absent(jid);
+        room.tombstone = Some(tombstone);
+        room
+    }
+
+    /// The tombstone of the room that was destroyed at this address, if any.
+    pub fn tombstone(&self) -> Option<&Arc<RoomTombstone>> {
+        self.tombstone.as_ref()
+    }
+
+    /// The archive that a room would inherit if it were created here at `now`; `None` once the room tombstone has expired.
+    pub(crate) fn kept_archive(&self, now: Timestamp) -> Option<KeptArchive> {
+        self.tombstone.as_deref().filter(|tombstone| now < tombstone.until)?.kept
+    }
+
+    /// Refuses a request to a destroyed room while its tombstone lasts.
+    pub(crate) fn check_not_gone(&self, request: &RoomRequest, context: &Context) -> Result<(), Refusal> {
+        match self.tombstone.as_deref() {
+            Some(tombstone) if context.now < tombstone.until && !self.passes(request, context) => Err(refusal(tombstone)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a request bypasses the room tombstone. Operators can recreate the room, by joining it or with a command. Former
+    /// owners cannot, because they have sent the occupants elsewhere.
+    fn passes(&self, request: &RoomRequest, context: &Context) -> bool {
+        match &request.what {
+            RequestBody::Gone { .. } => true,
+            RequestBody::Stanza(_) if self.is_asked_by_its_service(request) => true,
+            RequestBody::Stanza(Stanza::Presence(presence)) => {
+                let is_admin = || context.service.admins.contains(&request.session.jid.to_bare());
+                presence.kind == PresenceKind::Unavailable || (join::is_asked_for(presence) && is_admin())
+            }
+            RequestBody::Stanza(_) => false,
+        }
+    }
+}
+
+fn refusal(tombstone: &RoomTombstone) -> Refusal {
+    let reason = tombstone.reason.as_deref().unwrap_or("this room was destroyed");
+    let refusal = Refusal::new(Condition::Gone, format!("§10.9: {reason}")).by(By::Service);
+    match &tombstone.alternate {
+        Some(room) => refusal.moved_to(uri(room)),
+        None => refusal,
+    }
+}
+
+/// The `xmpp:` URI for joining a room (RFC 5122 §2.2, XEP-0045 §16.7.1).
+fn uri(room: &BareJid) -> String {
+    let local = room.local().map(|local| percent::encoded(local, b"!$()*+,;=") + "@").unwrap_or_default();
+    format!("xmpp:{local}{}?join", percent::encoded(room.domain(), b"[]:"))
+}

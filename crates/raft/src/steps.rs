@@ -1,0 +1,83 @@
+//! The output of a group: its initial state, then its committed entries, in the same order on every replica.
+
+use bytes::Bytes;
+use tokio::sync::{mpsc, oneshot};
+
+/// The capacity of the queue of steps. While it is full, the group stops applying and then stops proposing; no step is dropped.
+pub(crate) const STEPS_MAX: usize = 1024;
+
+/// A piece of a group's state: key and value, both opaque. Keys up to 1 KiB, values up to 16 MiB.
+pub type Pair = (Bytes, Bytes);
+
+/// A key that changed since the last checkpoint, with its new value, or `None` if it was deleted.
+pub type KeyChange = (Bytes, Option<Bytes>);
+
+/// The pairs of a state that no longer changes, in any order.
+pub type Frozen = Box<dyn Iterator<Item = Pair> + Send>;
+
+/// An instruction for the state machine that uses the group. It must execute the steps in order.
+#[derive(Debug)]
+pub enum Step {
+    /// Replace your state with this one. This is always the first step. It recurs whenever the leader sends a snapshot.
+    State {
+        /// The index of the last entry applied to this state; `None` if the group is new.
+        index: Option<u64>,
+        /// The complete state.
+        pairs: Vec<Pair>,
+    },
+    /// Apply this entry. Its index is one more than that of the previous entry or state.
+    Entry {
+        /// The log index.
+        index: u64,
+        /// The proposed bytes; `None` for Raft's own blank and membership entries.
+        proposal: Option<Bytes>,
+    },
+    /// Report the keys that changed since the last `Changes` or `State` step. The group writes them to disk as a checkpoint.
+    Changes(AnswerSender<Vec<KeyChange>>),
+    /// Supply the whole current state, for a snapshot. Answer quickly: put slow work into the iterator, which runs on another
+    /// thread.
+    Freeze(AnswerSender<Frozen>),
+}
+
+/// Sends the answer to a step. Dropping it without an answer stops the group on this node.
+pub struct AnswerSender<T>(oneshot::Sender<T>);
+
+impl<T> AnswerSender<T> {
+    pub(crate) fn new() -> (Self, oneshot::Receiver<T>) {
+        let (sender, receiver) = oneshot::channel();
+        (Self(sender), receiver)
+    }
+
+    /// Sends the answer.
+    pub fn give(self, answer: T) {
+        // The receiver is gone if the group is stopping.
+        let _ = self.0.send(answer);
+    }
+}
+
+impl<T> std::fmt::Debug for AnswerSender<T> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("AnswerSender")
+    }
+}
+
+/// The stream of a group's steps on this node. Dropping it ends the group on this node.
+#[derive(Debug)]
+pub struct Applied(mpsc::Receiver<Step>);
+
+impl Applied {
+    pub(crate) fn new() -> (mpsc::Sender<Step>, Self) {
+        let (sender, receiver) = mpsc::channel(STEPS_MAX);
+        (sender, Self(receiver))
+    }
+
+    /// The next step; `None` when the group was stopped.
+    pub async fn next(&mut self) -> Option<Step> {
+        self.0.recv().await
+    }
+
+    /// The next step without waiting; `None` if no step is queued.
+    pub fn try_next(&mut self) -> Option<Step> {
+        self.0.try_recv().ok()
+    }
+}
