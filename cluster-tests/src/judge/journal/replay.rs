@@ -1,0 +1,220 @@
+//! Turns the entries of a shard's log, which are bytes, into lines of the journal.
+
+use std::collections::BTreeMap;
+
+use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
+use conclave_cluster::wire::{Undecodable, log};
+use conclave_cluster::{Frame, Incarnation, Shard};
+use conclave_muc::change::{Invitations, Item, Moderation, Said};
+use conclave_muc::{Change, Effect, Role, RoomConfig, SeatChange, What};
+use conclave_xmpp::{Attachment, Fragment, Timestamp, ns, stanza_text};
+
+use super::{Deed, LoggedEntry, NewRank};
+
+/// Applies the log of one shard from its first entry on.
+pub struct Replay {
+    shard: u16,
+    applied: Shard,
+}
+
+impl Replay {
+    pub fn new(shard: u16) -> Replay {
+        Replay { shard, applied: Shard::default() }
+    }
+
+    /// Takes the next entry. Raft's own entries have no bytes, and make no line.
+    pub fn take(&mut self, index: u64, bytes: Option<&[u8]>) -> Result<Option<LoggedEntry>, Undecodable> {
+        let Some(bytes) = bytes else {
+            self.applied.pass(index);
+            return Ok(None);
+        };
+        let entry = log::decode(bytes)?;
+        let applied = self.applied.apply(index, &entry);
+        let left = applied.frame.as_deref().map(left).unwrap_or_default();
+        // A void entry sends no message, so its index stands in for the stanza id.
+        let stanza_id = applied.frame.as_deref().and_then(stanza_id).unwrap_or_else(|| format!("{index:016x}"));
+        Ok(Some(self.line(index, &entry, applied.void, left, &stanza_id)))
+    }
+
+    fn line(&self, index: u64, entry: &ShardEntry, void: bool, left: Vec<(String, String)>, stanza_id: &str) -> LoggedEntry {
+        let Timestamp(milliseconds) = entry.time;
+        let origin = match &entry.change {
+            ShardChange::Room { origin, .. } | ShardChange::Session { origin, .. } => origin.as_ref(),
+            ShardChange::User { origin, .. } => Some(origin),
+            _ => None,
+        };
+        LoggedEntry {
+            shard: self.shard,
+            index,
+            epoch: entry.epoch,
+            void,
+            time: milliseconds,
+            room: match &entry.change {
+                ShardChange::Room { room, .. } => Some(room.to_string()),
+                _ => None,
+            },
+            by: origin.map(|origin| origin.session.jid.to_string()),
+            origin: origin.map(|origin| (origin.session.id, origin.number)),
+            via: origin.map(|origin| life(origin.attachment)),
+            left,
+            deed: deed(stanza_id, origin.and_then(|origin| origin.iq.as_deref()), &entry.change),
+        }
+    }
+}
+
+/// The room and the full JID of each session that has lost its seat.
+fn left(frame: &Frame) -> Vec<(String, String)> {
+    let routed = frame.sections.iter().flat_map(|section| section.effects.iter().map(|routed| (&section.room, &routed.effect)));
+    let left = routed.filter_map(|(room, effect)| match effect {
+        Effect::Seat(SeatChange::Left(jid)) => Some((room.to_string(), jid.to_string())),
+        _ => None,
+    });
+    left.collect()
+}
+
+/// The stanza id of the message that an entry sends to all.
+fn stanza_id(frame: &Frame) -> Option<String> {
+    frame.sections.iter().flat_map(|section| &section.effects).find_map(|routed| match &routed.effect {
+        Effect::Send { what: What::Message { message, delayed: false }, .. } => Some(message.stanza_id.to_string()),
+        _ => None,
+    })
+}
+
+/// `iq` is the id of the request, if it was an IQ.
+fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
+    match change {
+        ShardChange::Activate { home, .. } => Deed::Activate { node: home.node, incarnation: home.number },
+        ShardChange::Room { change, .. } => deed_in_room(stanza_id, iq, change),
+        ShardChange::Ended(attachment) => detach(*attachment),
+        ShardChange::Lost(attachment) => lost(*attachment),
+        ShardChange::Moved { from, to } => Deed::Moved { from: life(*from), to: life(*to) },
+        ShardChange::Resumed { session, attachment, .. } => {
+            let (node, incarnation) = life(*attachment);
+            Deed::Reattach { session: session.id, node, incarnation }
+        }
+        ShardChange::User { .. } => other("user"),
+        ShardChange::Session { .. } => other("session"),
+    }
+}
+
+fn other(what: &str) -> Deed {
+    Deed::Other { what: what.to_owned() }
+}
+
+/// The node, and its incarnation.
+fn life(attachment: Attachment) -> (u32, u32) {
+    let Incarnation { node, number } = Incarnation::of(attachment);
+    (node, number)
+}
+
+fn detach(attachment: Attachment) -> Deed {
+    let (node, incarnation) = life(attachment);
+    Deed::Detach { node, incarnation }
+}
+
+fn lost(attachment: Attachment) -> Deed {
+    let (node, incarnation) = life(attachment);
+    Deed::Lost { node, incarnation }
+}
+
+fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
+    match change {
+        Change::Join(join) => Deed::Join {
+            jid: join.seat.session.jid.to_string(),
+            nick: join.nick.to_string(),
+            role: join.role.as_str().to_owned(),
+            creates: join.creation.is_some(),
+            replaces: join.replaces.as_ref().map(ToString::to_string),
+        },
+        Change::Leave(leave) => Deed::Leave { jid: leave.session.jid.to_string(), expired: false, since: None },
+        Change::Expire { session, since } => Deed::Leave { jid: session.jid.to_string(), expired: true, since: Some(*since) },
+        Change::Presence(seat) => Deed::Presence { jid: seat.session.jid.to_string() },
+        Change::Rename(rename) => {
+            Deed::Rename { jid: rename.seat.session.jid.to_string(), from: rename.from.to_string(), to: rename.to.to_string() }
+        }
+        Change::Message(said) => message(stanza_id, said, None),
+        Change::Subject { said, text } => message(stanza_id, said, Some(text.clone())),
+        // Programs make these through the API, and no traffic of the runs does.
+        Change::Announce(_) => other("announce"),
+        Change::Create(_) => other("create"),
+        // No run lasts for days.
+        Change::TrimHistory(_) => other("trim"),
+        Change::Retract(retraction) => Deed::Retract {
+            stanza_id: stanza_id.to_owned(),
+            send: iq.map(str::to_owned),
+            nick: retraction.by.to_string(),
+            id: retraction.id.to_string(),
+        },
+        // No traffic of the runs invites by tokens.
+        Change::Admit(_) | Change::Token(_) => other("token"),
+        Change::Private(private) => Deed::Whisper {
+            send: private.id.as_ref().map(ToString::to_string),
+            from: private.from.to_string(),
+            to: private.to.to_string(),
+            body: body(&private.content),
+        },
+        // No traffic of the runs asks for a loss of voice that ends.
+        Change::Unmute(_) => other("unmute"),
+        Change::Moderate(Moderation { items, .. }) | Change::Reaffirm(items) => {
+            Deed::Moderate { items: items.iter().map(standing).collect() }
+        }
+        Change::Invite(Invitations { memberships: Some(memberships), .. }) => {
+            Deed::Moderate { items: memberships.items.iter().map(standing).collect() }
+        }
+        Change::Invite(_) => other("invite"),
+        Change::Register { jid, nick, .. } => Deed::Register { jid: jid.to_string(), nick: nick.to_string() },
+        Change::Unregister { jid } => Deed::Unregister { jid: jid.to_string() },
+        Change::Configure(configuration) => Deed::Configure {
+            removed: configuration.removed.iter().map(ToString::to_string).collect(),
+            roles: configuration.roles.iter().map(|(nick, role)| (nick.to_string(), role.as_str().to_owned())).collect(),
+            fields: fields(&configuration.config),
+        },
+        Change::Destroy(_) => Deed::Destroy,
+        Change::VCard(_) => other("vcard"),
+        Change::Hat(_) => other("hat"),
+        Change::Detach { attachment } => detach(*attachment),
+        Change::Reattach { session, attachment } => {
+            let (node, incarnation) = life(*attachment);
+            Deed::Reattach { session: session.id, node, incarnation }
+        }
+        Change::Lost { attachment } => lost(*attachment),
+    }
+}
+
+fn message(stanza_id: &str, said: &Said, subject: Option<String>) -> Deed {
+    Deed::Message {
+        stanza_id: stanza_id.to_owned(),
+        send: said.id.as_ref().map(ToString::to_string),
+        nick: said.nick.to_string(),
+        body: body(&said.content),
+        subject,
+        retracts: said.retracts.as_ref().map(ToString::to_string),
+    }
+}
+
+fn body(content: &Fragment) -> Option<String> {
+    let message = stanza_text::element(format!("<message>{}</message>", content.as_str()).as_bytes()).ok()?;
+    message.child("body", ns::CLIENT).map(|body| body.text())
+}
+
+/// The fields as an owner is shown them.
+fn fields(config: &RoomConfig) -> BTreeMap<String, String> {
+    config.fields().map(|field| (field.var.trim_start_matches("muc#roomconfig_").to_owned(), field.values.join(","))).collect()
+}
+
+fn standing(item: &Item) -> NewRank {
+    match item {
+        Item::Role { nick, role, .. } => NewRank::Role { nick: nick.to_string(), role: role.as_str().to_owned() },
+        Item::Affiliation { jid, affiliation, nick, evicted, roles, .. } => {
+            let gone = roles.iter().filter(|(_, role)| *role == Role::None).map(|(nick, _)| nick);
+            let stay = roles.iter().filter(|(_, role)| *role != Role::None);
+            NewRank::Affiliation {
+                jid: jid.to_string(),
+                affiliation: affiliation.as_str().to_owned(),
+                nick: nick.as_ref().map(ToString::to_string),
+                roles: stay.map(|(nick, role)| (nick.to_string(), role.as_str().to_owned())).collect(),
+                removed: evicted.iter().chain(gone).map(ToString::to_string).collect(),
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Adopts segments that were fetched from another replica.
+//!
+//! An adopted segment may partly overlap local ones, because a new replica starts in the middle of a segment. The local records
+//! after the adopted segment are then appended again, so that all later segment boundaries match those of the other replicas. If
+//! the node crashes at any step, the next start completes the adoption.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::archive::Archive;
+use crate::damage::Damage;
+use crate::disk::{self, File};
+use crate::index::SegmentSummary;
+use crate::index::live::Live;
+use crate::salvage::read_what_is_left;
+use crate::segment::{ArchiveSegment, Index};
+use crate::segment_file::Scan;
+use crate::shared::writing;
+use crate::sync_mark::Synced;
+use crate::{Position, names};
+
+impl Archive {
+    /// Verifies a segment from another replica, and moves its file into the archive. The file must be on the same file system. It
+    /// replaces the local copies of its records, even damaged ones. Adopt the newest segment first.
+    ///
+    /// The adopted segment may end inside a local one. Damaged local records after its end then count as
+    /// [`missing`](Self::missing).
+    pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
+        let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
+        let shared = Arc::clone(&self.shared);
+        let _files = writing(&shared.files);
+        self.adopt(first, file).map_err(|error| Damage::of(&error, file))
+    }
+
+    fn adopt(&mut self, first: u64, file: &Path) -> io::Result<()> {
+        let summary = Live::of_whole(file, first)?.summary();
+        self.sync()?;
+        if let Some(lost) = self.lost_on_the_way(&summary)? {
+            self.set_missing(self.missing().max(Some(lost)))?;
+        }
+        File::open_to_write(file)?.sync()?;
+        disk::rename(file, &names::path(&self.dir, first, names::GOT))?;
+        disk::sync_dir(&self.dir)?;
+        self.place(&summary).inspect_err(|_| self.is_unfinished = true)
+    }
+
+    /// Completes an adoption that a crash interrupted.
+    pub(crate) fn finish_adopting(&mut self) -> io::Result<()> {
+        for first in names::list(&self.dir, names::GOT)? {
+            let got = names::path(&self.dir, first, names::GOT);
+            match Live::of_whole(&got, first) {
+                Ok(live) => self.place(&live.summary())?,
+                Err(error) => {
+                    Damage::lasting(error)?;
+                    disk::remove(&got)?;
+                }
+            }
+        }
+        self.append_old(None)
+    }
+
+    fn place(&mut self, new: &SegmentSummary) -> io::Result<()> {
+        self.mark(Synced::default())?;
+        let view = self.shared.view();
+        let touched = self.touched(&view.segments, new);
+        if touched.iter().all(|segment| self.is_covered(segment, new)) {
+            touched.iter().try_for_each(|segment| self.remove(segment.first))?;
+        } else {
+            // Move the newest segment aside first, so that a crash leaves a prefix of the archive.
+            for segment in view.segments.iter().rev().take_while(|segment| segment.first >= touched[0].first) {
+                disk::remove(&segment.path.with_extension(names::INDEX))?;
+                disk::rename(&segment.path, &segment.path.with_extension(names::OLD))?;
+                self.shared.forget_damage(&segment.path);
+            }
+        }
+        disk::sync_dir(&self.dir)?;
+        self.load()?;
+        self.append_old(Some(new.first))?;
+        let first = new.first.0;
+        disk::rename(&names::path(&self.dir, first, names::GOT), &names::path(&self.dir, first, names::SEGMENT))?;
+        disk::sync_dir(&self.dir)?;
+        self.load()?;
+        self.append_old(None)?;
+        self.sync()
+    }
+
+    /// Appends the records of the segments that were moved aside: those before the position `before`, or all if it is `None`.
+    fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
+        let (old, mut is_damaged) = (names::list(&self.dir, names::OLD)?, false);
+        for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
+            if let Err(error) = self.append_rest(first, before) {
+                Damage::lasting(error)?;
+                is_damaged = true;
+                for (head, body) in read_what_is_left(&names::path(&self.dir, first, names::OLD), first)? {
+                    if before.is_none_or(|before| head.position() < before) {
+                        self.write(&head, &body)?;
+                    }
+                }
+            }
+        }
+        if old.is_empty() {
+            return Ok(());
+        }
+        self.sync()?;
+        if is_damaged && self.missing().is_none() {
+            self.set_missing(self.last.map(|last| last.0))?;
+        }
+        if before.is_none() {
+            old.iter().try_for_each(|first| disk::remove(&names::path(&self.dir, *first, names::OLD)))?;
+            disk::sync_dir(&self.dir)?;
+        }
+        Ok(())
+    }
+
+    fn append_rest(&mut self, first: u64, before: Option<Position>) -> io::Result<()> {
+        let mut scan = self.scan_rest(&names::path(&self.dir, first, names::OLD), first)?;
+        while let Some(record) = scan.next()?.filter(|record| before.is_none_or(|before| record.head.position() < before)) {
+            self.write(&record.head, &record.body)?;
+        }
+        Ok(())
+    }
+
+    /// Scans a segment that was moved aside. It may skip records that the open segment already has.
+    fn scan_rest(&self, path: &Path, first: u64) -> io::Result<Scan> {
+        match self.tail.as_ref().filter(|tail| tail.segment.first == first) {
+            Some(tail) => scan_behind(path, first, tail.bytes),
+            None => Scan::new(path, first),
+        }
+    }
+
+    /// The highest index that adopting `new` would lose, because a segment that must be appended again is damaged. `None` if
+    /// nothing would be lost.
+    fn lost_on_the_way(&self, new: &SegmentSummary) -> io::Result<Option<u64>> {
+        let view = self.shared.view();
+        let touched = self.touched(&view.segments, new);
+        let mut lost = None;
+        if touched.iter().all(|segment| self.is_covered(segment, new)) {
+            return Ok(lost);
+        }
+        for segment in view.segments.iter().filter(|segment| segment.first >= touched[0].first) {
+            let is_same = segment.first == new.first.0;
+            let scan = match is_same {
+                true => scan_behind(&segment.path, segment.first, new.bytes),
+                false => Scan::new(&segment.path, segment.first),
+            };
+            if let Err(error) = scan.and_then(Scan::finish) {
+                Damage::lasting(error)?;
+                lost = lost.max(Some(self.end(segment).0));
+            }
+        }
+        Ok(lost)
+    }
+
+    /// The local segments that overlap `new`.
+    fn touched<'a>(&self, segments: &'a [Arc<ArchiveSegment>], new: &SegmentSummary) -> Vec<&'a Arc<ArchiveSegment>> {
+        segments.iter().filter(|segment| segment.begin() <= new.last && self.end(segment) >= new.first).collect()
+    }
+
+    fn is_covered(&self, segment: &ArchiveSegment, new: &SegmentSummary) -> bool {
+        let is_open = self.tail.as_ref().is_some_and(|tail| tail.segment.first == segment.first);
+        let is_same = segment.first == new.first.0;
+        let is_lost = matches!(segment.index, Index::Lost { .. });
+        // All replicas close a segment at the same record, so `new` replaces a closed one with the same start.
+        is_same && is_lost && !is_open || segment.begin() >= new.first && self.end(segment) <= new.last
+    }
+
+    /// The position of a segment's last record; an upper bound if the segment is damaged.
+    fn end(&self, segment: &ArchiveSegment) -> Position {
+        match (&segment.index, &self.tail, self.last) {
+            (Index::Lost { .. }, Some(tail), Some(last)) if tail.segment.first == segment.first => last,
+            _ => segment.last(),
+        }
+    }
+}
+
+/// Scans a segment, and skips its first `bytes` if it is damaged. The caller has an intact copy of those, because segments with
+/// the same first record are identical up to the end of the shorter one.
+fn scan_behind(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
+    match Live::scan(path, first) {
+        (_, Ok(())) => Scan::new(path, first),
+        _ => Scan::behind(path, first, bytes),
+    }
+}

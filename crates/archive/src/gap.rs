@@ -1,0 +1,103 @@
+//! The gap in the archive of a replica that started from a snapshot: it has the rooms' state, but no earlier records. Until it
+//! has fetched them, queries that reach into the gap fail. The file `missing` stores where the gap ends:
+//!
+//! ```text
+//! checksum u32 | index u64
+//! ```
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::archive::Archive;
+use crate::damage::Damage;
+use crate::disk::{self, File};
+use crate::names;
+use crate::record::{long, word};
+use crate::shared::writing;
+
+const NAME: &str = "missing";
+
+const BYTES: usize = 12;
+
+/// Stands for the end of the gap if the file is corrupt. No log entry has this index.
+const UNKNOWN: u64 = u64::MAX;
+
+/// Records up to this index may be missing.
+#[derive(Debug, Clone)]
+pub struct Missing {
+    pub upto: u64,
+    /// The error for queries that need the missing records.
+    pub damage: Damage,
+}
+
+impl Archive {
+    /// Declares that records up to this index may be missing; `None` declares that all were adopted. While the gap exists,
+    /// queries that reach into it fail, and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.
+    pub fn set_missing(&mut self, upto: Option<u64>) -> io::Result<()> {
+        let path = path(&self.dir);
+        match upto {
+            Some(upto) => write(&path, upto)?,
+            None => disk::remove(&path)?,
+        }
+        disk::sync_dir(&self.dir)?;
+        self.hide(upto);
+        Ok(())
+    }
+
+    /// Declares that all missing records were adopted or have expired. Advances the last position to at least the end of the gap.
+    pub fn close_gap(&mut self) -> io::Result<()> {
+        self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
+        self.sync()?;
+        self.set_missing(None)
+    }
+
+    /// The index up to which records may be missing; `None` if there is no gap.
+    pub fn missing(&self) -> Option<u64> {
+        self.shared.missing().map(|missing| missing.upto)
+    }
+
+    /// Loads the gap from the file `missing`.
+    pub(crate) fn load_missing(&mut self) -> io::Result<()> {
+        if let Some(upto) = in_directory(&self.dir)? {
+            // If the file is corrupt, assume that the gap may extend to the last record.
+            self.hide(Some(if upto == UNKNOWN { self.last.map_or(0, |last| last.0) } else { upto }));
+        }
+        Ok(())
+    }
+
+    fn hide(&self, upto: Option<u64>) {
+        let path = path(&self.dir);
+        self.shared.forget_damage(&path);
+        let missing = upto.map(|upto| {
+            let what = format!("records up to index {upto} are missing until they are fetched from another replica");
+            Missing { upto, damage: Damage::new(&path, 0, what) }
+        });
+        missing.iter().for_each(|missing| self.shared.note(missing.damage.clone()));
+        *writing(&self.shared.missing) = missing.map(Arc::new);
+    }
+}
+
+/// Reads where a directory's gap ends. `None` if there is no gap; [`UNKNOWN`] if the file is corrupt.
+pub fn in_directory(dir: &Path) -> io::Result<Option<u64>> {
+    let path = path(dir);
+    if !path.exists() {
+        return Ok(None);
+    }
+    let bytes = File::open(&path)?.read(0, BYTES + 1)?;
+    let is_good = bytes.len() == BYTES && word(&bytes, 0) == crc32fast::hash(&bytes[4..]);
+    Ok(Some(if is_good { long(&bytes, 4) } else { UNKNOWN }))
+}
+
+fn path(dir: &Path) -> PathBuf {
+    dir.join(NAME)
+}
+
+fn write(path: &Path, upto: u64) -> io::Result<()> {
+    let sum = crc32fast::hash(&upto.to_le_bytes());
+    let unfinished = names::unfinished(path);
+    let file = File::create(&unfinished)?;
+    file.write(&[&sum.to_le_bytes()[..], &upto.to_le_bytes()].concat(), 0)?;
+    file.sync()?;
+    disk::rename(&unfinished, path)
+}

@@ -1,0 +1,178 @@
+//! Opens an archive, and recovers from torn writes and damaged files.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, RwLock};
+
+use crate::archive::{Archive, Tail, day_of};
+use crate::damage::Damage;
+use crate::disk::{self, File};
+use crate::index::live::Live;
+use crate::index::stored::Stored;
+use crate::segment::{ArchiveSegment, Index};
+use crate::shared::{SegmentsSnapshot, SharedArchive, writing};
+use crate::sync_mark::Synced;
+use crate::{Position, names, segment_file};
+
+/// The result of loading the last segment.
+enum Last {
+    Open(Tail, Position),
+    /// The segment was removed, because a crash came before its first record reached the disk.
+    Removed,
+}
+
+impl Archive {
+    pub(crate) fn open_with(dir: &Path, segment_bytes_max: u64) -> io::Result<Self> {
+        disk::create_dir(dir)?;
+        for first in names::list(dir, names::SEGMENT)? {
+            segment_file::check_format(&names::path(dir, first, names::SEGMENT), first)?;
+        }
+        names::remove_unfinished(dir)?;
+        let (shared, synced) = (Arc::new(SharedArchive::default()), Synced::default());
+        let dir = dir.to_owned();
+        let mut archive =
+            Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
+        archive.load()?;
+        archive.load_missing()?;
+        archive.finish_adopting()?;
+        Ok(archive)
+    }
+
+    /// Loads all segments from the directory. The caller holds the `files` lock, unless no reader exists yet.
+    pub(crate) fn load(&mut self) -> io::Result<()> {
+        self.layout += 1;
+        let mut damaged = Vec::new();
+        self.synced = Synced::read(&self.dir).or_else(|error| {
+            damaged.push(Damage::lasting(error)?);
+            io::Result::Ok(Synced::default())
+        })?;
+        let mut firsts = self.expected()?;
+        (self.tail, self.last) = (None, self.synced.last);
+        while let Some(first) = firsts.pop_last() {
+            if let Last::Open(tail, last) = self.load_last(first)? {
+                (self.tail, self.last) = (Some(tail), self.last.max(Some(last)));
+                break;
+            }
+        }
+        let mut next = self.tail.as_ref().map_or(u64::MAX, |tail| tail.segment.first);
+        let mut segments: Vec<_> = self.tail.iter().map(|tail| Arc::clone(&tail.segment)).collect();
+        for first in firsts.into_iter().rev() {
+            segments.push(Arc::new(self.load_closed(first, next, &mut damaged)?));
+            next = first;
+        }
+        segments.reverse();
+        damaged.extend(segments.iter().filter_map(|segment| match &segment.index {
+            Index::Lost { damage, .. } => Some(damage.clone()),
+            _ => None,
+        }));
+        damaged.into_iter().for_each(|damage| self.shared.note(damage));
+        self.shared.set_view(SegmentsSnapshot::new(segments));
+        Ok(())
+    }
+
+    /// The first indexes of all segments that should exist, including those whose file is lost.
+    fn expected(&self) -> io::Result<BTreeSet<u64>> {
+        let mut firsts = names::list(&self.dir, names::SEGMENT)?;
+        // An index file is removed before its segment, so an index without a segment means that the segment was lost.
+        firsts.extend(names::list(&self.dir, names::INDEX)?);
+        let (open, bytes) = self.synced.open;
+        firsts.extend((bytes > 0).then_some(open));
+        firsts.extend(&self.synced.segments);
+        Ok(firsts)
+    }
+
+    /// Loads the last segment as open, even if it was closed before. It then closes at the same record as on all other replicas.
+    fn load_last(&self, first: u64) -> io::Result<Last> {
+        let path = names::path(&self.dir, first, names::SEGMENT);
+        let (synced_bytes, synced_last) = self.synced_of(first);
+        let (live, read) = Live::scan(&path, first);
+        let (mut bytes, mut last) = (live.bytes(), live.last());
+        let day = if live.is_empty() { self.synced.day } else { day_of(live.summary().newest_ms) };
+        let damage = read.err().map(Damage::lasting).transpose()?;
+        let index = if bytes < synced_bytes {
+            let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
+            // Keep appending at the synced length, so that offsets match the other replicas, which supply an intact copy.
+            (bytes, last) = (synced_bytes, synced_last);
+            if !path.exists() {
+                File::create(&path)?;
+            }
+            Index::Lost { damage, last: u64::MAX }
+        } else if live.is_empty() {
+            self.remove(first)?;
+            return Ok(Last::Removed);
+        } else {
+            Index::Live(RwLock::new(live))
+        };
+        let file = File::open_to_write(&path)?;
+        if file.length()? > bytes {
+            file.cut(bytes)?;
+            file.sync()?;
+        }
+        let segment = Arc::new(ArchiveSegment { first, path, index });
+        Ok(Last::Open(Tail { segment, file, bytes, day }, last))
+    }
+
+    /// How many bytes of this segment are known to have been synced, and the last record within them.
+    fn synced_of(&self, first: u64) -> (u64, Position) {
+        let (open, bytes) = self.synced.open;
+        let marked = self.synced.last.filter(|_| open == first).map_or((0, (0, 0)), |last| (bytes, last));
+        // A segment is synced before its index is written.
+        let index = Stored::open(&names::path(&self.dir, first, names::INDEX));
+        index.map_or((0, (0, 0)), |index| (index.summary.bytes, index.summary.last)).max(marked)
+    }
+
+    /// Removes a segment and its index file.
+    pub(crate) fn remove(&self, first: u64) -> io::Result<()> {
+        let path = names::path(&self.dir, first, names::SEGMENT);
+        disk::remove(&path.with_extension(names::INDEX))?;
+        disk::remove(&path)?;
+        self.shared.forget_damage(&path);
+        Ok(())
+    }
+
+    /// Loads a closed segment, and rebuilds its index if necessary. `next` is the first index of the following segment.
+    fn load_closed(&self, first: u64, next: u64, damaged: &mut Vec<Damage>) -> io::Result<ArchiveSegment> {
+        let path = names::path(&self.dir, first, names::SEGMENT);
+        let index_path = path.with_extension(names::INDEX);
+        let length = match File::open(&path).and_then(|file| file.length()) {
+            Ok(length) => Ok(length),
+            Err(error) => Err(Damage::lasting(error)?),
+        };
+        // Verify the owner rows now, since the snapshot reads them all anyway to count records.
+        if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
+            let bytes = stored.summary.bytes;
+            let damage = match &length {
+                Ok(length) if *length < bytes => {
+                    Some(Damage::new(&path, *length, "the file is truncated before its last record"))
+                }
+                Ok(_) => None,
+                Err(damage) => Some(damage.clone()),
+            };
+            // Keep the index of a damaged segment: it shows which owners are affected.
+            if damage.is_some() || length.is_ok_and(|length| length == bytes) {
+                damaged.extend(damage);
+                return Ok(ArchiveSegment { first, path, index: Index::Stored(stored) });
+            }
+        }
+        let index = match Live::of_whole(&path, first) {
+            Ok(live) => Index::Stored(Stored::write(&index_path, &live)?),
+            Err(error) => Index::Lost { damage: Damage::lasting(error)?, last: next - 1 },
+        };
+        Ok(ArchiveSegment { first, path, index })
+    }
+}
+
+impl SharedArchive {
+    /// Rebuilds the index of a closed segment. The caller must not hold the `files` lock.
+    pub fn mend(&self, first: u64) -> io::Result<()> {
+        let _files = writing(&self.files);
+        let view = self.view();
+        let Some(segment) = view.by_first(first).filter(|segment| !segment.is_open()) else { return Ok(()) };
+        let live = Live::of_whole(&segment.path, first)?;
+        let stored = Stored::write(&segment.path.with_extension(names::INDEX), &live)?;
+        let mended = ArchiveSegment { first, path: segment.path.clone(), index: Index::Stored(stored) };
+        self.change_view(|view| view.replace(mended));
+        Ok(())
+    }
+}

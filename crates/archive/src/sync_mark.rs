@@ -1,0 +1,80 @@
+//! The sync mark, a file that records how much of the archive is on disk. Recovery uses it to distinguish damage from the torn
+//! tail that a power loss leaves.
+//!
+//! ```text
+//! checksum u32 | part u32 | index u64 | open segment u64 | its synced bytes u64 | its day u64 | all segments, each u64
+//! ```
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::damage::Damage;
+use crate::disk::{self, File};
+use crate::record::{long, word};
+use crate::{Position, names};
+
+const NAME: &str = "synced";
+
+/// The length of the file without the list of segments.
+const BYTES: usize = 40;
+
+/// The stored form of `last: None`. No log entry has this index.
+const NOTHING: Position = (u64::MAX, u32::MAX);
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Synced {
+    /// The last synced record, even if its segment has been deleted since.
+    pub last: Option<Position>,
+    /// The first index of the open segment, and how many of its bytes are on disk.
+    pub open: (u64, u64),
+    /// The day of the open segment, in case it cannot be read.
+    pub day: u64,
+    /// The first indexes of the segments that must exist.
+    pub segments: Vec<u64>,
+}
+
+impl Synced {
+    pub fn path(dir: &Path) -> PathBuf {
+        dir.join(NAME)
+    }
+
+    /// Returns the default if the file is missing, as in a new archive.
+    pub fn read(dir: &Path) -> io::Result<Self> {
+        let path = Self::path(dir);
+        if !path.exists() {
+            return Ok(Self::default());
+        }
+        let file = File::open(&path)?;
+        let bytes = file.read(0, file.length()? as usize)?;
+        if bytes.len() < BYTES || word(&bytes, 0) != crc32fast::hash(&bytes[4..]) {
+            return Err(Damage::new(&path, 0, "checksum mismatch in the sync marker").into());
+        }
+        let segments = bytes[BYTES..].chunks_exact(8).map(|first| long(first, 0)).collect();
+        let last = (long(&bytes, 8), word(&bytes, 4));
+        Ok(Self {
+            last: (last != NOTHING).then_some(last),
+            open: (long(&bytes, 16), long(&bytes, 24)),
+            day: long(&bytes, 32),
+            segments,
+        })
+    }
+
+    /// Writes the mark, and syncs it and the directory. File systems persist directory changes in order, so the mark never
+    /// reaches the disk before a segment that it lists.
+    pub fn write(&self, dir: &Path) -> io::Result<()> {
+        let (index, part) = self.last.unwrap_or(NOTHING);
+        let mut bytes = vec![0; 4];
+        bytes.extend_from_slice(&part.to_le_bytes());
+        let numbers = [index, self.open.0, self.open.1, self.day];
+        numbers.iter().chain(&self.segments).for_each(|number| bytes.extend_from_slice(&number.to_le_bytes()));
+        let sum = crc32fast::hash(&bytes[4..]);
+        bytes[..4].copy_from_slice(&sum.to_le_bytes());
+        let path = Self::path(dir);
+        let unfinished = names::unfinished(&path);
+        let file = File::create(&unfinished)?;
+        file.write(&bytes, 0)?;
+        file.sync()?;
+        disk::rename(&unfinished, &path)?;
+        disk::sync_dir(dir)
+    }
+}

@@ -1,0 +1,117 @@
+//! Removes records at either end of the archive: new ones that the log has lost, and expired ones.
+
+use std::io;
+use std::sync::Arc;
+
+use crate::archive::Archive;
+use crate::damage::Damage;
+use crate::disk::{self, File};
+use crate::names;
+use crate::segment::ArchiveSegment;
+use crate::segment_file::Scan;
+use crate::shared::{SegmentsSnapshot, writing};
+use crate::sync_mark::Synced;
+
+impl Archive {
+    /// Removes all records from this index on: the log lost them, and will use their indexes again.
+    pub fn truncate_from(&mut self, index: u64) -> io::Result<()> {
+        if self.last.is_none_or(|(last, _)| last < index) {
+            return Ok(());
+        }
+        self.sync()?;
+        let shared = Arc::clone(&self.shared);
+        let _files = writing(&shared.files);
+        let view = shared.view();
+        let (kept, removed) = view.segments.split_at(view.segments.partition_point(|segment| segment.first < index));
+        let cut = kept.last().map(|last| find_cut(last, index)).transpose()?;
+        // Write the mark first, so that recovery does not mistake the removed records for damage.
+        self.mark(cut.as_ref().map_or(Synced::default(), |cut| cut.synced.clone()))?;
+        for segment in removed.iter().rev() {
+            self.remove(segment.first)?;
+        }
+        if let Some(Cut { path, synced, is_whole: true }) = cut {
+            disk::remove(&path.with_extension(names::INDEX))?;
+            disk::sync_dir(&self.dir)?;
+            let file = File::open_to_write(&path)?;
+            file.cut(synced.open.1)?;
+            file.sync()?;
+            shared.forget_damage(&path);
+        }
+        disk::sync_dir(&self.dir)?;
+        self.load()
+    }
+
+    /// Removes the oldest segments whose records are all older than `time_ms`. Returns how many it removed.
+    pub fn forget_before(&mut self, time_ms: u64) -> io::Result<u64> {
+        self.expire(time_ms, u64::MAX)
+    }
+
+    /// Like `forget_before`, but a segment that a wrong clock dated after `now_ms` does not keep later segments from expiring.
+    pub fn expire(&mut self, time_ms: u64, now_ms: u64) -> io::Result<u64> {
+        let mut count = 0;
+        for (at, segment) in self.shared.view().segments.iter().enumerate() {
+            match segment.summary() {
+                Some(summary) if summary.newest_ms < time_ms => count = at + 1,
+                Some(summary) if summary.newest_ms <= now_ms => break,
+                // A damaged or misdated segment is removed when a later one expires.
+                _ => {}
+            }
+        }
+        if count > 0 {
+            self.forget_oldest(count)?;
+        }
+        Ok(count as u64)
+    }
+
+    /// Removes the `count` oldest segments.
+    pub(crate) fn forget_oldest(&mut self, count: usize) -> io::Result<()> {
+        self.sync()?;
+        let shared = Arc::clone(&self.shared);
+        let _files = writing(&shared.files);
+        let view = shared.view();
+        let (old, kept) = view.segments.split_at(count);
+        if kept.is_empty() {
+            self.tail = None;
+        }
+        let open = if kept.is_empty() { (0, 0) } else { self.synced.open };
+        self.mark(Synced { open, segments: kept.iter().map(|segment| segment.first).collect(), ..self.synced })?;
+        for segment in old {
+            self.remove(segment.first)?;
+            shared.note_forgotten(segment.last().0);
+        }
+        disk::sync_dir(&self.dir)?;
+        shared.set_view(SegmentsSnapshot::new(kept.to_vec()));
+        Ok(())
+    }
+}
+
+/// Where to truncate a segment.
+struct Cut {
+    path: std::path::PathBuf,
+    /// The sync mark after the truncation.
+    synced: Synced,
+    /// False if damage hides the offset to truncate at. The segment then stays unchanged until an intact copy is adopted.
+    is_whole: bool,
+}
+
+fn find_cut(segment: &ArchiveSegment, index: u64) -> io::Result<Cut> {
+    let path = segment.path.clone();
+    let mut last = None;
+    let found = Scan::new(&path, segment.first).and_then(|mut scan| {
+        let mut offset = scan.offset;
+        while let Some(record) = scan.next()?.filter(|record| record.head.index < index) {
+            (last, offset) = (Some(record.head.position()), scan.offset);
+        }
+        Ok(offset)
+    });
+    let open = |bytes| (segment.first, bytes);
+    match found {
+        Ok(offset) => Ok(Cut { path, synced: Synced { last, open: open(offset), ..Synced::default() }, is_whole: true }),
+        Err(error) => {
+            Damage::lasting(error)?;
+            let last = Some((index - 1, u32::MAX));
+            let bytes = File::open(&path)?.length()?;
+            Ok(Cut { path, synced: Synced { last, open: open(bytes), ..Synced::default() }, is_whole: false })
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! Erases the bodies of records, so that they cannot be recovered from the disk.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use crate::archive::Archive;
+use crate::damage::Damage;
+use crate::disk::{File, is_zero};
+use crate::filler::Runs;
+use crate::index::IndexEntry;
+use crate::record::{HEAD_BYTES, WIPED, WIPED_AT};
+use crate::segment::ArchiveSegment;
+use crate::shared::writing;
+use crate::{ArchiveReader, Position, Record, RecordQuery, page};
+
+/// How many records one slice of a wipe handles. A slice takes a few milliseconds.
+const SLICE_RECORDS: usize = 2048;
+
+/// Fillers must free at least this many bytes and a 64th of their segment, because reindexing rereads the whole segment.
+const GAIN_BYTES_MIN: u64 = 64 * 1024;
+
+/// The progress of wiping all records of one owner.
+#[derive(Debug)]
+pub struct OwnerWipe {
+    owner: u64,
+    /// The first indexes of the remaining segments. Each gets two passes: one writes fillers, the other wipes what is left.
+    segments: VecDeque<u64>,
+    /// The last record that the current pass has handled; `None` at the start of a pass.
+    after: Option<Position>,
+    /// The runs that the first pass has found, and the archive's `layout` for which they are valid. `None` in the second pass.
+    runs: Option<(Runs, u64)>,
+    wiped: u64,
+}
+
+impl Archive {
+    /// Overwrites a record's body with zeros, and syncs. Returns false if there is no such record. The call is idempotent, so
+    /// repeat it after a restart, and after adopting a segment that holds the record.
+    pub fn wipe(&mut self, owner: u64, index: u64, part: u32) -> io::Result<bool> {
+        Ok(self.wipe_all(&[(owner, index, part)])? == 1)
+    }
+
+    /// Like `wipe`, for many records given as `(owner, index, part)`. The records of one segment share their syncs. Returns how
+    /// many of the records exist.
+    pub fn wipe_all(&mut self, records: &[(u64, u64, u32)]) -> io::Result<usize> {
+        let mut found: BTreeMap<u64, (Arc<ArchiveSegment>, Vec<IndexEntry>)> = BTreeMap::new();
+        for (owner, index, part) in records {
+            if let Some((segment, entry)) = self.reader().read(|view| page::locate(view, *owner, (*index, *part)))? {
+                found.entry(segment.first).or_insert_with(|| (segment, Vec::new())).1.push(entry);
+            }
+        }
+        found.values().try_for_each(|(segment, entries)| self.wipe_in(segment, entries))?;
+        Ok(found.values().map(|(_, entries)| entries.len()).sum())
+    }
+
+    /// Wipes all records of an owner, and frees their space. All of them must have indexes in `within`. Returns how many records
+    /// keep their headers. Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
+    pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
+        let mut wipe = self.begin_wipe(owner, within);
+        while !self.wipe_slice(&mut wipe)? {}
+        Ok(wipe.wiped)
+    }
+
+    /// Starts a `wipe_owner` that runs in [slices](Self::wipe_slice), so that the writer can do other work in between.
+    pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
+        let segments = self.segments_within(within).iter().map(|segment| segment.first).collect();
+        OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
+    }
+
+    /// Runs one slice of a wipe. Returns true once the whole wipe is complete and on disk.
+    pub fn wipe_slice(&mut self, wipe: &mut OwnerWipe) -> io::Result<bool> {
+        let Some(&first) = wipe.segments.front() else { return Ok(true) };
+        if wipe.runs.as_ref().is_some_and(|(_, layout)| *layout != self.layout) {
+            (wipe.after, wipe.runs) = (None, Some((Runs::default(), self.layout)));
+        }
+        let slice = RecordQuery { owner: wipe.owner, after: wipe.after, max: SLICE_RECORDS, ..RecordQuery::default() };
+        let entries = entries(&self.reader(), first, &slice)?;
+        let is_last = entries.len() < SLICE_RECORDS;
+        wipe.after = entries.last().filter(|_| !is_last).map(IndexEntry::position);
+        match (self.shared.view().by_first(first), wipe.runs.take()) {
+            (Some(segment), Some((mut runs, layout))) if !entries.is_empty() || slice.after.is_some() => {
+                self.passing_damage(add_heads(segment, &entries, &mut runs))?;
+                let gain_min = segment.summary().map(|summary| GAIN_BYTES_MIN.max(summary.bytes / 64));
+                let gain_min = gain_min.filter(|_| self.shared.damage_of(&segment.path).is_none());
+                if !is_last {
+                    wipe.runs = Some((runs, layout));
+                } else if let Some(fillers) = gain_min.and_then(|bytes| runs.worth(bytes)) {
+                    self.write_fillers(segment, &fillers)?;
+                }
+                return Ok(false);
+            }
+            (Some(segment), _) => self.passing_damage(self.wipe_in(segment, &entries))?,
+            (None, _) => {}
+        }
+        wipe.wiped += entries.len() as u64;
+        if is_last {
+            wipe.segments.pop_front();
+            wipe.runs = Some((Runs::default(), self.layout));
+        }
+        Ok(wipe.segments.is_empty())
+    }
+
+    /// The records of these owners in the segments that overlap `within`, one segment per item. Skips gaps and damage.
+    pub fn records_of_owners(
+        &self,
+        owners: RangeInclusive<u64>,
+        within: RangeInclusive<u64>,
+    ) -> impl Iterator<Item = io::Result<Vec<Record>>> + use<> {
+        let reader = self.reader();
+        self.segments_within(within).into_iter().map(move |segment| {
+            let all = reader.read_if_whole(|view| view.by_first(segment.first).map_or(Ok(None), |segment| segment.owners()))?;
+            let mut records = Vec::new();
+            for (owner, _) in all.into_iter().flatten().filter(|(owner, _)| owners.contains(owner)) {
+                for entry in entries(&reader, segment.first, &RecordQuery { owner, max: usize::MAX, ..RecordQuery::default() })? {
+                    records.extend(reader.find(owner, entry.index, entry.part)?);
+                }
+            }
+            Ok(records)
+        })
+    }
+
+    fn segments_within(&self, indexes: RangeInclusive<u64>) -> Vec<Arc<ArchiveSegment>> {
+        let overlaps = |segment: &&Arc<ArchiveSegment>| segment.first <= *indexes.end() && segment.last().0 >= *indexes.start();
+        self.shared.view().segments.iter().filter(overlaps).cloned().collect()
+    }
+
+    /// Records damage, so that the segment is fetched again, and returns the default value. Transient errors are passed on.
+    pub(crate) fn passing_damage<T: Default>(&self, result: io::Result<T>) -> io::Result<T> {
+        result.or_else(|error| {
+            self.shared.note(Damage::lasting(error)?);
+            Ok(T::default())
+        })
+    }
+
+    fn wipe_in(&self, segment: &ArchiveSegment, entries: &[IndexEntry]) -> io::Result<()> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let file = File::open_to_write(&segment.path)?;
+        let mut bodies = Vec::new();
+        for entry in entries {
+            bodies.extend(self.passing_damage(find_body(segment, &file, entry))?);
+        }
+        if bodies.is_empty() {
+            return Ok(());
+        }
+        // Sync the wipe markers before zeroing. After a power loss, a zeroed body without its marker would look like damage.
+        self.overwrite(&file, &bodies, |body| file.write(&WIPED, body.offset - HEAD_BYTES as u64 + WIPED_AT))?;
+        self.overwrite(&file, &bodies, |body| file.zero(body.offset, body.length))
+    }
+
+    fn overwrite(&self, file: &File, bodies: &[Body], write: impl Fn(&Body) -> io::Result<()>) -> io::Result<()> {
+        {
+            let _files = writing(&self.shared.files);
+            bodies.iter().try_for_each(write)?;
+        }
+        file.sync()
+    }
+}
+
+/// The entries that match a query in the segment `first`. Empty if that segment was removed, or if its index is lost.
+fn entries(reader: &ArchiveReader, first: u64, query: &RecordQuery) -> io::Result<Vec<IndexEntry>> {
+    let selected = reader.read_if_whole(|view| view.by_first(first).map(|segment| segment.select(query, query.max)).transpose());
+    Ok(selected?.unwrap_or_default().entries)
+}
+
+fn add_heads(segment: &ArchiveSegment, entries: &[IndexEntry], runs: &mut Runs) -> io::Result<()> {
+    let file = File::open(&segment.path)?;
+    for offset in entries.iter().map(|entry| u64::from(entry.offset)) {
+        runs.add(offset, segment.head(&file, offset)?);
+    }
+    Ok(())
+}
+
+/// A body that is still to be wiped.
+struct Body {
+    offset: u64,
+    length: usize,
+}
+
+fn find_body(segment: &ArchiveSegment, file: &File, entry: &IndexEntry) -> io::Result<Option<Body>> {
+    let at = u64::from(entry.offset);
+    let head = segment.head(file, at)?;
+    let body = Body { offset: at + HEAD_BYTES as u64, length: head.length as usize };
+    let is_done = head.wiped && is_zero(&file.read(body.offset, body.length)?);
+    Ok((!is_done).then_some(body))
+}

@@ -1,0 +1,72 @@
+//! Queries to room archives. The home passes a barrier, and then asks its node to read the files. Nothing is logged.
+
+use conclave_muc::archive::Query;
+use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError};
+
+use super::requests::{Asking, direct};
+use super::{Home, HomeOutput};
+use crate::delivery::answer::{Answer, Verdict};
+use crate::home::barrier::Unlogged;
+use crate::shard::Shard;
+
+/// A query that the home's node must answer from the archive files.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Reading {
+    /// The query.
+    pub query: Box<Query>,
+    session: Session,
+    number: u64,
+    /// The attachment of the session when it asked.
+    at: Attachment,
+}
+
+impl Reading {
+    /// Takes the archive id from the committed room. The entry that created the archive may have been in flight when the room
+    /// decided the query.
+    pub(super) fn of_committed(mut self, shard: &Shard) -> Reading {
+        self.query.archive = self.archive_in(shard).unwrap_or(self.query.archive);
+        self
+    }
+
+    /// Fails if the room was destroyed meanwhile, because its messages may have been wiped during the read.
+    pub(crate) fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
+        let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
+        same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room no longer exists"))
+    }
+
+    fn archive_in(&self, shard: &Shard) -> Option<u64> {
+        shard.room(&self.query.room)?.archive()
+    }
+}
+
+impl Home {
+    /// Queues a query behind a barrier, so that its result includes everything committed before it.
+    pub(super) fn read(&mut self, query: Box<Query>, Asking { request, at }: Asking<'_>, out: &mut Vec<HomeOutput>) {
+        let (session, number) = (request.session.clone(), request.number);
+        self.reading.insert((session.id, number));
+        let unlogged = Unlogged { reading: Some(Reading { query, session, number, at }), ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
+        self.begin_barrier(out);
+    }
+
+    /// Answers a query with the stanzas read from the archive, or with the read error.
+    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
+        let Reading { query, session, number, at } = reading;
+        // The query belongs to an earlier activation, and the edge has retried it.
+        if !self.reading.remove(&(session.id, number)) {
+            return;
+        }
+        let refused = |error| Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect();
+        let stanzas = stanzas.unwrap_or_else(refused);
+        let bytes = |stanza: Encoded| (direct(session.clone(), at, stanza.for_receiver(session.jid.as_str())), at);
+        let answer = Answer { session: session.id, number, verdict: Verdict::Done };
+        let unlogged = Unlogged {
+            direct: stanzas.into_iter().map(bytes).collect(),
+            answers: vec![(answer, at)],
+            asker: Some((session.clone(), at)),
+            ..Unlogged::default()
+        };
+        self.barrier.push(unlogged, self.ahead.proposed());
+        self.begin_barrier(out);
+    }
+}

@@ -1,0 +1,79 @@
+//! Bounces stanzas to sessions whose node has died. A returning client finds groupchat messages in the room's history. Stanzas to
+//! one user are in no history, so the home returns them to their senders.
+
+use conclave_muc::{Audience, Effect, Room, What, private_undelivered};
+use conclave_xmpp::{Attachment, Nick, Session};
+
+use super::{Home, HomeOutput};
+use crate::delivery::frame::{Direct, Frame};
+use crate::edge::{Bounce, Undelivered};
+use crate::incarnation::Incarnation;
+use crate::shard::Shard;
+
+/// From this feature level on, edges acknowledge each stanza to one user at once. At lower levels they acknowledge only every 64
+/// entries, which may take days.
+const SINCE_LEVEL: u32 = 2;
+
+/// How long before this activation the former home may already have been dead, in milliseconds: twice the failover time. A new
+/// home does not know what a dead edge acknowledged to the former one, so it treats frames of this period as undelivered.
+pub(super) const UNCERTAIN_MS: u64 = 3_000;
+
+impl Home {
+    /// Bounces the stanzas that a dead edge may not have delivered. `ended` is the index of the entry that ended its incarnation.
+    /// The edge may have delivered some of them before it died, so the error says that the outcome is unknown.
+    pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<HomeOutput>) {
+        // After an orderly shutdown there is nothing to bounce: the node delivered everything first.
+        let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.feature_level >= SINCE_LEVEL) else {
+            return;
+        };
+        let node = Incarnation::of(attachment).node;
+        for frame in shard.ring.all_of(node).1 {
+            if frame.index >= Some(ended) || self.has_arrived(&frame, had) {
+                continue;
+            }
+            // No bounce is needed if another session of the receiver gets the stanza, or if this session is resumed.
+            let goes_on = |session: &Session| shard.sessions.get(session).is_some() || has_moved(shard, session, node);
+            let to_others =
+                |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));
+            if let (Some(Direct::Stanza { session, bytes, .. }), false) =
+                (frame.direct.first(), frame.direct.iter().any(to_others))
+            {
+                out.push(HomeOutput::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+            }
+            let is_over = |at: &Attachment| *at == attachment || self.living.has_ended(Incarnation::of(*at));
+            if frame.whispered.contains(&attachment) && frame.whispered.iter().all(is_over) {
+                self.give_back_whispers(shard, &frame, node);
+            }
+        }
+    }
+
+    fn has_arrived(&self, frame: &Frame, had: Option<u64>) -> bool {
+        match had {
+            Some(had) => frame.index <= Some(had),
+            None => frame.time < self.served_since.minus(UNCERTAIN_MS),
+        }
+    }
+
+    fn give_back_whispers(&mut self, shard: &Shard, frame: &Frame, node: u32) {
+        for section in &frame.sections {
+            let seats = || shard.room(&section.room).into_iter().flat_map(Room::seats);
+            let is_resumed = |to: &Nick| seats().any(|(nick, seat)| nick == to && has_moved(shard, &seat.session, node));
+            let errors = section.effects.iter().filter_map(|routed| match &routed.effect {
+                Effect::Send { what: What::Private { room, private, .. }, .. } if !is_resumed(&private.to) => {
+                    let what = What::Stanza(private_undelivered(room, private));
+                    Some(Effect::Send { to: Audience::Occupant(private.from.clone()), what })
+                }
+                _ => None,
+            });
+            let errors: Vec<Effect> = errors.collect();
+            if !errors.is_empty() {
+                self.push_soft(section.room.clone(), errors, Vec::new(), None);
+            }
+        }
+    }
+}
+
+/// Whether a node other than `from` has resumed the session.
+fn has_moved(shard: &Shard, session: &Session, from: u32) -> bool {
+    shard.repeats.holder(session.id).is_some_and(|holder| holder.node != from)
+}

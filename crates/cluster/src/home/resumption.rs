@@ -1,0 +1,85 @@
+//! Sessions that are resumed on another node (XEP-0198). After the entry that moves a session, the home accepts its requests only
+//! from the new node. So the former node may still be alive, and the move need not wait for meta to declare it dead.
+
+use conclave_muc::Change;
+use conclave_xmpp::Session;
+
+use super::barrier::Unlogged;
+use super::requests::Asking;
+use super::{Home, HomeOutput};
+use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::request::{RequestKind, Resume};
+use crate::journal;
+use crate::planted::{self, Bug};
+use crate::shard::entry::ShardChange;
+use crate::shard::repeats::Holder;
+use crate::shard::{Shard, resumption};
+
+impl Home {
+    /// Whether a request comes from a node that no longer holds its session.
+    pub(super) fn has_moved_away(&self, shard: &Shard, Asking { request, at }: Asking<'_>) -> bool {
+        let may_move = self.settings.feature_level >= journal::SINCE_LEVEL && !planted::is(Bug::FormerNodeHeard);
+        if !may_move || matches!(request.ask, RequestKind::Resume(_)) {
+            return false;
+        }
+        // The shard forgets the holder of a long-idle session. Then the session's seat or binding names the node.
+        let node = self.holder(shard, &request.session).map(|holder| holder.node).or_else(|| shard.node_of(&request.session));
+        node.is_some_and(|node| node != at.node())
+    }
+
+    /// Moves a session to the requesting node, unless this is a retry and it is already there. The answer carries the stanzas
+    /// that the session has missed.
+    pub(super) fn resume(&mut self, shard: &Shard, resume: Resume, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
+        let Asking { request, at } = asking;
+        let (session, next) = (&request.session, Holder { node: at.node(), moves: resume.moves });
+        let (holder, may_move) = if resume.of_account {
+            let bound = self.ahead.sessions(shard).get(session);
+            let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
+            // The snapshot is stale if the holder has used another shard since making it. That shard would not learn of the move,
+            // and would still accept the former holder's requests.
+            let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
+            (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
+        } else {
+            let holder = self.holder(shard, session);
+            (holder, holder.is_none_or(|holder| holder.moves < next.moves))
+        };
+        if may_move && self.settings.feature_level >= journal::SINCE_LEVEL {
+            self.propose_move(shard, asking, next, out);
+        } else if holder != Some(next) {
+            return self.tell(asking, Verdict::Moved, out);
+        }
+        let answer = Answer { session: session.id, number: request.number, verdict: Verdict::Missed };
+        let unlogged =
+            Unlogged { answers: vec![(answer, at)], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
+        // IQs relayed to the session may have been lost on its former node.
+        let settled = self.questions.reconnected(|_, asked| asked == session);
+        self.settle(settled, out);
+    }
+
+    fn propose_move(&mut self, shard: &Shard, Asking { request, at }: Asking<'_>, next: Holder, out: &mut Vec<HomeOutput>) {
+        let session = &request.session;
+        self.propose(ShardChange::Resumed { session: session.clone(), attachment: at, moves: next.moves }, None, out);
+        self.moving.insert(session.id, next);
+        let mut rooms = shard.rooms_by_session.get(&session.jid).cloned().unwrap_or_default();
+        let entered = self.ahead.rooms().filter(|room| !room.seated().seat_of(session).is_empty());
+        rooms.extend(entered.map(|room| room.jid().clone()));
+        for room in rooms {
+            self.ahead.change_room(shard, &room, &Change::Reattach { session: session.clone(), attachment: at }, self.time);
+        }
+        resumption::resumed(session, at, next.moves).iter().for_each(|change| self.ahead.change_sessions(shard, change));
+        // The client resends its unanswered stanzas. They must be decided again, because pending answers are addressed to the
+        // former node.
+        self.answered.forget(next.node, session.id);
+        self.reading.retain(|(reader, _)| *reader != session.id);
+    }
+
+    fn holder(&self, shard: &Shard, session: &Session) -> Option<Holder> {
+        self.moving.get(&session.id).copied().or_else(|| shard.repeats.holder(session.id))
+    }
+}
+
+/// The answer to [`RequestKind::Resume`]. It is computed when the barrier releases it.
+pub(super) fn caught_up(shard: &Shard, session: &Session, after: u64) -> Verdict {
+    shard.said_to(session, after).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
+}

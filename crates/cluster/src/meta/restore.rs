@@ -1,0 +1,255 @@
+//! Prepares the state of a new cluster from the backup of another one.
+
+use std::collections::BTreeSet;
+
+use conclave_xmpp::{Attachment, Timestamp};
+
+use super::{Authority, Meta, MetaRefusal, NodeEntry, Placement, api_tokens};
+use crate::incarnation::Incarnation;
+use crate::shard::Shard;
+use crate::shard::stored_sessions::GENERATION_PREFIX;
+use crate::wire::{self, Undecodable, room, sessions};
+
+/// The key of the header record of meta or of a shard. Meta's header contains the CA.
+const HEAD: &[u8] = b"head";
+
+/// The values that a restored cluster does not inherit from the old one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NewCluster {
+    /// Its name, a DNS label.
+    pub name: String,
+    /// Its CA.
+    pub authority: Authority,
+    /// The peer address of its first node, `host:port`; empty if not yet known.
+    pub peer: String,
+    /// The shards whose states were restored. The others begin empty.
+    pub shards: BTreeSet<u16>,
+    /// The highest node id in any restored record. The backup of meta may be older than that node.
+    pub last_node: u32,
+    /// The highest generation in any restored record. The backup of meta may be older than that deletion.
+    pub last_generation: u64,
+    /// When the backup was made, in seconds since 1970.
+    pub backed_up: u64,
+}
+
+impl Meta {
+    /// Turns this state into that of a new cluster with one node. It keeps the accounts, settings, tokens, feature level and
+    /// pending account deletions. Returns the state and the node's id.
+    ///
+    /// The id is higher than all earlier ones. So all old incarnations count as ended, and the homes detach their seats.
+    ///
+    /// # Errors
+    /// The node ids are exhausted.
+    pub fn restored(self, new: NewCluster) -> Result<(Meta, u32), MetaRefusal> {
+        let node = self.last_node.max(new.last_node).checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
+        let here = Placement { target: vec![node], voters: vec![node], maker: None };
+        // Nodes of earlier feature levels cannot read the time of a backup.
+        let backed_up = if self.feature_level() >= api_tokens::SINCE_LEVEL { new.backed_up } else { 0 };
+        let mut meta = Meta {
+            cluster: new.name,
+            // The node places the remaining shards when it registers.
+            wait_for: 1,
+            authority: Some(new.authority),
+            last_node: node,
+            nodes: [(node, NodeEntry::invited(new.peer))].into(),
+            meta_voters: vec![node],
+            placements: new.shards.into_iter().map(|shard| (shard, here.clone())).collect(),
+            last_backup: backed_up,
+            ..self
+        };
+        // An account that was deleted during the backup may exist again. Raise the generations, so that the shards do not refuse
+        // it.
+        if new.last_generation > meta.deletions {
+            meta.deletions = new.last_generation;
+            meta.accounts.raise_generations(new.last_generation);
+        }
+        Ok((meta, node))
+    }
+}
+
+/// The value to back up for a record of meta. The CA is blanked, because its key could issue certificates for the old cluster.
+pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
+    if key != HEAD {
+        return Ok(value.to_vec());
+    }
+    let mut meta = Meta::read(&[(key, value)])?;
+    meta.authority = meta.authority.map(|_| Authority { certificate: String::new(), key: String::new() });
+    Ok(wire::meta::encode_head(&meta))
+}
+
+/// Adapts a shard's record for a new cluster whose archive of that shard ends at index `upto`. `None` means that the backup has
+/// no archive: each room then starts a new one from its history.
+pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u8>, Undecodable> {
+    if is_room(key) && upto.is_none() {
+        return room::without_archive(value);
+    }
+    if key != HEAD {
+        return Ok(value.to_vec());
+    }
+    let head = wire::shard::decode_head(value)?;
+    // Otherwise a replica would try forever to fetch entries that the restored archive lacks.
+    let archived = head.archived.min(upto.unwrap_or(0));
+    Ok(wire::shard::encode_head(&wire::shard::ShardHeader {
+        archived,
+        has_archives: head.has_archives && upto.is_some(),
+        ..head
+    }))
+}
+
+/// The index of the last entry that changed a shard's archive; `None` unless this record is the shard's header.
+pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
+    wire::shard::decode_head(value).ok().filter(|_| key == HEAD).map(|head| head.archived)
+}
+
+/// The highest node id in a shard's record; 0 if it contains no node id.
+pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
+    let attachments: Vec<Attachment> = if key.starts_with(b"session/") {
+        vec![sessions::decode_bound(value)?.attachment]
+    } else if is_room_part(key, b"\0occupant/") {
+        room::decode_occupant(value)?.seats.iter().map(|seat| seat.attachment).collect()
+    } else {
+        Vec::new()
+    };
+    Ok(attachments.into_iter().map(|attachment| Incarnation::of(attachment).node).max().unwrap_or_default())
+}
+
+/// The generation in a shard's record; 0 if it contains no generation.
+pub fn generation_in(key: &[u8], value: &[u8]) -> Result<u64, Undecodable> {
+    Ok(if key.starts_with(GENERATION_PREFIX) { sessions::decode_generation(value)?.1 } else { 0 })
+}
+
+/// Whether a key is that of a room's header record, of which each room has exactly one.
+pub fn is_room(key: &[u8]) -> bool {
+    key.starts_with(b"room/") && key.ends_with(b"\0head")
+}
+
+/// Whether a record of meta's state is an account.
+pub fn is_account(key: &[u8]) -> bool {
+    key.starts_with(b"account/")
+}
+
+/// When a shard last changed.
+pub fn last_change(shard: &Shard) -> Timestamp {
+    shard.time
+}
+
+/// Whether a key is that of the given part of a room. A name cannot cause a false match: it has no zero byte, except before the
+/// hex digits of a hash.
+fn is_room_part(key: &[u8], part: &[u8]) -> bool {
+    key.starts_with(b"room/") && key.windows(part.len()).any(|piece| piece == part)
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_muc::Origin;
+    use conclave_xmpp::{FullJid, Session};
+
+    use super::super::tests::cluster_of;
+    use super::super::{FEATURE_LEVEL, MetaDone, MetaRequest, NodeState};
+    use super::*;
+    use crate::shard::entry::{ShardChange, ShardEntry};
+
+    fn new_cluster(shards: &[u16], last_node: u32) -> NewCluster {
+        NewCluster {
+            name: "new".to_owned(),
+            authority: Authority { certificate: "new".to_owned(), key: "new".to_owned() },
+            peer: "h:1".to_owned(),
+            shards: shards.iter().copied().collect(),
+            last_node,
+            last_generation: 0,
+            backed_up: 77,
+        }
+    }
+
+    #[test]
+    fn the_new_cluster_has_one_node_and_all_that_is_of_the_service() {
+        let old = cluster_of(3);
+        let lives: Vec<Incarnation> = (1..=3).map(|node| Incarnation { node, number: 1 }).collect();
+        assert!(lives.iter().all(|life| old.is_current(*life)));
+        let shards: Vec<u16> = (0..old.shards() - 1).collect();
+        let (mut meta, node) = old.clone().restored(new_cluster(&shards, 5)).unwrap();
+        assert_eq!((node, meta.last_node(), meta.cluster(), meta.last_backup()), (6, 6, "new", Some(77)));
+        assert_eq!((meta.service(), meta.feature_level()), (old.service(), old.feature_level()));
+        assert!(meta.accounts().changes().eq(old.accounts().changes()));
+        let register = MetaRequest::Register {
+            node,
+            peer: "h:2".to_owned(),
+            version: String::new(),
+            clients: Vec::new(),
+            http: None,
+            feature_level: FEATURE_LEVEL,
+            service: Default::default(),
+        };
+        let (changes, done) = meta.decide(&register).unwrap();
+        changes.iter().for_each(|change| meta.apply(change));
+        assert_eq!(done, MetaDone::Registered(Incarnation { node, number: 1 }));
+        assert!(lives.iter().all(|life| meta.incarnations().has_ended(*life)), "seats of old nodes have to end");
+        assert_eq!(meta.nodes()[&node].state, NodeState::Member);
+        let here = Placement { target: vec![node], voters: vec![node], maker: None };
+        assert!(shards.iter().all(|shard| meta.placement(*shard) == Some(&here)), "what was restored is not made again");
+        let lost = Placement { voters: vec![], maker: Some(node), ..here };
+        assert_eq!(meta.placement(old.shards() - 1), Some(&lost), "what is lost begins empty");
+        assert_eq!(Meta::read(&meta.records()).unwrap().nodes(), meta.nodes());
+    }
+
+    #[test]
+    fn an_account_whose_deletion_only_the_shards_have_can_be_used() {
+        let (mut old, ann) = (cluster_of(1), conclave_xmpp::BareJid::parse("ann@h").unwrap());
+        let credentials = conclave_xmpp::Credentials::derive("secret", b"salt", 4096).unwrap();
+        let add = MetaRequest::Account(conclave_accounts::AccountRequest::Add(ann.clone(), credentials));
+        old.decide(&add).unwrap().0.iter().for_each(|change| old.apply(change));
+        let mut shard = Shard::default();
+        shard.sessions.apply(&conclave_accounts::SessionChange::Deleted { account: ann.clone(), generation: 2 });
+        let last_generation = shard.freeze().map(|(key, value)| generation_in(&key, &value).unwrap()).max().unwrap();
+        let (meta, _) = old.restored(NewCluster { last_generation, ..new_cluster(&[], 0) }).unwrap();
+        assert_eq!((meta.accounts().get(&ann).unwrap().generation, meta.deletions), (2, 2));
+    }
+
+    #[test]
+    fn a_backup_has_everything_of_meta_but_the_authority() {
+        let meta = cluster_of(3);
+        let records = meta.records();
+        let kept: Vec<_> = records.iter().map(|(key, value)| (key, for_backup(key, value).unwrap())).collect();
+        let key = meta.authority().unwrap().key.as_bytes();
+        let has_key = |value: &[u8]| value.windows(key.len()).any(|piece| piece == key);
+        assert!(records.iter().any(|(_, value)| has_key(value)) && !kept.iter().any(|(_, value)| has_key(value)));
+        let read = Meta::read(&kept).unwrap();
+        assert_eq!((read.cluster(), read.shards(), read.service()), (meta.cluster(), meta.shards(), meta.service()));
+        assert_eq!(read.nodes(), meta.nodes());
+        assert!(read.accounts().changes().eq(meta.accounts().changes()));
+    }
+
+    #[test]
+    fn nodes_are_found_where_sessions_sit_or_are_bound() {
+        let (mut shard, home) = (Shard::default(), Incarnation { node: 1, number: 1 });
+        let session = |id| Session { jid: FullJid::parse("a@h/r").unwrap(), id };
+        let at = |node| Incarnation { node, number: 1 }.attachment();
+        let bind = conclave_accounts::SessionRequest::Bind { session: session(1), attachment: at(7) };
+        let bound = shard.sessions.decide(&bind, 9).unwrap().unwrap();
+        let changes = [
+            ShardChange::Activate { home, activation: 1, rewinds: false },
+            ShardChange::Session { origin: None::<Origin>, change: bound },
+        ];
+        for (index, change) in (0_u64..).zip(changes) {
+            let entry = ShardEntry {
+                time: Timestamp(5),
+                clock: Default::default(),
+                epoch: 0,
+                number: index,
+                acknowledged: 0,
+                notes_use: true,
+                archives: true,
+                resumes: true,
+                change,
+            };
+            assert!(!shard.apply(index, &entry).void);
+        }
+        let named: Vec<u32> = shard.freeze().map(|(key, value)| node_in(&key, &value).unwrap()).collect();
+        assert_eq!(named.into_iter().max(), Some(7));
+        assert_eq!(last_change(&shard), Timestamp(5));
+        assert!(
+            is_room_part(b"room/a@h\0occupant/n", b"\0occupant/") && !is_room_part(b"room/occupant/@h\0head", b"\0occupant/")
+        );
+        assert!(is_room(b"room/a@h\0head") && !is_room(b"room/a@h\0history/head"));
+    }
+}

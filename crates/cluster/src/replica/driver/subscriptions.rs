@@ -1,0 +1,121 @@
+//! The edges that subscribe to a replica: it accepts them, sends them frames, and disconnects them.
+
+use super::{KnownLeader, ReplicaDriver, ReplicaDriverOutput};
+use crate::delivery::frame::Frame;
+use crate::delivery::{EncodedFrame, SharedFrame};
+use crate::incarnation::Incarnation;
+use crate::planted::{self, Bug};
+use crate::replica::Subscription;
+use crate::wire::delivery::{Subscribe, ToEdge};
+
+#[derive(Debug)]
+pub(super) struct Subscriber {
+    edge: Incarnation,
+    pub stream_id: u64,
+    /// The index up to which all frames were sent to the edge.
+    last: u64,
+    /// Whether the edge uses this replica as the home. If false, it only receives frames.
+    pub at_home: bool,
+}
+
+impl<O: Copy + PartialEq> ReplicaDriver<O> {
+    pub(super) fn subscribe(&mut self, edge: Incarnation, subscribe: &Subscribe, stream_id: u64) {
+        let at_home = !subscribe.away_from_home;
+        match self.replica.subscribe(edge, subscribe, &mut self.decided) {
+            Subscription::NotHome => self.refuse(stream_id, ToEdge::NotHome { home: self.known_home() }),
+            // The local copy of meta will soon list the edge as live, so the edge should retry here.
+            Subscription::Unknown => self.refuse(stream_id, ToEdge::NotHome { home: Some(self.me.node) }),
+            Subscription::Missing => self.refuse(stream_id, ToEdge::Missing),
+            Subscription::Joined { epoch, from, reset, frames } => {
+                self.out.push_back(ReplicaDriverOutput::Say { stream_id, said: ToEdge::Joined { epoch, from, reset } });
+                let last = if planted::is(Bug::MissedFramesSkipped) { self.replica.shard().applied() } else { from };
+                let mut subscriber = Subscriber { edge, stream_id, last, at_home };
+                for frame in frames {
+                    let prepared = SharedFrame::new(EncodedFrame::of(&frame));
+                    self.out.extend(subscriber.takes(&frame).map(|previous| say(&subscriber, previous, &prepared)));
+                }
+                let former = |other: &mut Subscriber| other.edge.node == edge.node && other.at_home == at_home;
+                self.out
+                    .extend(self.subscribers.extract_if(.., former).map(|former| ReplicaDriverOutput::Close(former.stream_id)));
+                self.subscribers.push(subscriber);
+            }
+        }
+    }
+
+    fn refuse(&mut self, stream_id: u64, said: ToEdge) {
+        self.out.extend([ReplicaDriverOutput::Say { stream_id, said }, ReplicaDriverOutput::Close(stream_id)]);
+    }
+
+    /// Answers the waiting subscriptions, once it is clear whether this replica serves as the home.
+    pub(super) fn let_in_the_early(&mut self) {
+        if !self.is_about_to_serve() {
+            for (edge, subscribe, stream_id) in std::mem::take(&mut self.early) {
+                self.subscribe(edge, &subscribe, stream_id);
+            }
+        }
+    }
+
+    pub(super) fn is_about_to_serve(&self) -> bool {
+        self.replica.is_home() && self.replica.serves().is_none()
+    }
+
+    pub(super) fn has_subscriber(&self, stream_id: u64) -> bool {
+        self.subscribers.iter().any(|subscriber| subscriber.stream_id == stream_id)
+    }
+
+    /// Sends a frame to the edges that it concerns. It is encoded only if there are any.
+    pub(super) fn send(&mut self, frame: &Frame) {
+        let mut prepared = None;
+        for subscriber in self.subscribers.iter_mut().filter(|subscriber| frame.concerns(subscriber.edge.node)) {
+            if let Some(previous) = subscriber.takes(frame) {
+                let prepared = prepared.get_or_insert_with(|| SharedFrame::new(EncodedFrame::of(frame)));
+                self.out.push_back(say(subscriber, previous, prepared));
+            }
+        }
+    }
+
+    /// Sends the applied index to edges that the latest entries did not concern, so that they know they are up to date.
+    pub(super) fn say_positions(&mut self) {
+        let applied = self.replica.shard().applied();
+        for subscriber in self.subscribers.iter_mut().filter(|subscriber| subscriber.last < applied) {
+            subscriber.last = applied;
+            self.out.push_back(ReplicaDriverOutput::Say { stream_id: subscriber.stream_id, said: ToEdge::Position(applied) });
+        }
+    }
+
+    /// Closes the streams of edges that use this replica as the home, so that they look for the new one. Edges that only receive
+    /// frames stay.
+    pub(super) fn send_away(&mut self) {
+        let home = self.known_home();
+        let stream_ids: Vec<u64> = self.subscribers.extract_if(.., |edge| edge.at_home).map(|edge| edge.stream_id).collect();
+        stream_ids.into_iter().for_each(|stream_id| self.refuse(stream_id, ToEdge::NotHome { home }));
+    }
+
+    fn known_home(&self) -> Option<u32> {
+        match self.leader {
+            KnownLeader::Other(node) => Some(node),
+            KnownLeader::Us(_) => Some(self.me.node),
+            KnownLeader::Nobody => None,
+        }
+    }
+}
+
+impl Subscriber {
+    /// Returns the index of the edge's previous frame, or `None` if the edge should not get this frame. It never gets a frame
+    /// twice, and gets unlogged frames only from the home.
+    fn takes(&mut self, frame: &Frame) -> Option<u64> {
+        let previous = self.last;
+        match frame.index {
+            Some(index) if index <= previous => None,
+            Some(index) => {
+                self.last = index;
+                Some(previous)
+            }
+            None => self.at_home.then_some(previous),
+        }
+    }
+}
+
+fn say<O>(to: &Subscriber, previous: u64, frame: &std::sync::Arc<SharedFrame>) -> ReplicaDriverOutput<O> {
+    ReplicaDriverOutput::Say { stream_id: to.stream_id, said: ToEdge::Frame { previous, frame: frame.narrowed_to(to.edge.node) } }
+}

@@ -1,0 +1,111 @@
+//! Resumes a session on another node (XEP-0198): its seats and its resource move, and the ring supplies the stanzas that it
+//! missed.
+
+use std::collections::BTreeMap;
+
+use conclave_accounts::SessionChange;
+use conclave_muc::{Audience, Change, Effect, Entry, Seated, Seats, View};
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{Attachment, BareJid, Session};
+
+use super::repeats::Holder;
+use super::{AppliedEntry, Shard};
+use crate::delivery::frame::{Direct, Frame, Routed};
+
+impl Shard {
+    pub(super) fn apply_resumed(
+        &mut self,
+        session: &Session,
+        (attachment, moves): (Attachment, u32),
+        index: u64,
+        frame: &mut Frame,
+        applied: &mut AppliedEntry,
+    ) {
+        self.repeats.note_holder(session.id, Holder { node: attachment.node(), moves }, index, self.time);
+        self.dirty.repeats.insert(session.id);
+        for room in self.rooms_by_session.get(&session.jid).cloned().unwrap_or_default() {
+            let change = Change::Reattach { session: session.clone(), attachment };
+            let entry = Entry { index, time: self.time, origin: None, notes_use: true, archives: false, change };
+            self.apply_room(&room, &entry, frame, applied);
+        }
+        if let Some(former) = self.sessions.get(session) {
+            frame.concern(former.attachment);
+            frame.direct.push(Direct::Moved { session: session.clone(), moves });
+        }
+        for change in resumed(session, attachment, moves) {
+            self.apply_session(&change, frame);
+        }
+    }
+
+    /// The node through which a session is seated or bound in this shard.
+    pub(crate) fn node_of(&self, session: &Session) -> Option<u32> {
+        let mut rooms = self.rooms_by_session.get(&session.jid).into_iter().flatten();
+        let seat = rooms.find_map(|room| self.seating.get(room)?.get(session).copied());
+        seat.or_else(|| Some(self.sessions.get(session)?.attachment)).map(Attachment::node)
+    }
+
+    /// The stanzas that entries after index `after` have sent to a session, on any node; `None` if the ring does not reach back
+    /// that far. Each is marked as delayed, with the time of its entry.
+    pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
+        let frames = self.ring.after(after)?;
+        // Find each room's seats at index `after`: the first frame that changes them has the earlier state.
+        let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
+        for section in frames.clone().flat_map(|frame| &frame.sections) {
+            if let Some(before) = &section.before {
+                first.entry(&section.room).or_insert(before);
+            }
+        }
+        let (mut rooms, mut said) = (BTreeMap::<&BareJid, Seats<()>>::new(), Vec::new());
+        for frame in frames {
+            let earlier = said.len();
+            for section in &frame.sections {
+                let seats = rooms.entry(&section.room).or_insert_with(|| match first.get(&section.room) {
+                    Some(before) => seat_of(session, before),
+                    None => seat_of(session, &self.at(&section.room).seated()),
+                });
+                section.effects.iter().for_each(|routed| follow(session, seats, routed, &mut said));
+            }
+            let whole = if Direct::are_copies(&frame.direct) { Outgoing::Copy } else { Outgoing::Whole };
+            said.extend(frame.direct.iter().filter_map(|direct| match direct {
+                Direct::Stanza { session: to, bytes, .. } if to == session => Some(whole(bytes.clone().into())),
+                _ => None,
+            }));
+            for stanza in &mut said[earlier..] {
+                if let Some(delayed) = stanza.delayed(session.jid.domain(), frame.time) {
+                    *stanza = delayed;
+                }
+            }
+        }
+        Some(said)
+    }
+}
+
+/// What a move changes in the bound sessions of an account.
+pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> [SessionChange; 2] {
+    [
+        SessionChange::Moved { session: session.clone(), attachment },
+        SessionChange::Resumable { session: session.clone(), moves, shards: 0 },
+    ]
+}
+
+/// The seats of a room, reduced to one session.
+fn seat_of(session: &Session, seated: &Seated) -> Seats<()> {
+    let mut seats = Seats::default();
+    for effect in seated.seat_of(session) {
+        if let Effect::Seat(change) = effect {
+            seats.apply(&change, |_| Some(()));
+        }
+    }
+    seats
+}
+
+/// Replays an effect for one session, as an edge would: tracks its seat, and collects its stanzas.
+fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut Vec<Outgoing>) {
+    match &routed.effect {
+        Effect::Seat(change) => seats.apply(change, |taken| (taken == session).then_some(())),
+        Effect::Send { to: Audience::Session(to), what } if to == session && seats.get(session).is_none() => {
+            said.extend(routed.only.map(|_| Outgoing::Stanza(what.encode(View::Plain))));
+        }
+        Effect::Send { to, what } => seats.each(to, what.shown_nick(), |(), view| said.push(Outgoing::Stanza(what.encode(view)))),
+    }
+}

@@ -1,0 +1,60 @@
+//! The variables of the environment: `CONCLAVE_` and the name of the key in capitals. Lists have commas.
+
+use std::ffi::OsString;
+
+use super::complaint::{Complaint, ValueSource};
+use super::key::Key;
+use super::value::{Given, Value};
+
+/// Variables that are not settings. Other code reads them.
+const OTHERS: &[&str] = &[
+    // The settings file, if no flag names it.
+    "CONCLAVE_CONFIG",
+    // The password of `conclave user`.
+    "CONCLAVE_PASSWORD",
+    // The planted bug that a debug build switches on.
+    #[cfg(debug_assertions)]
+    "CONCLAVE_PLANTED",
+    // How long the test of a greedy account runs.
+    "CONCLAVE_GREEDY_SECONDS",
+    // More scenarios for the tests.
+    "CONCLAVE_SCENARIOS",
+];
+
+/// Reads the settings in the environment. An unknown variable that begins with `CONCLAVE_` is a complaint.
+pub(super) fn read(
+    environment: impl IntoIterator<Item = (OsString, OsString)>,
+    given: &mut Vec<Given>,
+    complaints: &mut Vec<Complaint>,
+) {
+    for (name, value) in environment {
+        let Some(name) = name.to_str().filter(|name| name.starts_with("CONCLAVE_") && !OTHERS.contains(name)) else { continue };
+        let place = ValueSource::Variable(name.to_owned());
+        match (Key::all().find(|key| key.variable() == name), value.into_string()) {
+            (None, _) if is_service_link(name) => {}
+            (None, _) => complaints.push(Complaint::new(place, unknown(name))),
+            (Some(_), Err(_)) => complaints.push(Complaint::new(place, "its value is not UTF-8")),
+            (Some(key), Ok(words)) => given.push(Given { key, value: Value::Words(words), place }),
+        }
+    }
+}
+
+/// The variable of the key with this name.
+pub fn variable_of(name: &str) -> String {
+    format!("CONCLAVE_{}", name.to_uppercase())
+}
+
+/// Whether a variable comes from Kubernetes, which sets some for each service of the namespace. A service
+/// "conclave-clients" gives `CONCLAVE_CLIENTS_SERVICE_HOST`, `CONCLAVE_CLIENTS_SERVICE_PORT_C2S`,
+/// `CONCLAVE_CLIENTS_PORT_5222_TCP_ADDR` and more.
+fn is_service_link(name: &str) -> bool {
+    name.ends_with("_SERVICE_HOST") || name.ends_with("_PORT") || name.contains("_PORT_")
+}
+
+fn unknown(variable: &str) -> String {
+    if let Some(similar) = Key::similar_to(variable.trim_start_matches("CONCLAVE_")) {
+        return format!("unknown setting; did you mean {}?", similar.variable());
+    }
+    let names: Vec<String> = Key::all().map(Key::variable).collect();
+    format!("unknown setting; valid variables: {}", names.join(", "))
+}

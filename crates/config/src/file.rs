@@ -1,0 +1,121 @@
+//! The TOML file.
+
+use std::ops::Range;
+use std::path::Path;
+
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::complaint::{Complaint, ValueSource};
+use super::encoding::decode_text;
+use super::key::Key;
+use super::parser::Kind;
+use super::value::{Given, Value};
+
+/// The tables that a file may have.
+const TABLES: &[&str] = &["limits"];
+
+/// Reads the settings in the file. Unknown keys and bad TOML are complaints. If the file cannot be read, that is the only
+/// complaint.
+pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Vec<Complaint>) -> Result<(), Complaint> {
+    let complaint = |text: String| Complaint::new(ValueSource::WholeFile(path.to_owned()), text);
+    let bytes = std::fs::read(path).map_err(|cause| complaint(format!("this file cannot be read: {cause}")))?;
+    let text = decode_text(&bytes).map_err(|cause| complaint(format!("this file {cause}")))?;
+    File { path, text: &text, given, complaints }.read();
+    Ok(())
+}
+
+struct File<'a> {
+    path: &'a Path,
+    text: &'a str,
+    given: &'a mut Vec<Given>,
+    complaints: &'a mut Vec<Complaint>,
+}
+
+impl File<'_> {
+    fn read(mut self) {
+        let (table, errors) = DeTable::parse_recoverable(self.text);
+        for error in errors {
+            self.complain(error.span().unwrap_or(0..0), format!("invalid TOML: {}", error.message()));
+        }
+        self.table(None, table.get_ref());
+    }
+
+    fn table(&mut self, table: Option<&str>, entries: &DeTable<'_>) {
+        for (name, value) in entries {
+            match value.get_ref() {
+                DeValue::Table(entries) if table.is_none() && TABLES.contains(&name.get_ref().as_ref()) => {
+                    self.table(Some(name.get_ref()), entries);
+                }
+                _ => self.entry(table, name, value),
+            }
+        }
+    }
+
+    fn entry(&mut self, table: Option<&str>, name: &Spanned<std::borrow::Cow<'_, str>>, value: &Spanned<DeValue<'_>>) {
+        let Some(key) = Key::named(name.get_ref()).filter(|key| key.table == table) else {
+            return self.complain(name.span(), unknown(table, name.get_ref()));
+        };
+        let place = self.place(value.span());
+        self.given.push(Given { key, value: self.beside_the_file(key, to_value(value.get_ref())), place });
+    }
+
+    /// A relative path in the file is relative to the file's directory, not to the working directory.
+    fn beside_the_file(&self, key: &Key, value: Value) -> Value {
+        match (key.parser.kind, self.path.parent(), value) {
+            (Kind::Path, Some(directory), Value::Text(text)) if !text.is_empty() => {
+                match directory.join(&text).into_os_string().into_string() {
+                    Ok(joined) => Value::Text(joined),
+                    Err(_) => Value::Text(text),
+                }
+            }
+            (_, _, value) => value,
+        }
+    }
+
+    fn complain(&mut self, span: Range<usize>, text: String) {
+        let place = self.place(span);
+        self.complaints.push(Complaint::new(place, text));
+    }
+
+    fn place(&self, span: Range<usize>) -> ValueSource {
+        let before = self.text.get(..span.start).unwrap_or(self.text);
+        let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+        let line = before.matches('\n').count() + 1;
+        ValueSource::File { path: self.path.to_owned(), line, column: before[line_start..].chars().count() + 1 }
+    }
+}
+
+fn unknown(table: Option<&str>, name: &str) -> String {
+    if let Some(elsewhere) = Key::named(name) {
+        return match elsewhere.table {
+            Some(table) => format!("`{name}` belongs in the table [{table}]"),
+            None => format!("`{name}` belongs at the top of the file, before any table header"),
+        };
+    }
+    if let Some(similar) = Key::similar_to(name) {
+        let table = similar.table.map(|table| format!(" in [{table}]")).unwrap_or_default();
+        return format!("unknown key `{name}`; did you mean `{}`{table}?", similar.name);
+    }
+    match table {
+        None if TABLES.contains(&name) => format!("`{name}` is a table; put its keys below a [{name}] header"),
+        Some(table) => format!("unknown key `{name}` in [{table}]; valid keys: {}", Key::names(Some(table))),
+        None => format!("unknown key `{name}`; valid keys: {}, and the table [limits]", Key::names(None)),
+    }
+}
+
+fn to_value(value: &DeValue<'_>) -> Value {
+    match value {
+        DeValue::String(text) => Value::Text(text.to_string()),
+        DeValue::Integer(number) => Value::Number(decimal(number.as_str(), number.radix())),
+        DeValue::Boolean(on) => Value::Boolean(*on),
+        DeValue::Array(values) => Value::List(values.iter().map(|value| to_value(value.get_ref())).collect()),
+        other => Value::Other(other.type_str()),
+    }
+}
+
+/// Turns a number into decimal digits, because TOML has hexadecimal, octal and binary numbers, too. A number that does not fit
+/// stays as it is, and is refused as too large.
+fn decimal(digits: &str, radix: u32) -> String {
+    i128::from_str_radix(digits, radix).map_or_else(|_| digits.to_owned(), |number| number.to_string())
+}

@@ -1,0 +1,80 @@
+//! The value that a source gives a key, before it is checked.
+
+use std::fmt;
+
+use super::complaint::ValueSource;
+use super::key::Key;
+
+/// A key, its value, and the source that gives it.
+pub(super) struct Given {
+    pub key: &'static Key,
+    pub value: Value,
+    pub place: ValueSource,
+}
+
+/// A value as its source wrote it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Value {
+    /// From the environment or a flag. The key decides whether it is a string, a number, or a comma-separated list.
+    Words(String),
+    /// A string of the file.
+    Text(String),
+    /// A whole number of the file, in decimal digits.
+    Number(String),
+    /// `true` or `false` of the file.
+    Boolean(bool),
+    /// An array of the file.
+    List(Vec<Value>),
+    /// Anything else of the file, by the name of its type.
+    Other(&'static str),
+}
+
+impl Value {
+    pub(super) fn text(&self) -> Option<String> {
+        match self {
+            Value::Words(text) | Value::Text(text) => Some(text.clone()),
+            Value::Number(_) | Value::Boolean(_) | Value::List(_) | Value::Other(_) => None,
+        }
+    }
+
+    pub(super) fn switch(&self) -> Option<bool> {
+        match self {
+            Value::Words(word) => word.parse().ok(),
+            Value::Boolean(on) => Some(*on),
+            Value::Text(_) | Value::Number(_) | Value::List(_) | Value::Other(_) => None,
+        }
+    }
+
+    pub(super) fn number(&self) -> Option<u64> {
+        match self {
+            Value::Words(digits) | Value::Number(digits) => digits.parse().ok(),
+            Value::Text(_) | Value::Boolean(_) | Value::List(_) | Value::Other(_) => None,
+        }
+    }
+
+    /// The strings, if the value is a list of strings. `Words` are separated by commas; blank `Words` are an empty list.
+    pub(super) fn list(&self) -> Option<Vec<String>> {
+        match self {
+            Value::Words(words) if words.trim().is_empty() => Some(Vec::new()),
+            Value::Words(words) => Some(words.split(',').map(|word| word.trim().to_owned()).collect()),
+            Value::List(values) => values.iter().map(Value::text).collect(),
+            Value::Text(_) | Value::Number(_) | Value::Boolean(_) | Value::Other(_) => None,
+        }
+    }
+}
+
+/// As its source would write it.
+impl fmt::Display for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Words(text) | Value::Text(text) => write!(f, "{text:?}"),
+            Value::Number(digits) => f.write_str(digits),
+            Value::Boolean(on) => on.fmt(f),
+            Value::List(values) => {
+                let values: Vec<String> = values.iter().map(ToString::to_string).collect();
+                write!(f, "[{}]", values.join(", "))
+            }
+            Value::Other(kind) => write!(f, "a TOML {kind}"),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Detached sessions: sessions that have lost their connection. XEP-0045 has no such state. They keep their seats for a grace
+//! period, which the caller times. They either return unnoticed, or leave like any other session.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{Attachment, BareJid, FullJid, Nick, Session};
+
+use crate::change::{Entry, Join};
+use crate::effect::{Effect, Shown};
+use crate::features::leave::{self, Parting};
+use crate::features::presence;
+use crate::occupant::Occupant;
+use crate::planted::{self, Bug};
+use crate::room::{Existing, Room};
+use crate::status::StatusCode;
+
+/// Detaches all sessions of a node incarnation that has ended. A session that is already detached keeps its earlier log index.
+pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> Vec<Effect> {
+    let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
+    for occupant in with_seats_at(existing, attachment) {
+        existing.put(occupant.with_each_seat(|seat| {
+            if seat.attachment == attachment {
+                seat.detached.get_or_insert(entry.index);
+            }
+        }));
+    }
+    Vec::new()
+}
+
+/// Records that a session has reconnected, or has moved to another node. Does nothing if the session is not in the room, or is
+/// already attached there.
+pub(crate) fn reattach(room: &mut Room, session: &Session, attachment: Attachment) -> Vec<Effect> {
+    let Some((_, occupant)) = room.occupant_of(session) else { return Vec::new() };
+    let moved = occupant.with_each_seat(|seat| {
+        if seat.session == *session {
+            (seat.attachment, seat.detached) = (attachment, None);
+        }
+    });
+    if moved == **occupant {
+        return Vec::new();
+    }
+    let effects = moved.seat(&session.jid).map(|seat| Effect::taken(&moved, seat));
+    if let Some(existing) = room.existing.as_deref_mut() {
+        existing.put(moved);
+    }
+    effects.into_iter().collect()
+}
+
+/// A session was detached for too long and leaves. The others see it leave like any other session. The session itself is sent
+/// status 333, in case it ever reads that.
+pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effect> {
+    let occupant = room.occupant_of(session).map(|(_, occupant)| occupant.clone());
+    let waits = |occupant: &Arc<Occupant>| {
+        occupant.seat(&session.jid).is_some_and(|seat| seat.detached == Some(since) || planted::is(Bug::ExpireStale))
+    };
+    let jid = room.jid().clone();
+    match (occupant.filter(waits), room.existing.as_deref_mut()) {
+        (Some(occupant), Some(existing)) => {
+            let parting = Parting { own: vec![StatusCode::Failure], ..Parting::default() };
+            leave::vacate(&jid, existing, &occupant, std::slice::from_ref(&session.jid), parting)
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Removes all sessions of a node incarnation, because stanzas to them were lost. Each is addressed separately, because that node
+/// no longer knows the seating.
+pub(crate) fn lose(room: &mut Room, attachment: Attachment) -> Vec<Effect> {
+    let jid = room.jid().clone();
+    let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
+    let concerned = with_seats_at(existing, attachment);
+    let lose = |occupant: Arc<Occupant>| {
+        let there = occupant.seats.iter().filter(|seat| seat.attachment == attachment);
+        let sessions: Vec<FullJid> = there.map(|seat| seat.session.jid.clone()).collect();
+        leave::vacate_untracked(&jid, existing, &occupant, &sessions, Parting::failed())
+    };
+    concerned.into_iter().flat_map(lose).collect()
+}
+
+fn with_seats_at(existing: &Existing, attachment: Attachment) -> Vec<Arc<Occupant>> {
+    let sits_there = |occupant: &&Arc<Occupant>| occupant.seats.iter().any(|seat| seat.attachment == attachment);
+    existing.occupants.values().filter(sits_there).cloned().collect()
+}
+
+/// The full JID of the seat under `nick` that a joining session of the same account takes over, if any. If the session's own full
+/// JID has a seat there, only that seat qualifies, and only if it is detached or belongs to an earlier session. Otherwise the
+/// seat that has been detached the longest is taken.
+pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) -> Option<FullJid> {
+    let occupant = existing.occupants.get(nick)?;
+    let seat = match occupant.seat(&session.jid) {
+        Some(own) => Some(own).filter(|own| own.detached.is_some() || own.session.id != session.id),
+        None => occupant.seats.iter().filter(|seat| seat.detached.is_some()).min_by_key(|seat| seat.detached),
+    }?;
+    Some(seat.session.jid.clone())
+}
+
+/// Tells the replaced session that `join` has taken over its seat. That session may be on another device, or be an earlier one of
+/// the same full JID. No other occupant is notified.
+pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
+    let replaced = join.replaces.as_ref().and_then(|jid| occupant.seat(jid));
+    let Some(seat) = replaced.filter(|seat| seat.session != join.seat.session) else { return Vec::new() };
+    let [farewell, left] = leave::farewell(room, existing, occupant, seat, &Parting::failed());
+    if seat.session.jid == join.seat.session.jid {
+        return vec![farewell];
+    }
+    existing.sessions.remove_mut(&seat.session.jid);
+    vec![farewell, left]
+}
+
+/// What the other occupants must learn when a session takes a seat.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum News {
+    /// The occupant is new, or its presence has changed (§7.7).
+    Presence,
+    /// Only a full JID of the occupant has changed.
+    RealJid,
+    /// The session came back, and nothing has changed.
+    Nothing,
+}
+
+impl News {
+    /// Compares the occupant after the join with `former`, its state before. `former` is `None` for a new occupant.
+    pub fn of(former: Option<&Occupant>, join: &Join, shown: &Shown) -> News {
+        let came_back = |former: &&Occupant| join.replaces.as_ref().is_some_and(|replaced| former.seat(replaced).is_some());
+        match former.filter(came_back) {
+            Some(former) if former.presence() != (shown.presence.clone(), shown.lang.clone()) => News::Presence,
+            Some(former) if !former.jids().eq(shown.occupant.jids()) => News::RealJid,
+            Some(_) => News::Nothing,
+            None => News::Presence,
+        }
+    }
+
+    /// Sends the occupant's presence to those other occupants who can see the change.
+    pub fn to_others(self, existing: &Existing, shown: &Shown, former: Option<&Occupant>) -> Vec<Effect> {
+        match self {
+            News::Presence => {
+                presence::to_others(existing, shown.clone(), former.map(|former| former.role)).into_iter().collect()
+            }
+            News::RealJid => presence::to_other_real_jid_viewers(existing, shown),
+            News::Nothing => Vec::new(),
+        }
+    }
+}

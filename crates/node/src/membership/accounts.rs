@@ -1,0 +1,175 @@
+//! The domain's accounts. Reads use this node's replica of meta; changes are requests to the leader of meta. A change is
+//! acknowledged when it is on the disks of a majority and applied on this node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_accounts::{Account, AccountRefusal, AccountRequest};
+use conclave_cluster::meta::{Meta, MetaRefusal, MetaRequest};
+use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
+use conclave_xmpp::{BareJid, Credentials, CredentialsError};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tracing::info;
+
+use crate::membership::{Cluster, MetaError};
+use crate::seed;
+
+/// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
+pub const ACCOUNT_BYTES_MAX: usize = 256;
+
+/// How long creating an account waits for the shards to clean up a deleted account of the same name. It covers the failover of a
+/// home.
+const FORGET_MAX: Duration = Duration::from_secs(5);
+
+pub struct AccountStore {
+    domain: BareJid,
+    iterations: u32,
+    cluster: Cluster,
+    meta: watch::Receiver<Arc<Meta>>,
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AccountError {
+    /// The name is not a valid account name on this server.
+    #[error("{0}")]
+    Name(String),
+    #[error("{0}")]
+    Password(CredentialsError),
+    #[error("{0}")]
+    Refused(AccountRefusal),
+    /// Meta did not confirm the change. It may or may not have been applied.
+    #[error("{0}")]
+    Unreachable(String),
+}
+
+impl AccountStore {
+    /// `iterations` is the number of PBKDF2 rounds for new passwords.
+    pub fn new(cluster: Cluster, domain: BareJid, iterations: u32) -> AccountStore {
+        let meta = cluster.meta();
+        AccountStore { domain, iterations, cluster, meta }
+    }
+
+    pub fn credentials(&self, account: &BareJid) -> Option<Arc<Credentials>> {
+        self.meta.borrow().accounts().credentials(account)
+    }
+
+    pub fn get(&self, account: &BareJid) -> Option<Account> {
+        self.meta.borrow().accounts().get(account).cloned()
+    }
+
+    /// Fake credentials, which make a login with an unknown name look like one with a known name. They survive restarts.
+    pub fn decoy(&self) -> Decoy {
+        Decoy { secret: self.secret("decoy"), iterations: self.iterations }
+    }
+
+    /// Derives a cluster-wide secret for `purpose`. It stays the same when the node restarts.
+    pub fn secret(&self, purpose: &str) -> [u8; 32] {
+        // The secret exists once the cluster is initialized, and no client is served before that.
+        self.meta.borrow().accounts().secret(purpose).unwrap_or_default()
+    }
+
+    /// Up to `max` accounts that follow `account` in JID order; `None` starts with the first account.
+    pub fn after(&self, account: Option<&BareJid>, max: usize) -> Vec<BareJid> {
+        self.meta.borrow().accounts().after(account).take(max).cloned().collect()
+    }
+
+    pub fn find(&self, name: &str) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        match self.credentials(&account) {
+            Some(_) => Ok(account),
+            None => Err(AccountError::Refused(AccountRefusal::Absent(account))),
+        }
+    }
+
+    /// Whether the account exists and has this password. As at a login, the timing does not reveal whether the account exists.
+    pub async fn check(&self, name: &str, password: &str) -> Result<bool, AccountError> {
+        let account = self.account(name)?;
+        let (found, decoy, password) = (self.credentials(&account), self.decoy(), password.to_owned());
+        let fits = move || {
+            let decoy = decoy.credentials(&account);
+            found.as_deref().unwrap_or(&decoy).verify_plain(&password) & found.is_some()
+        };
+        // PBKDF2 takes milliseconds of CPU time.
+        match tokio::task::spawn_blocking(fits).await {
+            Ok(fits) => Ok(fits),
+            Err(cause) => std::panic::resume_unwind(cause.into_panic()),
+        }
+    }
+
+    /// Creates an account. The caller must not cancel this future, or that of any other account change.
+    pub async fn add(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        let credentials = self.derive(password).await?;
+        self.wait_until_forgotten(&account).await;
+        self.change(AccountRequest::Add(account.clone(), credentials)).await?;
+        info!(name: "account_added", %account, "account added");
+        Ok(account)
+    }
+
+    /// Waits until the shards have cleaned up a deleted account of this name, for at most `FORGET_MAX`. That is quick unless a
+    /// home is unreachable.
+    async fn wait_until_forgotten(&self, account: &BareJid) {
+        let mut meta = self.meta.clone();
+        let forgotten = meta.wait_for(|meta| !meta.is_being_deleted(account));
+        let _ = timeout(FORGET_MAX, forgotten).await;
+    }
+
+    /// Changes an account's password. Its sessions stay connected.
+    pub async fn set_password(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        let credentials = self.derive(password).await?;
+        self.change(AccountRequest::SetPassword(account.clone(), credentials)).await?;
+        info!(name: "password_changed", %account, "password changed");
+        Ok(account)
+    }
+
+    /// Deletes an account. Every node ends the account's sessions when it learns of the deletion.
+    pub async fn delete(&self, name: &str) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        self.change(AccountRequest::Delete(account.clone())).await?;
+        info!(name: "account_deleted", %account, "account deleted");
+        Ok(account)
+    }
+
+    /// Parses an account name: `romeo`, or `romeo@` followed by the domain of this server.
+    fn account(&self, name: &str) -> Result<BareJid, AccountError> {
+        let domain = self.domain.as_str();
+        let account = match name.contains('@') {
+            true => BareJid::parse(name),
+            false => BareJid::parse(&format!("{name}@{domain}")),
+        };
+        let account = account.map_err(|cause| AccountError::Name(cause.to_string()))?;
+        if account.domain() != domain {
+            let text = format!("{account} is not an account of this server, whose domain is {domain}");
+            return Err(AccountError::Name(text));
+        }
+        if account.local().is_none() {
+            return Err(AccountError::Name(format!("\"{name}\" has no name before the @")));
+        }
+        if account.as_str().len() > ACCOUNT_BYTES_MAX {
+            return Err(AccountError::Name(format!(
+                "the name is too long: the maximum is {ACCOUNT_BYTES_MAX} bytes, including the domain"
+            )));
+        }
+        Ok(account)
+    }
+
+    /// Derives credentials from a password. Uses a blocking thread, because PBKDF2 takes milliseconds of CPU time.
+    async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
+        let (password, iterations) = (password.to_owned(), self.iterations);
+        let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
+        match tokio::task::spawn_blocking(derive).await {
+            Ok(derived) => derived.map_err(AccountError::Password),
+            Err(cause) => std::panic::resume_unwind(cause.into_panic()),
+        }
+    }
+
+    async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
+        match self.cluster.ask(MetaRequest::Account(request)).await {
+            Ok(_) => Ok(()),
+            Err(MetaError::Refused(MetaRefusal::Account(refusal))) => Err(AccountError::Refused(refusal)),
+            Err(error) => Err(AccountError::Unreachable(error.to_string())),
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! How the leader of meta handles a request: it decides on the committed state, proposes the changes, and waits until this node
+//! has applied them. It handles one request at a time, so that each decision sees the outcome of the previous one.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use conclave_cluster::meta::{MetaDone, MetaRefusal, MetaRequest};
+use conclave_cluster::wire::meta as codec;
+use conclave_raft::{GroupRefusal, Leader, Leadership, NodeId, NotCommitted};
+use tokio::time::timeout;
+
+use super::Inner;
+use crate::locks::Locked;
+
+/// How long the leader waits for its own replica to apply committed entries.
+const APPLY_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(super) enum Outcome {
+    /// The leader decided the request. `applied` is the number of entries in meta's log up to the outcome; the leader has applied
+    /// them all.
+    Judged { applied: u64, outcome: Result<MetaDone, MetaRefusal> },
+    /// The node is not the leader, and has done nothing. Holds the leader, if the node knows it.
+    NotLeader(Option<NodeId>),
+    /// The request may or may not be executed.
+    Unknown(String),
+}
+
+/// Decides a request on this node, if it leads meta.
+pub(super) async fn decide(inner: &Inner, request: &MetaRequest) -> Outcome {
+    let mut settled = inner.settled.lock().await;
+    let leadership = match inner.meta_group.leader().now() {
+        Leader::Us(leadership) => leadership,
+        Leader::Other(node) => return Outcome::NotLeader(Some(node)),
+        Leader::Nobody => return Outcome::NotLeader(None),
+    };
+    if let Err(outcome) = settle(inner, &mut settled, leadership).await {
+        return outcome;
+    }
+    // Until this proposal completes, an entry may be in flight that `meta` does not show yet.
+    *settled = None;
+    let outcome = propose(inner, leadership, request).await;
+    if matches!(outcome, Outcome::Judged { .. }) {
+        *settled = Some(leadership);
+    }
+    outcome
+}
+
+/// Waits until every earlier proposal is either applied here or can never be committed.
+async fn settle(inner: &Inner, settled: &mut Option<Leadership>, leadership: Leadership) -> Result<(), Outcome> {
+    if *settled == Some(leadership) {
+        return Ok(());
+    }
+    inner.meta_group.read_barrier().await.map_err(refused)?;
+    // The leader's log has every entry that can still be committed. Indexes start at 0, so `last + 1` is the number of entries.
+    let logged = inner.meta_group.status().last.map_or(0, |last| last + 1);
+    applied(inner, logged).await?;
+    *settled = Some(leadership);
+    Ok(())
+}
+
+/// Records a `DrainWhenSafe` request, and adds to it all nodes that want to stop. Other requests pass unchanged.
+fn with_wishes<'a>(inner: &Inner, request: &'a MetaRequest) -> Cow<'a, MetaRequest> {
+    let MetaRequest::DrainWhenSafe { node, is_safe, .. } = *request else { return Cow::Borrowed(request) };
+    let mut wishes = inner.stop_wishes.locked();
+    Cow::Owned(MetaRequest::DrainWhenSafe { node, is_safe, leaving: wishes.heard(node, inner.now()) })
+}
+
+async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -> Outcome {
+    let meta = inner.meta();
+    // Requests may arrive before the first node has initialized the cluster.
+    if !meta.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
+        return Outcome::Unknown("the first node has not initialized the cluster yet".to_owned());
+    }
+    let decided = meta.decide(&with_wishes(inner, request));
+    if let (MetaRequest::DrainWhenSafe { node, .. }, Ok(_)) = (request, &decided) {
+        inner.stop_wishes.locked().granted(*node);
+    }
+    let (changes, done) = match decided {
+        Ok((changes, done)) if changes.is_empty() => return as_it_is(inner, Ok(done)).await,
+        Ok(decided) => decided,
+        Err(refusal) => return as_it_is(inner, Err(refusal)).await,
+    };
+    match inner.meta_group.propose(leadership, codec::encode_entry(&changes).into()).await {
+        Ok(index) => match applied(inner, index + 1).await {
+            Ok(()) => Outcome::Judged { applied: index + 1, outcome: Ok(done) },
+            Err(outcome) => outcome,
+        },
+        Err(NotCommitted::Refused(refusal)) => refused(refusal),
+        Err(NotCommitted::Unknown(why)) => Outcome::Unknown(why),
+    }
+}
+
+/// Returns an outcome that needs no log entry. A deposed leader must not answer, so a barrier first proves that this node still
+/// leads.
+async fn as_it_is(inner: &Inner, outcome: Result<MetaDone, MetaRefusal>) -> Outcome {
+    match inner.meta_group.read_barrier().await {
+        Ok(_) => Outcome::Judged { applied: *inner.applied.borrow(), outcome },
+        Err(refusal) => refused(refusal),
+    }
+}
+
+fn refused(refusal: GroupRefusal) -> Outcome {
+    match refusal {
+        GroupRefusal::NotLeader { leader } => Outcome::NotLeader(leader),
+        other => Outcome::Unknown(other.to_string()),
+    }
+}
+
+/// Waits until this node has applied `count` entries.
+async fn applied(inner: &Inner, count: u64) -> Result<(), Outcome> {
+    let mut applied = inner.applied.clone();
+    match timeout(APPLY_MAX, applied.wait_for(|applied| *applied >= count)).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(_)) => Err(Outcome::Unknown("the leader is shutting down".to_owned())),
+        Err(_) => Err(Outcome::Unknown(format!("timed out waiting for the leader to apply entry {count} of the meta log"))),
+    }
+}

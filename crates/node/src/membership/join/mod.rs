@@ -1,0 +1,54 @@
+//! How nodes with empty directories form one cluster, and how later nodes join it. The rules are in
+//! `conclave_cluster::meta::Forming`.
+//!
+//! Each node with a `cluster_secret_file` listens on a separate join port ([`door`]). The peer port cannot serve for this: it
+//! requires certificates, and a node must answer before it has one.
+
+mod discovery;
+mod door;
+mod handshake;
+mod rediscovery;
+mod secret;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use conclave_cluster::meta::Newcomer;
+
+pub(super) use discovery::seek;
+pub(super) use door::Door;
+pub use secret::{SecretError, check_secret};
+
+use super::ClusterSettings;
+use crate::seed;
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    include!(concat!(env!("OUT_DIR"), "/conclave.entering.v1.rs"));
+}
+
+/// Describes this node to others while it has no cluster.
+pub(super) fn newcomer(settings: &ClusterSettings) -> Newcomer {
+    let said = |key: &str| settings.service.get(key).cloned().unwrap_or_default();
+    Newcomer {
+        id: seed::fresh()[..16].to_vec(),
+        peer: settings.peer_advertise.clone().unwrap_or_default(),
+        seeds: settings.entering.as_ref().map(|entering| entering.seeds.clone()).unwrap_or_default(),
+        domain: said("domain"),
+        service_domain: said("service_domain"),
+    }
+}
+
+fn to_wire(new: &Newcomer) -> wire::Newcomer {
+    let Newcomer { id, peer, seeds, domain, service_domain } = new.clone();
+    wire::Newcomer { id, peer, seeds, domain, service_domain }
+}
+
+fn from_wire(new: wire::Newcomer) -> Newcomer {
+    let wire::Newcomer { id, peer, seeds, domain, service_domain } = new;
+    Newcomer { id, peer, seeds, domain, service_domain }
+}
+
+/// When each node that a newcomer wants to replace was first seen down, by node number and incarnation.
+type Absences = BTreeMap<(u32, u32), tokio::time::Instant>;

@@ -1,0 +1,175 @@
+//! The duties of a group's leader: it adjusts the group's members, records the voters in meta, and balances leadership.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
+use conclave_cluster::meta::{Meta, MetaRequest};
+use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, PeerState, ReplicaStatus};
+use tokio::time::sleep_until;
+use tracing::{debug, info, warn};
+
+use super::balance::Calm;
+use super::{ASK_MAX, Inner, number_of, raft_id, requests};
+use crate::ticks;
+
+/// A replica that lags by at most this many entries counts as caught up.
+pub(crate) const LAG_MAX: u64 = 100;
+
+/// How long a removed node still receives the log of meta, so that it learns of its removal. Its connections last longer.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// How often the leader rechecks a group that needs no change. A change of nodes or placements wakes it at once.
+const SETTLED_LOOK: Duration = Duration::from_secs(10);
+
+/// Performs the leader's duties whenever this node leads the group, until the group stops. `shard` is `None` for the meta group.
+pub(super) async fn govern(inner: Arc<Inner>, group: Group, shard: Option<u16>) {
+    let mut leader = group.leader();
+    let mut places = inner.places.clone();
+    let mut calm = Calm::default();
+    let mut leaving = Leaving::default();
+    loop {
+        places.mark_unchanged();
+        let leads = matches!(leader.seen(), Leader::Us(_));
+        let is_settled = if leads {
+            match improve(&inner, &group, shard, &mut leaving).await {
+                Members::Voters => false,
+                members => calm.consider(&inner, &group, shard).await && members == Members::Settled,
+            }
+        } else {
+            calm = Calm::default();
+            true
+        };
+        let again = ticks::next(if is_settled { SETTLED_LOOK } else { inner.settings.timing.look_again });
+        tokio::select! {
+            changed = leader.changed() => if changed.is_none() { return },
+            changed = places.changed(), if leads => if changed.is_err() { return },
+            () = sleep_until(again), if leads => {}
+        }
+    }
+}
+
+/// Which part of a group's membership still has to change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Members {
+    /// The voters differ from the wanted voters.
+    Voters,
+    /// A learner must be added or removed, or meta has not recorded the voters yet.
+    Others,
+    Settled,
+}
+
+/// Makes all membership changes that are possible now. Returns what still has to change.
+async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut Leaving) -> Members {
+    loop {
+        let (meta, status) = (inner.meta(), group.status());
+        let Some(mut view) = view(inner, &meta, shard, &status) else { return Members::Settled };
+        let wanted_learners = view.wanted_learners.clone();
+        if shard.is_none() {
+            leaving.linger(&mut view, inner.now(), LINGER);
+        }
+        let Some(step) = view.next_step() else {
+            let is_known = report(inner, &meta, shard, &view.voters).await;
+            return match (view.voters == view.wanted_voters, is_known && view.learners == wanted_learners) {
+                (false, _) => Members::Voters,
+                (true, false) => Members::Others,
+                (true, true) => Members::Settled,
+            };
+        };
+        if let Some(shard) = shard
+            && !guard_allows(inner, &view, shard, step).await
+        {
+            debug!(
+                shard,
+                ?step,
+                "the replica to be removed has the only complete archive; keeping it until another replica has fetched the \
+                 archive"
+            );
+            return Members::Voters;
+        }
+        match take(group, step).await {
+            Ok(()) => info!(group = %group.id(), ?step, "changed the group's membership"),
+            // The new leader continues the change.
+            Err(NotCommitted::Refused(GroupRefusal::NotLeader { .. })) => return Members::Voters,
+            Err(error) => {
+                warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
+                return Members::Voters;
+            }
+        }
+    }
+}
+
+async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
+    match step {
+        MembershipStep::AddLearner(node) => group.add_learner(raft_id(node)).await,
+        MembershipStep::Promote(node) => group.promote(raft_id(node)).await,
+        MembershipStep::Replace { old, new } => group.replace(raft_id(old), raft_id(new)).await,
+        MembershipStep::Remove(node) => group.remove(raft_id(node)).await,
+    }
+}
+
+/// Whether the removal guard allows a step. An unreachable voter is removed without asking the guard.
+async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
+    let (old, new) = match step {
+        MembershipStep::Replace { old, new } => (old, Some(new)),
+        MembershipStep::Remove(old) => (old, None),
+        MembershipStep::AddLearner(_) | MembershipStep::Promote(_) => return true,
+    };
+    let Some(guard) = inner.removal_guard.get().filter(|_| view.voters.contains(&old) && view.reached.contains(&old)) else {
+        return true;
+    };
+    let staying = view.voters.iter().copied().filter(|node| *node != old).chain(new).map(raft_id);
+    guard(&inner.raft, shard, raft_id(old), &staying.collect::<Vec<_>>()).await
+}
+
+/// The actual and the wanted members of a group; `None` if meta has not placed the shard yet.
+fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) -> Option<GroupView> {
+    let (wanted_voters, wanted_learners) = match shard {
+        Some(shard) => (meta.placement(shard)?.target.iter().copied().collect(), BTreeSet::new()),
+        None => wanted_of_meta(meta),
+    };
+    let numbers = |nodes: &[conclave_raft::NodeId]| nodes.iter().filter_map(|node| number_of(*node)).collect();
+    Some(GroupView {
+        me: inner.node,
+        voters: numbers(&status.voters),
+        learners: numbers(&status.learners),
+        wanted_voters,
+        wanted_learners,
+        reached: reached(inner),
+        caught_up: caught_up(inner, status),
+    })
+}
+
+/// The wanted voters and learners of meta. Every registered node has a replica, so that it can read meta locally.
+fn wanted_of_meta(meta: &Meta) -> (BTreeSet<u32>, BTreeSet<u32>) {
+    let voters: BTreeSet<u32> = meta.meta_voters().into_iter().collect();
+    let here = meta.nodes().iter().filter(|(_, entry)| entry.incarnation != 0).map(|(node, _)| *node);
+    let learners = here.filter(|node| !voters.contains(node)).collect();
+    (voters, learners)
+}
+
+/// This node, and the nodes that it has a connection to.
+pub(super) fn reached(inner: &Inner) -> BTreeSet<u32> {
+    let peers = inner.raft.peers().into_iter().filter(|peer| peer.state == PeerState::Connected);
+    peers.filter_map(|peer| number_of(peer.node)).chain([inner.node]).collect()
+}
+
+pub(super) fn caught_up(inner: &Inner, status: &ReplicaStatus) -> BTreeSet<u32> {
+    let last = status.last.map_or(0, |last| last + 1);
+    let has_all = status.matched.iter().filter(|(_, matched)| matched.map_or(0, |index| index + 1) + LAG_MAX >= last);
+    has_all.filter_map(|(node, _)| number_of(*node)).chain([inner.node]).collect()
+}
+
+/// Records the group's voters in meta. Returns `true` if meta was already up to date.
+async fn report(inner: &Inner, meta: &Meta, shard: Option<u16>, voters: &BTreeSet<u32>) -> bool {
+    let Some((shard, placement)) = shard.and_then(|shard| Some((shard, meta.placement(shard)?))) else { return true };
+    if placement.voters.iter().copied().collect::<BTreeSet<u32>>() == *voters {
+        return true;
+    }
+    let request = MetaRequest::Made { shard, voters: voters.iter().copied().collect() };
+    if let Err(error) = requests::ask(inner, &request, ASK_MAX).await {
+        debug!(shard, %error, "could not record the shard's voters in meta; retrying");
+    }
+    false
+}

@@ -1,0 +1,152 @@
+//! How this node registers with meta, and how it invites other nodes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::Incarnation;
+use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRequest};
+use conclave_raft::PeerState;
+use tracing::{info, warn};
+
+use super::authority::Authority;
+use super::error::{ClusterError, IdentityError, InviteError, MetaError};
+use super::identity::{NodeRecord, StoredIdentity};
+use super::requests::{ask, decided};
+use super::{ASK_MAX, Cluster, Inner, JoinToken};
+
+/// The reason that a removed node logs before it exits.
+const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
+
+/// Whether this reason for stopping means that the node was removed. That is not a failure.
+pub fn says_removed(reason: &str) -> bool {
+    reason.contains("was removed")
+}
+
+/// The timeout of one attempt to register. Between attempts the node reports what it waits for.
+const ATTEMPT_MAX: Duration = Duration::from_secs(3);
+
+/// Describes what an unregistered node waits for: a majority, and the peers that it cannot reach.
+pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
+    let away = raft.peers().into_iter().filter(|peer| peer.state != PeerState::Connected);
+    let away: Vec<String> = away.map(|peer| format!("node {} at {}", peer.node.0, peer.address)).collect();
+    match away.as_slice() {
+        [] => "for the cluster to register this node".to_owned(),
+        away => format!("for a majority of the cluster's nodes; not reached so far: {}", away.join(", ")),
+    }
+}
+
+/// Registers this node as a new incarnation, and returns when this node has applied that. Retries without a timeout.
+///
+/// # Errors
+/// The cluster refuses this node.
+pub(super) async fn register(inner: &Inner, waits: &(dyn Fn(String) + Send + Sync)) -> Result<Incarnation, ClusterError> {
+    let request = request(inner);
+    let (count, done) = loop {
+        waits(awaited(&inner.raft));
+        match decided(inner, &request, ATTEMPT_MAX).await {
+            Ok(decided) => break decided,
+            Err(MetaError::Refused(refusal)) => return Err(ClusterError::Refused(refusal)),
+            Err(error) => {
+                warn!(name: "node_waits", "waiting for a majority of the cluster's nodes to register this node: {error}")
+            }
+        }
+    };
+    let mut applied = inner.applied.clone();
+    while tokio::time::timeout(ATTEMPT_MAX, applied.wait_for(|applied| *applied >= count)).await.is_err() {
+        info!("registered; waiting to receive the cluster state");
+    }
+    match done {
+        MetaDone::Registered(incarnation) => Ok(incarnation),
+        // An unexpected response. `stay_registered` corrects the incarnation later.
+        MetaDone::Done | MetaDone::Invited(_) | MetaDone::Account(_) | MetaDone::Set(_) => {
+            Ok(current(&inner.meta(), inner.node).unwrap_or_default())
+        }
+    }
+}
+
+fn request(inner: &Inner) -> MetaRequest {
+    let settings = &inner.settings;
+    MetaRequest::Register {
+        node: inner.node,
+        peer: inner.advertised.clone(),
+        version: settings.version.clone(),
+        clients: settings.clients.clone(),
+        http: settings.http.clone(),
+        feature_level: FEATURE_LEVEL,
+        service: settings.service.clone(),
+    }
+}
+
+fn current(meta: &Meta, node: u32) -> Option<Incarnation> {
+    let incarnation = Incarnation { node, number: meta.nodes().get(&node)?.incarnation };
+    meta.is_current(incarnation).then_some(incarnation)
+}
+
+/// Registers this node again whenever the cluster wrongly declares it dead. Fails the node when it is removed from meta.
+pub(super) async fn stay_registered(inner: Arc<Inner>) {
+    let mut meta = inner.meta.clone();
+    loop {
+        let now = meta.borrow_and_update().clone();
+        let Some(entry) = now.nodes().get(&inner.node) else {
+            return inner.fail(REMOVED.to_owned());
+        };
+        match current(&now, inner.node) {
+            Some(incarnation) => adopt(&inner, incarnation),
+            // A drained node has ended its own incarnation, and must not register again.
+            None if entry.draining => {}
+            None => {
+                warn!(name: "taken_for_dead", "the cluster declared this node dead; registering again");
+                match register(&inner, &|_| {}).await {
+                    Ok(incarnation) => adopt(&inner, incarnation),
+                    Err(error) => return inner.fail(error.to_string()),
+                }
+                continue;
+            }
+        }
+        if meta.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+fn adopt(inner: &Inner, incarnation: Incarnation) {
+    inner.me.send_if_modified(|me| std::mem::replace(me, incarnation) != incarnation);
+}
+
+/// Allocates a number, and creates a key and a certificate for a new node.
+pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<JoinToken, InviteError> {
+    let inner = &cluster.0;
+    if !is_address(&address) {
+        return Err(InviteError::Address(address));
+    }
+    let done = ask(inner, &MetaRequest::Invite { peer: address.clone() }, ASK_MAX).await?;
+    let MetaDone::Invited(node) = done else { return Err(strange()) };
+    certify(inner, node, address)
+}
+
+fn strange() -> InviteError {
+    InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "unexpected response".to_owned() })
+}
+
+/// Creates a join token, with a new key and certificate, for an invited node. If there are several tokens for one node, only the
+/// first directory that uses one becomes the node.
+pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinToken, InviteError> {
+    let meta = inner.meta();
+    let authority = meta.authority().ok_or_else(strange)?;
+    let name = &inner.identity.record.cluster;
+    let authority = Authority::of(name, &authority.certificate, &authority.key);
+    let certified = authority.and_then(|authority| authority.certify(name, node));
+    let certified = certified.map_err(IdentityError::Certificate)?;
+    let peers: BTreeMap<u32, String> =
+        meta.nodes().iter().filter(|(other, _)| **other != node).map(|(other, entry)| (*other, entry.peer.clone())).collect();
+    let record = NodeRecord::new(name.clone(), node, None, peers);
+    let ca = inner.identity.ca.clone();
+    let identity = StoredIdentity { record, ca, certificate: certified.certificate, key: certified.key };
+    Ok(JoinToken::new(identity, address))
+}
+
+/// Whether the text has the form `host:port`.
+pub fn is_address(text: &str) -> bool {
+    conclave_config::is_host_and_port(text)
+}

@@ -1,0 +1,303 @@
+//! How a node starts: from its directory to its registration.
+
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use conclave_accounts::Secret;
+use conclave_cluster::Incarnation;
+use conclave_cluster::meta::{Authority, Liveness, MetaRequest, NewNode, Newcomer};
+use conclave_raft::{Applied, Group, GroupStartError, Sizes};
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tonic::service::Routes;
+use tracing::info;
+
+use super::balance::PreferredHomes;
+use super::calls::{MetaServer, Service};
+use super::creation::FIRST;
+use super::error::{ClusterError, IdentityError, MetaError};
+use super::identity::{self, Founding, StoredIdentity};
+use super::join::{self, Door};
+use super::liveness;
+use super::meta_task::{self, Published};
+use super::requests::decided;
+use super::{
+    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, introductions, invitations, leader_duties, peers, raft_id,
+    registration, replicas, succession, watches,
+};
+use crate::seed;
+use conclave_config::Entering;
+
+impl Cluster {
+    /// Like [`Cluster::start`], but calls `waits` with a description of what this node waits for. The first call comes once the
+    /// node has opened its files and listens; further calls follow every few seconds.
+    pub async fn start_telling(
+        settings: ClusterSettings,
+        services: Routes,
+        on_replica: OnReplica,
+        waits: &(dyn Fn(String) + Send + Sync),
+    ) -> Result<Cluster, ClusterError> {
+        open_anew(settings, services, on_replica, waits).await
+    }
+}
+
+pub(super) async fn start(settings: ClusterSettings, services: Routes, on_replica: OnReplica) -> Result<Cluster, ClusterError> {
+    open_anew(settings, services, on_replica, &|_| {}).await
+}
+
+/// Opens the node. If it joined through a seed but its invitation expired before it registered, deletes its identity, so that the
+/// next start joins again.
+async fn open_anew(
+    settings: ClusterSettings,
+    services: Routes,
+    on_replica: OnReplica,
+    waits: &(dyn Fn(String) + Send + Sync),
+) -> Result<Cluster, ClusterError> {
+    let dir = settings.dir.clone();
+    match open(settings, services, on_replica, waits).await {
+        Err(error) if registration::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
+            Err(ClusterError::Failed(format!(
+                "this node's invitation expired before it reached a majority of the other nodes at their `peer_advertise`; its \
+                 identity in {} was deleted, and at its next start it joins as a new node",
+                dir.display()
+            )))
+        }
+        opened => opened,
+    }
+}
+
+async fn open(
+    settings: ClusterSettings,
+    services: Routes,
+    on_replica: OnReplica,
+    waits: &(dyn Fn(String) + Send + Sync),
+) -> Result<Cluster, ClusterError> {
+    let stop = CancellationToken::new();
+    // If the start fails or is cancelled, dropping this guard closes the listener for joining nodes.
+    let given_up = stop.clone().drop_guard();
+    let new = join::newcomer(&settings);
+    // Load the identity before opening the join port. If a member answered as a newcomer, others could create a second cluster.
+    let known = identity::load(&settings.dir)?;
+    let door = Door::open(&settings, new.clone(), known.as_ref().map(|known| &*known.record.cluster), &stop).await?;
+    let identity = match known {
+        Some(known) => known,
+        None => new_identity(&settings, new, waits).await?,
+    };
+    crate::telemetry::logging::name_node(identity.record.node, &identity.record.cluster);
+    if let Some(door) = &door {
+        door.belongs_to(&identity.record.cluster, &settings);
+    }
+    let listener = listen(&settings, &identity).await?;
+    let listening = listener.local_addr().map_err(|cause| ClusterError::Listen(asked_for(&settings, &identity), cause))?;
+    let advertised = advertised(&settings, &identity, listening)?;
+    info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");
+    let service = Service::default();
+    let services = services.add_service(MetaServer::new(service.clone()));
+    let raft = conclave_raft::RaftNode::open_with(raft_settings(&settings, &identity), listener, services).await?;
+    let peers = identity.record.peers.iter().map(|(node, address)| (raft_id(*node), address.clone())).collect();
+    raft.set_peers(peers, None);
+    let founding = identity::founding(&settings.dir)?;
+    waits(registration::awaited(&raft));
+    // If the local state of meta is lost, starting the group waits for other nodes.
+    let (meta_group, steps) = tokio::select! {
+        started = meta_group(&raft, founding.is_some()) => started?,
+        reason = raft.failed() => {
+            raft.shutdown().await;
+            return Err(ClusterError::Failed(reason));
+        }
+    };
+    let published = Published::new();
+    let inner = Arc::new(Inner {
+        node: identity.record.node,
+        told: watch::Sender::new(identity.record.peers.clone()),
+        named: watch::Sender::new(None),
+        settings,
+        identity,
+        advertised,
+        listening,
+        raft,
+        meta_group,
+        meta: published.meta.subscribe(),
+        places: watches::places(published.meta.subscribe()),
+        applied: published.applied.subscribe(),
+        me: watch::Sender::new(Incarnation::default()),
+        failure: watch::Sender::new(None),
+        settled: tokio::sync::Mutex::new(None),
+        liveness: Mutex::new(Liveness::default()),
+        stop_wishes: Mutex::default(),
+        preferred_homes: PreferredHomes::default(),
+        began: Instant::now(),
+        transfers: Semaphore::new(1),
+        on_replica,
+        removal_guard: OnceLock::new(),
+        stop,
+        tasks: TaskTracker::new(),
+    });
+    service.open(&inner);
+    if let Some(door) = &door {
+        door.open_for(&inner);
+    }
+    run(&inner, steps, published);
+    let cluster = Cluster(inner);
+    match registered(&cluster.0, founding, waits).await {
+        Ok(()) => {
+            identity::has_entered(&cluster.0.settings.dir)?;
+            given_up.disarm();
+            Ok(cluster)
+        }
+        Err(error) => {
+            cluster.0.stop.cancel();
+            cluster.0.raft.shutdown().await;
+            Err(error)
+        }
+    }
+}
+
+/// A directory without an identity becomes a node of the cluster that its seeds belong to, or the first node of a new cluster.
+async fn new_identity(
+    settings: &ClusterSettings,
+    new: Newcomer,
+    waits: &(dyn Fn(String) + Send + Sync),
+) -> Result<StoredIdentity, ClusterError> {
+    identity::check_free(&settings.dir)?;
+    match settings.entering.as_ref().filter(|entering| !entering.seeds.is_empty()) {
+        Some(Entering { never: true, .. }) => return Err(ClusterError::NeverEnters(settings.dir.clone())),
+        Some(entering) => join::seek(settings, entering, new, waits).await?,
+        None => {
+            let dir = settings.dir.display();
+            info!(name: "cluster_founded", "{dir} has no identity yet: this becomes the first node of a new cluster");
+            super::init(&settings.dir, None, None, None)?;
+        }
+    }
+    Ok(identity::load(&settings.dir)?.ok_or_else(|| IdentityError::Orphaned(settings.dir.clone()))?)
+}
+
+/// The address on which to listen for peers: `peer_listen`, or else the address in the identity, or else any loopback port.
+fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAddr {
+    let told = identity.record.address.as_deref().and_then(|address| match address.parse() {
+        Ok(address) => Some(address),
+        Err(_) => Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), address.rsplit_once(':')?.1.parse().ok()?)),
+    });
+    settings.peer_listen.or(told).unwrap_or_else(|| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0))
+}
+
+async fn listen(settings: &ClusterSettings, identity: &StoredIdentity) -> Result<TcpListener, ClusterError> {
+    let address = asked_for(settings, identity);
+    crate::listeners::listen(address, false).await.map_err(|cause| ClusterError::Listen(address, cause))
+}
+
+fn advertised(settings: &ClusterSettings, identity: &StoredIdentity, listening: SocketAddr) -> Result<String, ClusterError> {
+    let listens = (!listening.ip().is_unspecified()).then(|| listening.to_string());
+    let said = settings.peer_advertise.clone();
+    let told = || identity.record.address.clone();
+    // A configured `peer_listen` takes precedence, because it is newer than the address in the identity.
+    let found = if settings.peer_listen.is_some() { listens.or_else(told) } else { told().or(listens) };
+    said.or(found).ok_or(ClusterError::Advertise(listening))
+}
+
+/// The folder that has the log and the state of all groups.
+pub fn raft_dir(dir: &Path) -> PathBuf {
+    dir.join("raft")
+}
+
+fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> conclave_raft::RaftSettings {
+    let dir = raft_dir(&settings.dir);
+    conclave_raft::RaftSettings {
+        accept_loss: format!("conclave cluster accept-loss --dir {}", settings.dir.display()),
+        dir,
+        identity: identity.proof(),
+        timing: settings.timing.raft,
+        sizes: Sizes { keep_entries: settings.log_entries_kept, ..Sizes::default() },
+    }
+}
+
+/// Starts the meta group. The first node (`founds`) creates it; its leader adds the other nodes later.
+async fn meta_group(raft: &conclave_raft::RaftNode, founds: bool) -> Result<(Group, Applied), GroupStartError> {
+    if founds {
+        match raft.create(META, &[raft_id(FIRST)]).await {
+            // This node created the group in an earlier run, and stopped before the cluster was initialized.
+            Err(GroupStartError::Exists(_)) => {}
+            made => return made,
+        }
+    }
+    raft.start(META).await
+}
+
+/// Spawns the tasks that run even before the node is registered.
+fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
+    let of_meta = inner.clone();
+    // This task ignores `stop`, because it must still apply the node's last request. It ends when the meta group stops.
+    inner.tasks.spawn(async move {
+        if let Err(reason) = meta_task::run(steps, published).await {
+            of_meta.fail(format!(
+                "{reason}. This node cannot continue without applying the meta log; check whether it runs an older version than \
+                 the others"
+            ));
+        }
+    });
+    let of_raft = inner.clone();
+    inner.spawn(async move { of_raft.fail(of_raft.raft.failed().await) });
+    inner.spawn(peers::follow(inner.clone()));
+    inner.spawn(peers::watch_refusals(inner.clone()));
+    inner.spawn(introductions::ask(inner.clone()));
+    inner.spawn(leader_duties::govern(inner.clone(), inner.meta_group.clone(), None));
+    inner.spawn(liveness::tell(inner.clone()));
+    inner.spawn(liveness::watch(inner.clone()));
+    inner.spawn(invitations::withdraw(inner.clone()));
+    inner.spawn(succession::follow(inner.clone()));
+}
+
+/// Initializes the cluster if this is its first node, and registers the node. Then spawns the tasks that need a registered node.
+async fn registered(
+    inner: &Arc<Inner>,
+    founding: Option<Founding>,
+    waits: &(dyn Fn(String) + Send + Sync),
+) -> Result<(), ClusterError> {
+    let registering = async {
+        if let Some(founding) = founding {
+            begin(inner, founding).await?;
+        }
+        registration::register(inner, waits).await
+    };
+    let mut failure = inner.failure.subscribe();
+    let incarnation = tokio::select! {
+        registered = registering => registered?,
+        Ok(reason) = failure.wait_for(Option::is_some) => return Err(ClusterError::Failed(reason.clone().unwrap_or_default())),
+    };
+    info!(name: "node_registered", "registered as incarnation {incarnation}");
+    inner.me.send_replace(incarnation);
+    inner.spawn(registration::stay_registered(inner.clone()));
+    inner.spawn(replicas::follow(inner.clone()));
+    Ok(())
+}
+
+async fn begin(inner: &Inner, founding: Founding) -> Result<(), ClusterError> {
+    let request = begin_request(inner, founding);
+    loop {
+        match decided(inner, &request, ASK_MAX).await {
+            Ok(_) => break,
+            // An earlier run of this node has created the cluster.
+            Err(MetaError::Refused(_)) => break,
+            Err(error) => info!("waiting for the cluster to be initialized: {error}"),
+        }
+    }
+    Ok(identity::founded(&inner.settings.dir)?)
+}
+
+fn begin_request(inner: &Inner, founding: Founding) -> MetaRequest {
+    let (settings, identity) = (&inner.settings, &inner.identity);
+    let others = founding.invited.into_iter().map(|(node, peer)| NewNode { node, peer });
+    MetaRequest::Begin {
+        cluster: identity.record.cluster.clone(),
+        shards: founding.shards.unwrap_or(settings.shards),
+        wait_for: founding.wait_for.unwrap_or(settings.initial_nodes),
+        secret: Secret(seed::fresh()),
+        authority: Authority { certificate: identity.ca.clone(), key: founding.ca_key },
+        nodes: [NewNode { node: inner.node, peer: inner.advertised.clone() }].into_iter().chain(others).collect(),
+        service: settings.service.clone(),
+    }
+}

@@ -1,0 +1,43 @@
+//! Watch channels that fire only for some changes of meta. A node has a task for each shard, and most changes do not concern
+//! those tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::meta::Meta;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+/// After a change of nodes or placements, further changes are batched for this long. A new cluster makes one change per shard.
+const PLACES_PAUSE: Duration = Duration::from_millis(100);
+
+/// A watch of meta that fires only when the live incarnations or the deleted accounts change.
+pub fn lives(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
+    narrowed(meta, Meta::has_lives_of, None)
+}
+
+/// A watch of meta that fires only when a node or a placement changes.
+pub(super) fn places(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
+    narrowed(meta, Meta::has_places_of, Some(PLACES_PAUSE))
+}
+
+fn narrowed(
+    mut meta: watch::Receiver<Arc<Meta>>,
+    is_same: fn(&Meta, &Meta) -> bool,
+    pause: Option<Duration>,
+) -> watch::Receiver<Arc<Meta>> {
+    let (narrowed, receiver) = watch::channel(meta.borrow_and_update().clone());
+    tokio::spawn(async move {
+        while meta.changed().await.is_ok() {
+            let now = meta.borrow_and_update().clone();
+            let has_changed = narrowed.send_if_modified(|last| {
+                let former = std::mem::replace(last, now);
+                !is_same(&former, last)
+            });
+            if let Some(pause) = pause.filter(|_| has_changed) {
+                sleep(pause).await;
+            }
+        }
+    });
+    receiver
+}

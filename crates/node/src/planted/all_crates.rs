@@ -1,0 +1,102 @@
+//! Lists the bugs of all crates, and plants one.
+
+use conclave_cluster::planted as cluster;
+use conclave_muc::planted as muc;
+use conclave_raft::planted as raft;
+use conclave_segments::planted as segments;
+
+use super::{BUGS, Bug, switch};
+
+/// The environment variable that names the bug to plant in a node.
+pub const VARIABLE: &str = "CONCLAVE_PLANTED";
+
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{}: there is no bug of the name `{}`; there are: {}", VARIABLE, .0, names().join(", "))]
+pub struct NoSuchBug(String);
+
+/// The names of all bugs, sorted.
+pub fn names() -> Vec<&'static str> {
+    let (cluster, muc, segments) = (cluster::BUGS.iter(), muc::BUGS.iter(), segments::BUGS.iter());
+    let names = cluster.map(|(name, _)| *name).chain(muc.map(|(name, _)| *name)).chain(segments.map(|(name, _)| *name));
+    let mut names: Vec<&str> = names.chain(BUGS.iter().map(|(name, _)| *name)).chain([raft::PULSE_TRUSTED]).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// Plants a bug in the whole process, replacing any bug planted before.
+pub fn plant(name: &str) -> Result<(), NoSuchBug> {
+    // Several crates may share one bug name.
+    let known = [switch::plant(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
+    if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
+}
+
+pub(crate) fn is(bug: Bug) -> bool {
+    if cfg!(test) {
+        // Read the environment, not the switch: this crate's tests share a process, and one of them plants all bugs in turn.
+        return BUGS.iter().any(|(name, known)| *known == bug && std::env::var(VARIABLE).is_ok_and(|planted| planted == *name));
+    }
+    switch::is(bug)
+}
+
+/// Removes the planted bug.
+pub fn weed() {
+    // No bug has the empty name, so each crate only removes its bug.
+    let _ = plant("");
+}
+
+/// Plants the bug that the environment names, if it names one.
+pub fn plant_by_environment() -> Result<(), NoSuchBug> {
+    match std::env::var(VARIABLE) {
+        Ok(name) => plant(&name),
+        Err(std::env::VarError::NotPresent) => Ok(()),
+        Err(std::env::VarError::NotUnicode(name)) => Err(NoSuchBug(name.to_string_lossy().into_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_is_none_is_answered_with_all_names() {
+        let error = plant("nonsense").unwrap_err().to_string();
+        assert!(
+            error.starts_with("CONCLAVE_PLANTED: there is no bug of the name `nonsense`; there are: acknowledge-before-"),
+            "{error}"
+        );
+        assert!(error.contains("sync-skipped") && error.contains("whisper-astray"), "{error}");
+    }
+
+    /// Each test runs in a process of its own, with the bug and without.
+    #[test]
+    fn bugs_of_the_journal_are_found() {
+        for (bug, test) in [
+            ("acknowledged-unkept", "sessions::resumption::tests::a_client_is_told_only_what_the_standby_has"),
+            ("written-unkept", "sessions::resumption::tests::a_client_is_told_only_what_the_standby_has"),
+            ("floor-ahead", "sessions::resumption::tests::a_shard_forgets_only_what_the_standby_knows_to_be_handled"),
+            ("held-unkept", "sessions::resumption::tests::the_standby_has_the_presences_that_are_held_back"),
+            (
+                "new-before-old",
+                "sessions::outbound::tests::a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once",
+            ),
+        ] {
+            let outcome = |bug| {
+                let ran = std::process::Command::new(std::env::current_exe().unwrap())
+                    .args(["--exact", test])
+                    .env(VARIABLE, bug)
+                    .output();
+                String::from_utf8(ran.unwrap().stdout).unwrap()
+            };
+            assert!(outcome(bug).contains("1 failed") && outcome("").contains("1 passed"), "{bug}");
+        }
+    }
+
+    #[test]
+    fn every_bug_can_be_planted() {
+        for name in names() {
+            assert_eq!(plant(name), Ok(()));
+        }
+        weed();
+    }
+}

@@ -1,0 +1,110 @@
+//! Bounces: a stanza that a session did not receive returns to its sender as an error.
+
+mod invitations;
+
+use std::sync::{Arc, Weak};
+
+use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::edge::{Bounce, Undelivered};
+use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{
+    BareJid, Condition, Encoded, FullJid, Iq, IqKind, Jid, Message, MessageKind, Session, Stanza, StanzaError, StanzaName,
+};
+use tokio::sync::{Semaphore, mpsc};
+
+use crate::sessions::edge_task::PendingRequest;
+use crate::sessions::hub::Hub;
+use crate::sessions::session::ack_counter::Turn;
+use crate::telemetry::metrics::Refused;
+
+/// Bounces the stanzas from other users that the client of an ended session never read.
+pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
+    for outgoing in unread {
+        if let Outgoing::Whole(stanza) = outgoing {
+            // The send fails only if the bounce task has ended, which happens only when the process exits.
+            let _ = hub.bounces.send(Bounce { session: session.clone(), stanza: stanza.to_vec(), why: Undelivered::Gone }).await;
+        }
+    }
+}
+
+/// Builds bounce errors for the unread private messages from occupants, each paired with the room that must relay it.
+///
+/// Only the newest `UNANSWERED_MAX` messages bounce, because the resulting requests bypass the session's request permits.
+pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
+    let error = |outgoing| {
+        let Outgoing::Stanza(stanza @ Encoded { name: StanzaName::Message, .. }) = outgoing else { return None };
+        // Skips groupchat messages by their opening tag. Nearly all unread messages are such, and parsing thousands would be
+        // slow.
+        let head = stanza.rest.split(|byte| *byte == b'>').next()?;
+        str::from_utf8(head).ok().filter(|head| !head.contains(" type='groupchat'"))?;
+        let stanza = Stanza::from_text(&stanza.for_receiver(session.jid.as_str())).ok()?;
+        matches!(&stanza, Stanza::Message(message) if message.is_talk()).then_some(())?;
+        let (sender, Stanza::Message(mut error)) = bounced(stanza, Undelivered::Gone)? else { return None };
+        (error.head.from, error.head.to) = (Some(session.jid.clone().into()), Some(sender.clone().into()));
+        Some((sender.to_bare(), Stanza::Message(error))).filter(|_| sender.domain() == rooms.domain())
+    };
+    let mut errors: Vec<_> = unread.into_iter().rev().filter_map(error).take(UNANSWERED_MAX).collect();
+    errors.reverse();
+    errors
+}
+
+/// The bounce task. It returns each undelivered stanza to its sender as an error from the intended receiver. The error for a
+/// mediated invitation is sent to the inviter.
+pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) {
+    let unanswered = Arc::new(Semaphore::new(UNANSWERED_MAX));
+    while let Some(Bounce { session, stanza, why }) = bounces.recv().await {
+        // The semaphore is never closed.
+        let permit = unanswered.clone().acquire_owned().await.ok();
+        let Some(hub) = hub.upgrade() else { return };
+        if why == Undelivered::Crowded {
+            hub.metrics.refused.count(Refused::Crowded);
+        }
+        let Ok(stanza) = Stanza::from_text(&stanza) else { continue };
+        let back = invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
+            let (sender, error) = bounced(stanza, why)?;
+            Some(WayBack { from: session.jid, at: sender.to_bare(), ask: RequestKind::User(Jid::from(sender), error) })
+        });
+        let Some(WayBack { from, at, ask }) = back else { continue };
+        // The request uses the node's own session id and a fresh number, because only a session's connection may assign that
+        // session's request numbers.
+        let number = hub.sessions.next_id();
+
+        let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, ask };
+        hub.put(hub.shard_of(&at), PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
+    }
+}
+
+/// The request that delivers a bounce error to the original sender.
+struct WayBack {
+    from: FullJid,
+    /// The account or room whose shard gets the request.
+    at: BareJid,
+    ask: RequestKind,
+}
+
+fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {
+    let sender = stanza.head().from.clone()?.to_full()?;
+    if !stanza.may_be_answered() {
+        return None;
+    }
+    let error = match why {
+        Undelivered::Crowded => StanzaError::wait("the recipient's queue is full; try again later"),
+        // RFC 6121 §8.5.3.2.
+        Undelivered::Gone => StanzaError::new(Condition::ServiceUnavailable)
+            .text("the recipient has just disconnected; whether the stanza was delivered is not known"),
+    };
+    let error = error.to_element();
+    let stanza = match stanza {
+        Stanza::Message(message) => {
+            let payloads = message.payloads.into_iter().chain([error]).collect();
+            Stanza::Message(Message { kind: MessageKind::Error, payloads, ..message })
+        }
+        Stanza::Iq(iq) => {
+            let payloads = iq.payloads.into_iter().chain([error]).collect();
+            Stanza::Iq(Iq { kind: IqKind::Error, payloads, ..iq })
+        }
+        Stanza::Presence(_) => return None,
+    };
+    Some((sender, stanza))
+}

@@ -1,0 +1,304 @@
+//! One task per shard on every node. It executes the outputs of the shard's edge driver.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::{pending, poll_fn};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use conclave_cluster::Incarnation;
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::Request;
+use conclave_cluster::edge::Bounce;
+use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
+use conclave_cluster::meta::Meta;
+use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
+use conclave_raft::{Leader, LeaderWatch, RaftNode};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep_until};
+use tracing::{debug, warn};
+
+use crate::sessions::homes::Homes;
+use crate::sessions::letters;
+use crate::sessions::resumption::JournalWriter;
+use crate::sessions::session::ack_counter::Turn;
+use crate::sessions::session::table::{SessionTable, ShardSessions};
+use crate::shards::delivery::edge_end::HomeStream;
+use crate::shards::letters::Posted;
+use crate::shards::shard_task::Replicas;
+use crate::telemetry::metrics::{Metrics, Refused};
+use crate::{ticks, vital};
+
+#[derive(Debug)]
+pub struct PendingRequest {
+    pub request: Request,
+    /// The request's permits, which are released when it is answered.
+    pub turn: Turn,
+    /// Receives the answer, which is `None` if the outcome is unknown.
+    pub done: Option<oneshot::Sender<Option<Verdict>>>,
+}
+
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all errands are requests, and boxing each would cost more")]
+pub enum Errand {
+    Ask(PendingRequest),
+    /// Drop the requests of this session, which has moved to another node.
+    LetGo(u64),
+    /// Notify the occupants that the service is shutting down, and then signal completion on this channel.
+    ServiceEnds(oneshot::Sender<()>),
+}
+
+#[derive(Clone)]
+pub struct EdgeContext {
+    pub sessions: Arc<SessionTable>,
+    /// The session journal, in which each edge records the last log entry that it has delivered.
+    pub journal: Arc<JournalWriter>,
+    pub replicas: Arc<Replicas>,
+    pub raft: RaftNode,
+    pub me: watch::Receiver<Incarnation>,
+    pub meta: watch::Receiver<Arc<Meta>>,
+    pub homes: Arc<Homes>,
+    /// The shards whose frames this node has missed and cannot recover. The node must rebind the sessions of their accounts.
+    pub missed: watch::Sender<BTreeSet<u16>>,
+    /// The queue of the bounce task, for stanzas that a session could not accept.
+    pub bounces: mpsc::Sender<Bounce>,
+    pub letters: mpsc::Sender<Posted>,
+    pub metrics: Arc<Metrics>,
+}
+
+#[derive(Default)]
+struct Waiting {
+    turn: Turn,
+    done: Option<oneshot::Sender<Option<Verdict>>>,
+}
+
+/// Starts the edge task of a shard and returns its inbox. The task stops when the last sender is dropped.
+pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<Errand> {
+    // The channel needs no bound, because each session has a limited number of request permits.
+    let (inbox, receiver) = mpsc::unbounded_channel();
+    let me = *shared.me.borrow();
+    let sessions = ShardSessions { table: shared.sessions.clone(), shard, time: ticks::wall_clock() };
+    let driver = EdgeDriver::new(shard, me, sessions, ticks::now());
+    let task = EdgeTask { shared, shard, driver, leader: None, waiting: BTreeMap::new(), streams: Streams::default() };
+    vital::spawn("the edge task of a shard", task.run(receiver));
+    inbox
+}
+
+struct EdgeTask {
+    shared: EdgeContext,
+    shard: u16,
+    driver: EdgeDriver<ShardSessions>,
+    /// Watches who leads the shard; `None` if this node has no replica of it.
+    leader: Option<LeaderWatch>,
+    /// Requests without an answer, by the session's id and the request's number.
+    waiting: BTreeMap<(u64, u64), Waiting>,
+    streams: Streams,
+}
+
+impl EdgeTask {
+    async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Errand>) {
+        let (mut me, journal) = (self.shared.me.clone(), self.shared.journal.clone());
+        let mut deadline = self.driver.deadline();
+        let alarm = sleep_until(deadline.map_or_else(Instant::now, ticks::at));
+        tokio::pin!(alarm);
+        loop {
+            tokio::select! {
+                biased;
+                (link, said) = self.streams.next() => self.at_one_moment(&journal, |task| task.hear(link, said)),
+                errand = inbox.recv() => match errand {
+                    Some(Errand::Ask(asked)) => self.ask(asked),
+                    Some(Errand::LetGo(session)) => self.driver.let_go(session),
+                    Some(Errand::ServiceEnds(told)) => {
+                        self.driver.service_ends();
+                        // The caller may have stopped waiting.
+                        let _ = told.send(());
+                    }
+                    None => return,
+                },
+                leader = changed(&mut self.leader) => self.at_one_moment(&journal, |task| task.note_leader(leader)),
+                Ok(()) = me.changed() => {
+                    let me = *me.borrow_and_update();
+                    self.at_one_moment(&journal, |task| task.driver.note_me(me, ticks::now()));
+                }
+                () = &mut alarm, if deadline.is_some() => self.at_one_moment(&journal, EdgeTask::wake),
+            }
+            self.carry_out();
+            let next = self.driver.deadline();
+            if next != deadline {
+                deadline = next;
+                // Without a deadline the timer is not polled, so it is left as it is. Resetting it would wake a thread for each
+                // answered message.
+                if let Some(at) = deadline {
+                    alarm.as_mut().reset(ticks::at(at));
+                }
+            }
+        }
+    }
+
+    /// Runs `step` so that its stanzas, its answers and the resulting position go into one batch of the journal.
+    fn at_one_moment(&mut self, journal: &JournalWriter, step: impl FnOnce(&mut EdgeTask)) {
+        let _moment = journal.moment();
+        self.driver.sessions.time = ticks::wall_clock();
+        step(self);
+        self.carry_out();
+        self.driver.position().inspect(|position| journal.set_position(self.shard, *position));
+    }
+
+    fn ask(&mut self, asked: PendingRequest) {
+        let PendingRequest { request, turn, done } = asked;
+        self.waiting.insert((request.session.id, request.number), Waiting { turn, done });
+        self.driver.ask(request, ticks::now());
+    }
+
+    fn hear(&mut self, link: u64, said: Option<ToEdge>) {
+        let Some(said) = said else { return self.driver.ended(link, ticks::now()) };
+        if let ToEdge::Frame { frame, .. } = &said
+            && frame.encoded.index.is_some()
+        {
+            let now = std::mem::replace(&mut self.driver.sessions.time, frame.encoded.time);
+            // The latency from the home's decision to this edge. The two times may come from the clocks of different machines.
+            let age = now.0.saturating_sub(frame.encoded.time.0);
+            self.shared.metrics.delivery_seconds.observe(Duration::from_millis(age));
+        }
+        self.driver.hear(link, said, ticks::now());
+    }
+
+    fn note_leader(&mut self, leader: Option<Leader>) {
+        if leader.is_none() {
+            self.leader = None;
+        }
+        let leader = leader.and_then(|leader| match leader {
+            Leader::Other(node) => u32::try_from(node.0).ok(),
+            Leader::Us(_) => Some(self.shared.me.borrow().node),
+            Leader::Nobody => None,
+        });
+        self.driver.note_leader(leader, ticks::now());
+    }
+
+    fn wake(&mut self) {
+        if self.leader.is_none() && !self.driver.is_subscribed() {
+            let group = self.shared.raft.group(conclave_raft::GroupId(1 + u32::from(self.shard)));
+            self.leader = group.map(|group| group.leader());
+            if let Some(leader) = &self.leader {
+                self.note_leader(Some(leader.now()));
+            }
+        }
+        let replicas = {
+            let meta = self.shared.meta.borrow();
+            let placement = meta.placement(self.shard);
+            placement.map(|place| if place.voters.is_empty() { place.target.clone() } else { place.voters.clone() })
+        };
+        self.driver.wake(&replicas.unwrap_or_default(), ticks::now());
+    }
+
+    fn carry_out(&mut self) {
+        while let Some(output) = self.driver.next_output() {
+            match output {
+                EdgeDriverOutput::Open { link, node, subscribe } => self.streams.open(link, self.subscribe(node, subscribe)),
+                EdgeDriverOutput::Say { link, word } => self.streams.say(link, word),
+                EdgeDriverOutput::Close(link) => self.streams.close(link),
+                EdgeDriverOutput::Answered { session, number, verdict } => self.answered((session, number), verdict),
+                EdgeDriverOutput::Bounce(bounce) => {
+                    if self.shared.bounces.try_send(bounce).is_err() {
+                        debug!(shard = self.shard, "the bounce queue is full; dropping the error reply to a sender");
+                    }
+                }
+                EdgeDriverOutput::Home(home) => self.shared.homes.note(self.shard, home),
+                EdgeDriverOutput::Hole(hole) => {
+                    warn!(name: "frames_missing", shard = self.shard, ?hole, "frames are missing; the edge is resubscribing")
+                }
+                EdgeDriverOutput::Missed => {
+                    self.shared.missed.send_if_modified(|missed| missed.insert(self.shard));
+                }
+            }
+        }
+    }
+
+    fn answered(&mut self, request: (u64, u64), verdict: Option<Verdict>) {
+        let Waiting { turn, done } = self.waiting.remove(&request).unwrap_or_default();
+        match &verdict {
+            None => self.shared.metrics.refused.count(Refused::NoHome),
+            Some(Verdict::Letters(all)) => letters::post_all(&self.shared, all, request, turn),
+            Some(_) => {}
+        }
+        // The connection may be gone already.
+        let _ = done.map(|done| done.send(verdict));
+    }
+
+    fn subscribe(&self, node: u32, subscribe: Subscribe) -> Opening {
+        let me = self.driver.me();
+        let (raft, replicas, metrics) = (self.shared.raft.clone(), self.shared.replicas.clone(), self.shared.metrics.clone());
+        Box::pin(async move { HomeStream::begin(node, me, subscribe, &raft, &replicas, &metrics).await })
+    }
+}
+
+type Opening = Pin<Box<dyn Future<Output = Result<HomeStream, tonic::Status>> + Send>>;
+
+enum Stream {
+    Opening(Opening),
+    Open(HomeStream),
+}
+
+/// The driver's open streams: to the home, or to another replica while there is no home.
+#[derive(Default)]
+struct Streams(Vec<(u64, Stream)>);
+
+impl Streams {
+    fn open(&mut self, link: u64, opening: Opening) {
+        self.0.push((link, Stream::Opening(opening)));
+    }
+
+    /// Ignores a stream that is still opening. That loses nothing, because the driver sends only after it has heard from the
+    /// replica.
+    fn say(&self, link: u64, word: ToHome) {
+        if let Some((_, Stream::Open(subscribing))) = self.0.iter().find(|(open, _)| *open == link) {
+            subscribing.say(word);
+        }
+    }
+
+    fn close(&mut self, link: u64) {
+        self.0.retain(|(open, _)| *open != link);
+    }
+
+    /// The next message on any stream; `None` when that stream has ended. Cancel-safe.
+    async fn next(&mut self) -> (u64, Option<ToEdge>) {
+        let (link, said) = poll_fn(|context| {
+            let mut streams = self.0.iter_mut();
+            let ready = streams.find_map(|(link, stream)| match poll(stream, context) {
+                Poll::Ready(said) => Some((*link, said)),
+                Poll::Pending => None,
+            });
+            ready.map_or(Poll::Pending, Poll::Ready)
+        })
+        .await;
+        if said.is_none() {
+            self.close(link);
+        }
+        (link, said)
+    }
+}
+
+fn poll(stream: &mut Stream, context: &mut Context<'_>) -> Poll<Option<ToEdge>> {
+    if let Stream::Opening(opening) = stream {
+        match opening.as_mut().poll(context) {
+            Poll::Pending => return Poll::Pending,
+            Poll::Ready(Ok(subscribing)) => *stream = Stream::Open(subscribing),
+            Poll::Ready(Err(status)) => {
+                debug!(%status, "cannot subscribe to a replica");
+                return Poll::Ready(None);
+            }
+        }
+    }
+    match stream {
+        Stream::Open(subscribing) => subscribing.poll_next(context),
+        Stream::Opening(_) => Poll::Pending,
+    }
+}
+
+async fn changed(leader: &mut Option<LeaderWatch>) -> Option<Leader> {
+    match leader {
+        Some(leader) => leader.changed().await,
+        None => pending().await,
+    }
+}

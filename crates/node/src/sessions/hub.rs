@@ -1,0 +1,291 @@
+//! Connects this node to the homes of all shards. The home of a shard is the replica that leads its Raft group. An edge is this
+//! node's client-facing side of a shard.
+
+mod administrators;
+mod creators;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use conclave_cluster::ShardMap;
+use conclave_cluster::delivery::answer::{RoomLine, Verdict};
+use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::edge::{Bounce, PATIENCE_MS};
+use conclave_muc::{RoomPage, RoomQuery, Service};
+use conclave_xmpp::{BareJid, FullJid, Session};
+use futures_util::future::join_all;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::timeout;
+
+use crate::sessions::bounce;
+use crate::sessions::edge_task::{self, Errand, PendingRequest};
+use crate::sessions::homes::Homes;
+use crate::sessions::resumption::fetch::Peers;
+use crate::sessions::resumption::final_counts::EndedSessions;
+use crate::sessions::resumption::standby::Standby;
+use crate::sessions::resumption::{JournalWriter, replication};
+use crate::sessions::session::ack_counter::{Numbered, Turn};
+use crate::sessions::session::binding::Rebindings;
+use crate::sessions::session::handle::SessionHandle;
+use crate::sessions::session::table::SessionTable;
+use crate::shards::home_terms::HomeTerms;
+use crate::telemetry::metrics::Metrics;
+use crate::vital;
+
+/// Timeout for a shard's answer to a query of the node itself, such as a list of rooms.
+const LIST_MAX: Duration = Duration::from_secs(5);
+
+/// The first feature level at which a home can return one page of its rooms instead of all.
+const PAGES_SINCE: u32 = 4;
+
+/// A stopping node does not wait for a shard that has had no home for this long: a leadership transfer takes less time.
+const HOMELESS_MAX: Duration = Duration::from_secs(2);
+
+/// A home's decision; `None` if the outcome is unknown.
+pub type HomeDecision = oneshot::Receiver<Option<Verdict>>;
+
+/// Routes requests to the edges, and holds the parts of the node that all sessions share. It contains no rules of its own.
+pub struct Hub {
+    pub domain: BareJid,
+    pub service_domain: BareJid,
+    pub sessions: Arc<SessionTable>,
+    pub ended: EndedSessions,
+    pub metrics: Arc<Metrics>,
+    /// The journal of this node's resumable sessions, which lets clients resume them at other nodes.
+    pub journal: Arc<JournalWriter>,
+    pub peers: Peers,
+    terms: watch::Receiver<HomeTerms>,
+    map: ShardMap,
+    edges: Vec<mpsc::UnboundedSender<Errand>>,
+    homes: Arc<Homes>,
+    /// The pseudo-session from which the node sends its own requests.
+    pub(crate) own: Session,
+    pub(crate) rebindings: Rebindings,
+    began: Instant,
+    pub(crate) bounces: mpsc::Sender<Bounce>,
+}
+
+impl Hub {
+    /// Starts an edge for each shard.
+    pub fn start(
+        domain: BareJid,
+        service_domain: BareJid,
+        terms: watch::Receiver<HomeTerms>,
+        (shards, standby): (u16, Standby),
+        shared: edge_task::EdgeContext,
+        bounces: mpsc::Receiver<Bounce>,
+    ) -> Arc<Hub> {
+        let (sessions, homes, metrics) = (shared.sessions.clone(), shared.homes.clone(), shared.metrics.clone());
+        let (back, journal) = (shared.bounces.clone(), shared.journal.clone());
+        let peers = Peers { raft: shared.raft.clone(), meta: shared.meta.clone(), me: shared.me.clone(), standby };
+        sessions.budgets.follow(terms.clone(), shared.replicas.ledger.clone());
+        let own = Session { jid: own_jid(&domain), id: sessions.next_id() };
+        let edges = (0..shards).map(|shard| edge_task::start(shared.clone(), shard)).collect();
+        let (rebindings, began, map) = (Rebindings::default(), Instant::now(), ShardMap::new(shards));
+        let hub = Hub {
+            domain,
+            service_domain,
+            sessions,
+            ended: EndedSessions::default(),
+            metrics,
+            journal,
+            peers,
+            terms,
+            map,
+            edges,
+            homes,
+            own,
+            rebindings,
+            began,
+            bounces: back,
+        };
+        let hub = Arc::new(hub);
+        vital::spawn("the task that bounces stanzas", bounce::bounce(Arc::downgrade(&hub), bounces));
+        vital::spawn(
+            "the task that replicates the session journal",
+            replication::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
+        );
+        vital::spawn("the task that counts the rooms of accounts", creators::count(Arc::downgrade(&hub), shared.replicas));
+        hub.peers.standby.open(&hub);
+        hub
+    }
+
+    pub fn shard_of(&self, jid: &BareJid) -> u16 {
+        self.map.shard_of(jid)
+    }
+
+    /// The current generation of an account; 0 if `jid` is not an account.
+    pub(crate) fn generation_of(&self, jid: &BareJid) -> u64 {
+        self.peers.meta.borrow().accounts().get(jid).map_or(0, |account| account.generation)
+    }
+
+    /// Shards that have had no home for at least the given time, as far as this node knows.
+    pub fn homeless_for(&self, least: Duration) -> Vec<u16> {
+        self.homes.missing_for(least)
+    }
+
+    pub fn home_of(&self, shard: u16) -> Option<u32> {
+        self.homes.of(shard)
+    }
+
+    pub fn homes(&self) -> &Homes {
+        &self.homes
+    }
+
+    /// Whether a shard has had no home for longer than the edge's request timeout.
+    pub(crate) fn has_long_been_without_home(&self, shard: u16) -> bool {
+        let patience = Duration::from_millis(PATIENCE_MS);
+        self.began.elapsed() > patience && self.homes.missing_for(patience).contains(&shard)
+    }
+
+    /// Sends a request to a shard on behalf of a session.
+    pub(crate) fn ask(&self, handle: &SessionHandle, shard: u16, ask: RequestKind, turn: Turn) -> HomeDecision {
+        let Numbered { number, floor } = turn.numbered.unwrap_or_else(|| {
+            let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
+            Numbered { number, floor: number }
+        });
+        let request = Request { session: handle.session.clone(), generation: handle.generation, number, floor, ask };
+        let (done, answer) = oneshot::channel();
+        self.put(shard, PendingRequest { request, turn, done: Some(done) });
+        answer
+    }
+
+    pub(crate) fn put(&self, shard: u16, asked: PendingRequest) {
+        if let Some(edge) = self.edges.get(usize::from(shard)) {
+            // The send fails only if the edge task has ended, which happens only when the process exits.
+            let _ = edge.send(Errand::Ask(asked));
+        }
+    }
+
+    /// Makes the edge of `shard` drop the pending requests of a session that has moved to another node.
+    pub(crate) fn let_go(&self, shard: u16, session: u64) {
+        self.edges.get(usize::from(shard)).inspect(|edge| drop(edge.send(Errand::LetGo(session))));
+    }
+
+    /// The grace period: how long the seats of a crashed or stopped node are kept for their clients.
+    pub(crate) fn grace(&self) -> Duration {
+        Duration::from_millis(self.terms.borrow().home.grace_ms)
+    }
+
+    /// Asks the homes to detach all sessions of this node, which is about to end their streams.
+    ///
+    /// Returns the shards that have not committed the detachment within `limit`. Every other shard has also answered all earlier
+    /// requests of the sessions. A shard that has had no home for `HOMELESS_MAX` is asked, but counts as failed without a wait.
+    pub async fn detach_all(&self, limit: Duration) -> Vec<u16> {
+        let homeless = self.homes.missing_for(HOMELESS_MAX);
+        let (mut failed, at_home): (Vec<u16>, Vec<u16>) = self.shards().partition(|shard| homeless.contains(shard));
+        failed.iter().for_each(|shard| drop(self.ask_own(*shard, RequestKind::EdgeEnds)));
+        let detach = |shard| async move { (shard, timeout(limit, self.detach_in(shard)).await.unwrap_or(false)) };
+        let answers = join_all(at_home.into_iter().map(detach)).await;
+        failed.extend(answers.into_iter().filter(|(_, done)| !done).map(|(shard, _)| shard));
+        failed
+    }
+
+    pub fn shards(&self) -> std::ops::Range<u16> {
+        0..self.map.shards()
+    }
+
+    /// Tells this node's occupants of the rooms in `shards` that the service is shutting down. Returns when the notice is in the
+    /// queues of all their sessions.
+    pub async fn end_service(&self, shards: impl IntoIterator<Item = u16>) {
+        let tell = |shard: u16| {
+            let (told, is_told) = oneshot::channel();
+            if let Some(edge) = self.edges.get(usize::from(shard)) {
+                // The send fails only if the edge task has ended, which happens only when the process exits.
+                let _ = edge.send(Errand::ServiceEnds(told));
+            }
+            is_told
+        };
+        join_all(shards.into_iter().map(tell).collect::<Vec<_>>()).await;
+    }
+
+    /// Returns whether the shard has committed the detachment. It asks twice, because connections may still send requests while
+    /// the first one is in flight, and the second is ordered after those.
+    async fn detach_in(&self, shard: u16) -> bool {
+        for _ in 0..2 {
+            if self.ask_own(shard, RequestKind::EdgeEnds).await != Ok(Some(Verdict::Done)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    pub fn service(&self) -> Arc<Service> {
+        self.terms.borrow().service.clone()
+    }
+
+    /// The requested page of the public rooms of all shards. The error lists the unreachable shards.
+    pub async fn room_page(&self, query: &RoomQuery) -> Result<RoomPage, Vec<u16>> {
+        let shares = self.pages(&query.of_a_share(self.map.shards().into())).await?;
+        let page = query.join(&shares);
+        Ok(if query.has_enough(&shares, &page) { page } else { query.join(&self.pages(&query.of_one_shard()).await?) })
+    }
+
+    async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
+        // Below that feature level a home can only list all its rooms, so this node cuts the page itself.
+        let has_pages = self.service().feature_level >= PAGES_SINCE;
+        let pages = self.ask_all(
+            || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::Listings },
+            |verdict| match verdict {
+                Verdict::RoomPage(page) => Some(vec![page]),
+                Verdict::Listings(rooms) => Some(vec![of_shard.page_of(rooms)]),
+                _ => None,
+            },
+        );
+        pages.await
+    }
+
+    /// All rooms, sorted by JID, for administrators. The error lists the unreachable shards.
+    pub async fn rooms(&self) -> Result<Vec<RoomLine>, Vec<u16>> {
+        let rooms = self.ask_all(
+            || RequestKind::Rooms(None),
+            |verdict| match verdict {
+                Verdict::Rooms(rooms) => Some(rooms),
+                _ => None,
+            },
+        );
+        let mut all = rooms.await?;
+        all.sort_by(|one, other| one.jid.cmp(&other.jid));
+        Ok(all)
+    }
+
+    /// Looks up one room. The flag is false if its shard did not answer; otherwise `None` means that the room does not exist.
+    pub async fn room(&self, room: &BareJid) -> (Option<RoomLine>, bool) {
+        let answer = self.ask_own(self.shard_of(room), RequestKind::Rooms(Some(room.clone())));
+        match timeout(LIST_MAX, answer).await {
+            Ok(Ok(Some(Verdict::Rooms(rooms)))) => (rooms.into_iter().next(), true),
+            _ => (None, false),
+        }
+    }
+
+    async fn ask_all<T>(
+        &self,
+        ask: impl Fn() -> RequestKind,
+        list: impl Fn(Verdict) -> Option<Vec<T>>,
+    ) -> Result<Vec<T>, Vec<u16>> {
+        let answers: Vec<_> = (0..self.map.shards()).map(|shard| (shard, self.ask_own(shard, ask()))).collect();
+        let (mut all, mut missing) = (Vec::new(), Vec::new());
+        for (shard, answer) in answers {
+            let verdict = timeout(LIST_MAX, answer).await.ok().and_then(Result::ok).flatten();
+            match verdict.and_then(&list) {
+                Some(some) => all.extend(some),
+                None => missing.push(shard),
+            }
+        }
+        if missing.is_empty() { Ok(all) } else { Err(missing) }
+    }
+
+    pub(crate) fn ask_own(&self, shard: u16, ask: RequestKind) -> oneshot::Receiver<Option<Verdict>> {
+        let number = self.sessions.next_id();
+        let (done, answer) = oneshot::channel();
+        let request = Request { session: self.own.clone(), generation: 0, number, floor: number, ask };
+        self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
+        answer
+    }
+}
+
+/// The node's own JID, which belongs to no account.
+fn own_jid(domain: &BareJid) -> FullJid {
+    domain.with_resource("node").expect("this resource is well-formed")
+}

@@ -1,0 +1,80 @@
+//! Delivers letters, which are stanzas from rooms to accounts. This node forwards each from the room's home to the account's
+//! home.
+
+use std::sync::{Arc, Weak};
+
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::journal::numbers;
+use conclave_muc::Letter;
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{BareJid, Jid, Message, Stanza};
+use tokio::sync::{Semaphore, mpsc};
+use tracing::{debug, warn};
+
+use crate::sessions::edge_task::EdgeContext;
+use crate::sessions::hub::Hub;
+use crate::sessions::session::ack_counter::Turn;
+use crate::sessions::session::proxy_requests::ask_once_as;
+use crate::sessions::session::table::SessionTable;
+use crate::shards::letters::Posted;
+
+/// Queues the letters that result from a session's request for [`deliver`]. If the queue is full, the session gets an error.
+pub(crate) fn post_all(edge: &EdgeContext, letters: &[Letter], (session, number): (u64, u64), turn: Turn) {
+    let turn = Arc::new(turn);
+    for (place, letter) in letters.iter().cloned().enumerate() {
+        let posted = Posted { letter, id: Some(numbers::of_letter(session, number, place)), _turn: Some(turn.clone()) };
+        if let Err(refused) = edge.letters.try_send(posted) {
+            let Letter { room, undelivered, .. } = refused.into_inner().letter;
+            warn!(%room, "the queue of messages from rooms to accounts is full; a message was not delivered");
+            undelivered.inspect(|undelivered| _ = tell_here(&edge.sessions, &room, undelivered));
+        }
+    }
+}
+
+pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
+    // Letters are delivered concurrently, up to the queue's capacity, so that a shard without a home does not delay the others.
+    let under_way = Arc::new(Semaphore::new(letters.max_capacity()));
+    while let Some(letter) = letters.recv().await {
+        // The semaphore is never closed.
+        let permit = under_way.clone().acquire_owned().await.ok();
+        let Some(hub) = hub.upgrade() else { return };
+        tokio::spawn(async move {
+            carry(&hub, letter).await;
+            drop(permit);
+        });
+    }
+}
+
+/// Delivers a letter. If no session receives it, delivers the letter's error message instead.
+async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
+    let Letter { room, message, undelivered } = letter;
+    if is_taken(hub, &room, id.unwrap_or_else(|| hub.sessions.next_id()), message).await {
+        return;
+    }
+    if let Some(undelivered) = undelivered.filter(|undelivered| !tell_here(&hub.sessions, &room, undelivered)) {
+        is_taken(hub, &room, hub.sessions.next_id(), undelivered).await;
+    }
+}
+
+/// Queues a message for a local session directly, because its shard may be unreachable. Returns false if the session is not on
+/// this node.
+fn tell_here(sessions: &SessionTable, room: &BareJid, message: &Message) -> bool {
+    let Some(to) = message.head.to.as_ref().and_then(Jid::to_full) else { return false };
+    let handle = sessions.of(&to.to_bare()).into_iter().rfind(|handle| handle.session.jid == to && !handle.is_ended());
+    let stanza = Outgoing::Stanza(Stanza::Message(message.clone()).relayed_from(room.as_str()));
+    handle.map(|handle| handle.push(None, stanza)).is_some()
+}
+
+/// Sends a message on behalf of a room. Returns false only if it is known that no session received it.
+async fn is_taken(hub: &Arc<Hub>, room: &BareJid, id: u64, message: Message) -> bool {
+    let Some(to) = message.head.to.clone() else { return false };
+    let shard = hub.shard_of(&to.to_bare());
+    match ask_once_as(hub, room, id, shard, RequestKind::User(to, Stanza::Message(message))).await {
+        // The only possible reply to a message is an error, so no reply means that it was delivered.
+        Ok(errors) => errors.is_empty(),
+        Err(cause) => {
+            debug!(%room, "cannot tell whether a message from this room to an account was delivered: {cause}");
+            true
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Admission to a session's queue (I24). The fuller the queue is, the fewer kinds of stanzas it accepts:
+//!
+//! | Share of the limits | Accepted up to that share |
+//! |---|---|
+//! | a half | stanzas from other users, and the client's next IQ; an archive query waits until its page fits in this half |
+//! | three quarters | long replies, and stanzas that cannot bounce |
+//! | all | short replies, and the traffic of rooms |
+
+use std::time::Duration;
+
+use conclave_xmpp::backlog::Amount;
+use tokio::time::Instant;
+
+use super::Outbound;
+use crate::planted::{self, Bug};
+
+/// The space reserved for an archive page: 250 messages of 256 KiB in total, the result, and a margin.
+const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
+
+/// How long a reservation lasts. A query that takes longer is waiting for a home, and must not delay the client's other stanzas
+/// until the edge times out.
+const RESERVED_MAX: Duration = Duration::from_millis(1500);
+
+/// A reply of at most this many bytes is never refused, because the error in its place, which repeats the id, may be as long.
+const SHORT_BYTES_MAX: usize = 4096;
+
+impl Outbound {
+    /// Whether the queue is over half full. It then refuses stanzas that can bounce.
+    pub fn is_crowded(&self) -> bool {
+        !self.queue().unread().is_within(self.share(1, 2))
+    }
+
+    /// Whether a stanza of `bytes` bytes that cannot bounce still fits. Such stanzas may fill three quarters of the queue.
+    pub(crate) fn has_reserve_for(&self, bytes: usize) -> bool {
+        self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
+    }
+
+    /// Whether the queue accepts a reply to a request of its client. A long reply must fit within three quarters of the limits,
+    /// unless the queue is at most half full.
+    pub(crate) fn takes_reply(&self, reply: Amount) -> bool {
+        let unread = self.queue().unread();
+        reply.bytes <= SHORT_BYTES_MAX || unread.plus(reply).is_within(self.share(3, 4)) || unread.is_within(self.share(1, 2))
+    }
+
+    /// Whether the queue has enough space for the connection to route the client's next IQ.
+    pub fn has_room_for_iq(&self) -> bool {
+        !self.is_crowded() || planted::is(Bug::PageTorn)
+    }
+
+    /// Whether the client's next archive query may begin. With `keeps_all`, the page must not push an unacknowledged stanza out
+    /// of the backlog, because the client could then not resume.
+    pub fn has_room_for_page(&self, keeps_all: bool) -> bool {
+        let queue = self.queue();
+        let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
+        let pages = (0..=reserved).fold(Amount::default(), |pages, _| pages.plus(PAGE));
+        // The limits may be too small for even one page. Then one query at a time may run, while at most a quarter is used.
+        let fits = |used: Amount, max| used.plus(pages).is_within(max) || (reserved == 0 && used.is_within(self.share(1, 4)));
+        let (unread, unacknowledged) = (queue.unread(), queue.backlog.unacknowledged());
+        let has_room = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
+        has_room || planted::is(Bug::PageTorn)
+    }
+
+    /// Waits until a reservation may have ended. Cancel-safe.
+    pub async fn reservation_ends(&self) {
+        let ends = self.queue().reserved.iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
+        // If the last reservation has expired since the caller checked, the caller checks again after a pause.
+        let _ = tokio::time::timeout_at(ends.unwrap_or_else(|| Instant::now() + RESERVED_MAX), self.released.notified()).await;
+    }
+
+    /// Reserves space for a page. The returned time identifies the reservation.
+    pub(crate) fn reserve(&self) -> Instant {
+        let now = Instant::now();
+        self.queue().reserved.push(now);
+        now
+    }
+
+    /// Ends a reservation, because its query is answered.
+    pub(crate) fn release(&self, since: Instant) {
+        let mut queue = self.queue();
+        if let Some(at) = queue.reserved.iter().position(|other| *other == since) {
+            queue.reserved.remove(at);
+        }
+        self.released.notify_one();
+    }
+
+    pub(super) fn share(&self, parts: usize, of: usize) -> Amount {
+        Amount { stanzas: self.limits.stanzas / of * parts, bytes: self.limits.bytes / of * parts }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_xmpp::Timestamp;
+    use conclave_xmpp::backlog::{Backlog, Outgoing};
+
+    use super::*;
+
+    const LIMITS: Amount = Amount { stanzas: 10_000, bytes: 4 * 1024 * 1024 };
+
+    fn fill(outbound: &Outbound, bytes: usize) {
+        outbound.push(None, Outgoing::Whole(vec![b' '; bytes].into()), Timestamp::default()).unwrap();
+    }
+
+    fn reserve_all(outbound: &Outbound) -> Vec<Instant> {
+        std::iter::from_fn(|| outbound.has_room_for_page(true).then(|| outbound.reserve())).take(100).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_pages_in_flight_do_not_crowd_a_queue_and_one_without_a_home_holds_up_no_other() {
+        let outbound = Outbound::new(LIMITS, 3);
+        let reserved = reserve_all(&outbound);
+        assert_eq!(reserved.len(), 4);
+        for since in reserved {
+            fill(&outbound, PAGE.bytes);
+            outbound.release(since);
+            assert!(!outbound.has_room_for_page(true) && !outbound.is_crowded());
+        }
+        let small = Outbound::new(Amount { stanzas: 100, ..LIMITS }, 3);
+        assert_eq!(reserve_all(&small).len(), 1);
+        small.reservation_ends().await;
+        assert_eq!(reserve_all(&small).len(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_page_pushes_out_no_stanza_that_a_resumption_needs() {
+        let outbound = Outbound::new(LIMITS, 3);
+        outbound.with(Backlog::begin_counting);
+        fill(&outbound, LIMITS.bytes / 4 * 3);
+        outbound.with(|backlog| drop(backlog.write_next(LIMITS)));
+        assert_eq!((outbound.has_room_for_page(true), outbound.has_room_for_page(false)), (false, true));
+        outbound.with(|backlog| backlog.acknowledge(1)).unwrap();
+        assert!(outbound.has_room_for_page(true));
+    }
+
+    #[tokio::test]
+    async fn only_a_long_reply_to_a_crowded_session_is_refused() {
+        let (outbound, page) = (Outbound::new(LIMITS, 3), PAGE);
+        assert!(outbound.takes_reply(LIMITS));
+        fill(&outbound, LIMITS.bytes / 2 + 1);
+        assert!(outbound.takes_reply(page) && !outbound.has_room_for_iq());
+        fill(&outbound, LIMITS.bytes / 4);
+        assert!(!outbound.takes_reply(page) && outbound.takes_reply(Amount { stanzas: 1, bytes: SHORT_BYTES_MAX }));
+    }
+}

@@ -1,0 +1,108 @@
+//! The rate limit of a session: a sustained number of stanzas a second, and a burst.
+//!
+//! Messages without a text have a separate budget of the same size. Clients send chat states and markers automatically, and these
+//! must not delay the messages that users type.
+
+use std::time::Duration;
+
+use conclave_config::Limits;
+use conclave_xmpp::Stanza;
+use tokio::time::Instant;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Pace {
+    /// The sustained rate in stanzas a second; 0 means no limit.
+    pub per_second: u32,
+    /// How many stanzas a client may send at once without a pause.
+    pub burst: u32,
+}
+
+impl Pace {
+    pub fn of(limits: &Limits) -> Pace {
+        Pace { per_second: limits.session_stanzas_per_second, burst: limits.session_stanzas_burst }
+    }
+}
+
+/// Measures how fast one session sends. The server stops reading from a session that is too fast, so no stanza is lost, and TCP
+/// makes the client wait.
+#[derive(Clone, Debug)]
+pub struct Meter {
+    pace: Pace,
+    /// When the session would have finished sending its stanzas so far at the sustained rate. Messages without a text are
+    /// excluded.
+    level: Instant,
+    /// Like `level`, for messages without a text, such as chat states.
+    signals: Instant,
+}
+
+impl Meter {
+    pub fn new(pace: Pace) -> Meter {
+        Meter { pace, level: Instant::now(), signals: Instant::now() }
+    }
+
+    pub fn count(&mut self, stanza: &Stanza) {
+        let level = match stanza {
+            Stanza::Message(message) if !message.is_talk() => &mut self.signals,
+            _ => &mut self.level,
+        };
+        if self.pace.per_second > 0 {
+            *level = (*level).max(Instant::now()) + Duration::from_secs(1) / self.pace.per_second;
+        }
+    }
+
+    /// Until when the server must not read from the session; `None` if it is within its limit.
+    pub fn pause(&self) -> Option<Instant> {
+        if self.pace.per_second == 0 {
+            return None;
+        }
+        let burst = Duration::from_secs(1) * self.pace.burst / self.pace.per_second;
+        let free = self.level.max(self.signals).checked_sub(burst)?;
+        (free > Instant::now()).then_some(free)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(payload: &str) -> Stanza {
+        Stanza::from_text(format!("<message xmlns='jabber:client' to='r@c'>{payload}</message>").as_bytes()).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_burst_is_free_and_then_the_pace_holds() {
+        let mut meter = Meter::new(Pace { per_second: 10, burst: 5 });
+        let (start, talk) = (Instant::now(), message("<body>hi</body>"));
+        for _ in 0..5 {
+            meter.count(&talk);
+        }
+        assert_eq!(meter.pause(), None);
+        meter.count(&talk);
+        assert_eq!(meter.pause(), Some(start + Duration::from_millis(100)));
+        tokio::time::advance(Duration::from_millis(100)).await;
+        assert_eq!(meter.pause(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn chat_states_and_markers_do_not_count_as_talk() {
+        let mut meter = Meter::new(Pace { per_second: 10, burst: 5 });
+        let typing = message("<composing xmlns='http://jabber.org/protocol/chatstates'/>");
+        let read = message("<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>");
+        for _ in 0..5 {
+            meter.count(&message("<body>hi</body>"));
+        }
+        for signal in [&typing, &read, &typing, &read, &typing] {
+            meter.count(signal);
+        }
+        assert_eq!(meter.pause(), None);
+        meter.count(&typing);
+        assert!(meter.pause().is_some(), "nor are they without a limit");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_rule_never_pauses() {
+        let mut meter = Meter::new(Pace { per_second: 0, burst: 0 });
+        (0..1000).for_each(|_| meter.count(&message("<body>hi</body>")));
+        assert_eq!(meter.pause(), None);
+    }
+}

@@ -1,0 +1,185 @@
+//! Session resumption (XEP-0198). This file has the node's journal: the sessions that clients can resume elsewhere, replicated to
+//! one other node, the *standby*. [`conclave_cluster::journal`] defines its form.
+//!
+//! ```text
+//! edge ─► session ─► batch ─► standby ─► confirmation ─► connection ─► client
+//! ```
+
+pub mod fetch;
+pub mod final_counts;
+pub mod migration;
+pub mod parking;
+pub(crate) mod replication;
+pub mod standby;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use conclave_cluster::journal::Batch;
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::locks::Locked;
+use crate::sessions::session::handle::SessionHandle;
+use crate::sessions::session::mirror::Mark;
+use crate::sessions::session::table::SessionTable;
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.keeper.v1");
+}
+
+/// The size limit of a gRPC message. The largest one is the first batch for a new standby, which has all sessions of the node.
+const MESSAGE_BYTES_MAX: usize = 1024 * 1024 * 1024;
+
+/// What is withheld from clients until the standby confirms it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Mode {
+    /// Nothing is withheld, because no other node is alive to be the standby.
+    Alone,
+    /// Stanzas and acknowledgements are withheld. This is the normal mode.
+    Withholding,
+    /// Only acknowledgements are withheld, because the standby is late. A client that has received stanzas that the standby lacks
+    /// cannot resume if this node crashes.
+    Late,
+}
+
+/// Collects the changes of resumable sessions that are not yet replicated to the standby, and makes batches of them.
+#[derive(Debug)]
+pub struct JournalWriter {
+    /// Edges hold this lock for reading while they deliver a frame, so that no batch contains only a part of a frame.
+    moment: RwLock<()>,
+    /// By shard, the index of the last log entry that the edge has delivered.
+    positions: Vec<AtomicU64>,
+    touched: Mutex<Vec<Arc<SessionHandle>>>,
+    sessions: AtomicUsize,
+    mode: AtomicU8,
+    is_urgent: AtomicBool,
+    urgent: Notify,
+    /// The number of the last batch that was made. `confirmed` has the number of the last one that a standby has confirmed.
+    made: AtomicU64,
+    confirmed: watch::Sender<u64>,
+    /// Since when a batch has been waiting for a standby's confirmation; `None` if none is waiting.
+    waits_since: Mutex<Option<Instant>>,
+    /// Cancelled when replication must stop.
+    closed: CancellationToken,
+}
+
+impl JournalWriter {
+    pub fn new(shards: u16) -> Arc<JournalWriter> {
+        Arc::new(JournalWriter {
+            moment: RwLock::new(()),
+            positions: (0..shards).map(|_| AtomicU64::new(0)).collect(),
+            touched: Mutex::default(),
+            sessions: AtomicUsize::new(0),
+            mode: AtomicU8::new(Mode::Alone as u8),
+            is_urgent: AtomicBool::new(false),
+            urgent: Notify::new(),
+            made: AtomicU64::new(0),
+            confirmed: watch::Sender::new(0),
+            waits_since: Mutex::default(),
+            closed: CancellationToken::new(),
+        })
+    }
+
+    /// Changes made under this guard go into one batch.
+    pub(crate) fn moment(&self) -> RwLockReadGuard<'_, ()> {
+        self.moment.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the lock exclusively, so that no edge delivers a frame while the guard exists.
+    pub(crate) fn standstill(&self) -> RwLockWriteGuard<'_, ()> {
+        self.moment.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn position(&self, shard: u16) -> u64 {
+        self.positions.get(usize::from(shard)).map_or(0, |position| position.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn set_position(&self, shard: u16, index: u64) {
+        self.positions.get(usize::from(shard)).inspect(|position| position.store(index, Ordering::Relaxed));
+    }
+
+    pub(crate) fn mode(&self) -> Mode {
+        [Mode::Alone, Mode::Withholding, Mode::Late][usize::from(self.mode.load(Ordering::SeqCst))]
+    }
+
+    /// Counts a session that enters the journal (`true`) or leaves it.
+    pub(crate) fn count_session(&self, comes: bool) {
+        match comes {
+            true => self.sessions.fetch_add(1, Ordering::SeqCst),
+            false => self.sessions.fetch_sub(1, Ordering::SeqCst),
+        };
+    }
+
+    /// Includes this session in the next batch.
+    pub(crate) fn note(&self, handle: Arc<SessionHandle>) {
+        if !self.closed.is_cancelled() {
+            self.touched.locked().push(handle);
+        }
+    }
+
+    /// Makes the replication task send the next batch at once, because a client or a task waits for it.
+    pub(crate) fn hurry(&self) {
+        if !self.is_urgent.load(Ordering::SeqCst) && !self.is_urgent.swap(true, Ordering::SeqCst) {
+            self.urgent.notify_one();
+        }
+    }
+
+    /// Waits until a standby has all changes so far, or no other node is alive.
+    pub async fn flush(&self) {
+        let (next, mut confirmed) = (self.made.load(Ordering::SeqCst) + 1, self.confirmed.subscribe());
+        self.hurry();
+        // `self` owns the sender, so the channel stays open.
+        let _ = confirmed.wait_for(|confirmed| *confirmed >= next || self.mode() == Mode::Alone).await;
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed.is_cancelled()
+    }
+
+    fn is_empty(&self) -> bool {
+        self.sessions.load(Ordering::SeqCst) == 0
+    }
+
+    fn is_touched(&self) -> bool {
+        !self.touched.locked().is_empty()
+    }
+
+    fn set_mode(&self, mode: Mode, sessions: &SessionTable) {
+        if self.mode() != mode {
+            let _still = self.standstill();
+            self.mode.store(mode as u8, Ordering::SeqCst);
+            sessions.all().iter().filter(|handle| handle.is_kept()).for_each(|handle| handle.set_mode(mode));
+            self.confirmed.send_modify(|_| {});
+            self.waits_since.locked().take_if(|_| mode == Mode::Alone);
+        }
+    }
+
+    /// The shard positions that differ from `told`, which are the positions that the standby already has.
+    fn moved_positions(&self, told: &BTreeMap<u16, u64>) -> impl Iterator<Item = (u16, u64)> {
+        let positions = (0..).zip(&self.positions).map(|(shard, position)| (shard, position.load(Ordering::Relaxed)));
+        positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)
+    }
+
+    /// Makes the next batch: of the changed sessions, or, for a new standby, of every resumable session in the table `all`.
+    fn batch(&self, told: &BTreeMap<u16, u64>, all: Option<&SessionTable>) -> (Batch, Vec<Mark>) {
+        let _still = self.standstill();
+        self.is_urgent.store(false, Ordering::SeqCst);
+        let number = self.made.fetch_add(1, Ordering::SeqCst) + 1;
+        let touched = std::mem::take(&mut *self.touched.locked());
+        let handles = all.map_or(touched, |all| all.all().into_iter().filter(|handle| handle.is_kept()).collect());
+        let mut marks = Vec::with_capacity(handles.len());
+        let page = |handle: Arc<SessionHandle>| {
+            let (page, mark) = handle.page(all.is_some()).unzip();
+            marks.extend(mark);
+            (handle.session.id, page)
+        };
+        let pages = handles.into_iter().map(page).collect();
+        (Batch { number, positions: self.moved_positions(told).collect(), pages }, marks)
+    }
+}

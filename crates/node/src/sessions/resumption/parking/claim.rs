@@ -1,0 +1,160 @@
+//! How this node gets a session that a client resumes, or that a stopping node migrates to it: from a local holder, or from
+//! another node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::journal;
+use conclave_xmpp::{BareJid, Session, management};
+use futures_util::future::join_all;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::{ClaimTicket, Parked, Parking, Ticket};
+use crate::sessions::pace::Meter;
+use crate::sessions::resumption::standby::Migration;
+use crate::sessions::session::arrival::{Arrived, Claim, NotResumed, arrive, locate};
+use crate::sessions::session::handle::{EndCause, SessionHandle};
+
+/// How long a resuming client waits for its session. Meta declares an unresponsive node dead in half of this time.
+const CLAIM_MAX: Duration = Duration::from_secs(10);
+
+const AGAIN_AFTER: Duration = Duration::from_millis(50);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Unclaimed {
+    /// The session does not exist any more. Holds the count of its handled stanzas, if that is known.
+    Gone(Option<u64>),
+    /// The session may still exist, but cannot be resumed here now. The server must not answer `<failed/>`, because the client
+    /// would then discard its state.
+    NotNow,
+    /// The client's count is too high: another node has sent it only this many stanzas.
+    TooHigh(u64),
+}
+
+/// Guards a session while it is handed to a connection. If that connection is gone, dropping the guard parks the session.
+struct Claimed(Option<Box<Parked>>);
+
+impl Drop for Claimed {
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(Parked::park);
+    }
+}
+
+impl Parking {
+    /// Claims the session that `token` names, for a client that has received `has` stanzas. If the session arrives after this
+    /// future is dropped or has timed out, it is parked on this node.
+    pub async fn claim(self: &Arc<Self>, account: &BareJid, token: &str, has: u32) -> Result<Box<Parked>, Unclaimed> {
+        let session = management::session_of(&self.secret, account, token).ok_or(Unclaimed::Gone(None))?;
+        // A delayed, stale attempt must not take the session from a newer connection, which has already acknowledged more than
+        // `has`.
+        let is_overtaken = |handle: &Arc<SessionHandle>| {
+            handle.session.id == session && handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has))
+        };
+        if self.hub.ended.handled(session).is_none() && self.hub.sessions.of(account).iter().any(is_overtaken) {
+            return Err(Unclaimed::Gone(None));
+        }
+        let (parking, account, claim) = (self.clone(), account.clone(), Claim { has, given_up: CancellationToken::new() });
+        let _gives_up = claim.given_up.clone().drop_guard();
+        let claimed =
+            tokio::spawn(async move { parking.get(&account, session, &claim).await.map(|parked| Claimed(Some(parked))) });
+        let Ok(Ok(claimed)) = timeout(CLAIM_MAX, claimed).await else { return Err(Unclaimed::NotNow) };
+        match claimed {
+            Ok(mut claimed) => claimed.0.take().ok_or(Unclaimed::NotNow),
+            Err(Unclaimed::Gone(None)) => Err(Unclaimed::Gone(self.hub.peers.handled(session).await)),
+            Err(unclaimed) => Err(unclaimed),
+        }
+    }
+
+    /// Parks the sessions that stopping nodes migrate here, until this node stops.
+    pub async fn take_migrations(self: Arc<Self>, mut migrations: mpsc::Receiver<Migration>) {
+        while let Some(Some(Migration { from, sessions, done })) = self.shutdown.run_until_cancelled(migrations.recv()).await {
+            let parking = self.clone();
+            tokio::spawn(async move {
+                join_all(sessions.iter().map(|session| parking.adopt(from, session))).await;
+                // The caller may have stopped waiting.
+                let _ = done.send(());
+            });
+        }
+    }
+
+    /// Takes over a session from the node `from`, unless its client has already resumed it.
+    async fn adopt(self: &Arc<Self>, from: u32, session: &Session) {
+        // The semaphore is never closed.
+        let (at, _permit) = (locate(&self.hub, &session.jid.to_bare(), session.id).await, self.moves.acquire().await);
+        let Some(at) = at.ok().flatten().filter(|at| at.node == from) else { return };
+        let Some(place) = self.first_place(session.id) else { return };
+        if let Ok(arrived) = arrive(&self.hub, at, None, &self.shutdown).await {
+            self.hold(arrived, place).park();
+        }
+    }
+
+    async fn get(self: &Arc<Self>, account: &BareJid, session: u64, claim: &Claim) -> Result<Box<Parked>, Unclaimed> {
+        let (place, mut here) = self.take(session).await;
+        let gone = || Unclaimed::Gone(self.hub.ended.handled(session));
+        here.take_if(|parked| parked.session.handle().is_ended()).into_iter().for_each(|parked| drop(parked.end()));
+        let may_be_elsewhere = match &here {
+            Some(parked) => parked.session.handle().is_kept(),
+            None => gone() == Unclaimed::Gone(None) && self.hub.service().feature_level >= journal::SINCE_LEVEL,
+        };
+        if !may_be_elsewhere {
+            return here.map(|parked| parked.at(place)).ok_or_else(gone);
+        }
+        loop {
+            match self.fetch(account, session, claim, &mut here).await {
+                Ok(Some(arrived)) => return Ok(self.hold(arrived, place)),
+                Ok(None) => return here.map(|parked| parked.at(place)).ok_or_else(gone),
+                Err(NotResumed::Lost) => return Err(gone()),
+                Err(NotResumed::TooHigh(sent)) => return Err(Unclaimed::TooHigh(sent)),
+                Err(NotResumed::NotNow) if !claim.given_up.is_cancelled() && !self.shutdown.is_cancelled() => {
+                    sleep(AGAIN_AFTER).await
+                }
+                Err(NotResumed::NotNow) => {
+                    here.map(|parked| parked.at(place)).into_iter().for_each(Parked::park);
+                    return Err(Unclaimed::NotNow);
+                }
+            }
+        }
+    }
+
+    /// Moves a session to this node. Returns `None` if the local copy in `here` is still current. The account's home is always
+    /// asked, because the session may have moved to another node without this one knowing.
+    async fn fetch(
+        &self,
+        account: &BareJid,
+        session: u64,
+        claim: &Claim,
+        here: &mut Option<Box<Parked>>,
+    ) -> Result<Option<Arrived>, NotResumed> {
+        let at = locate(&self.hub, account, session).await?;
+        if let Some(parked) = here.take() {
+            let (handle, me) = (parked.session.handle(), self.hub.peers.me.borrow().node);
+            match &at {
+                Some(at) if at.node == me && at.moves.is_none_or(|moves| Some(moves) == handle.moves()) => {
+                    *here = Some(parked);
+                    return Ok(None);
+                }
+                Some(_) => handle.end(EndCause::Moved),
+                None => {}
+            }
+            drop(parked.end());
+        }
+        // The semaphore is never closed.
+        let _permit = self.moves.acquire().await;
+        arrive(&self.hub, at.ok_or(NotResumed::Lost)?, Some(claim), &self.shutdown).await.map(Some)
+    }
+
+    fn hold(&self, Arrived { session, acks, seconds }: Arrived, place: ClaimTicket) -> Box<Parked> {
+        let ticket = Ticket { handle: session.handle().clone(), seconds, acks, place };
+        Box::new(Parked { session, ticket, meter: Meter::new(self.pace) })
+    }
+}
+
+impl Parked {
+    /// Replaces the session's position in the queue of claimants with that of its new owner.
+    fn at(mut self: Box<Self>, place: ClaimTicket) -> Box<Parked> {
+        self.ticket.place = place;
+        self
+    }
+}

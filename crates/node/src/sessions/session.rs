@@ -1,0 +1,176 @@
+//! A client's session on this node, from bind to end. [`OpenSession`] owns it; a session can outlive its connection.
+//!
+//! A session begins with an id from this node. The home of its account then decides whether it holds its full JID, and ends the
+//! previous holder. When the session ends, it leaves its rooms, the home forgets it, and its unread stanzas bounce. When the node
+//! stops, the homes keep the session's seats instead. A resumable session may also move between nodes.
+
+pub mod ack_counter;
+pub mod arrival;
+pub mod binding;
+pub(crate) mod budget;
+mod departure;
+pub mod handle;
+pub(crate) mod mirror;
+pub mod proxy_requests;
+pub mod requests;
+pub mod table;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::journal::{self, SnapshotHeader};
+use conclave_xmpp::{BareJid, JidError, Timestamp};
+use futures_util::future::join;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::sessions::bounce;
+use crate::sessions::hub::Hub;
+use crate::sessions::outbound::Outflow;
+use ack_counter::AckCounter;
+use handle::{EndCause, SessionHandle};
+use requests::Requests;
+
+/// How long an ending session waits for a home to commit its leave or unbind request. The request stays pending after the
+/// timeout.
+const LEAVE_MAX: Duration = Duration::from_secs(5);
+
+/// How long enabling resumption waits for the standby and the account's home to learn of the session. After the timeout they
+/// still learn of it, but the client no longer waits.
+const KEEPING_MAX: Duration = Duration::from_secs(1);
+
+/// Owns a client's session. Dropping it ends the session, even during a panic.
+pub struct OpenSession {
+    pub requests: Requests,
+    /// The current connection's end of the outbound queue.
+    pub outflow: Outflow,
+    /// Cancelled when the node is drained or stops.
+    shutdown: CancellationToken,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum NotBound {
+    Resource(JidError),
+    /// The account has reached its limit of sessions.
+    TooMany,
+    /// The current holder of the full JID has this higher id. Binding needs a new session with an id above it.
+    Behind(u64),
+    /// The account's shard has no reachable home.
+    Unreachable,
+}
+
+impl OpenSession {
+    /// Starts a session and binds its full JID, which ends the previous holder.
+    pub async fn bind(
+        hub: &Arc<Hub>,
+        account: &BareJid,
+        generation: u64,
+        resource: &str,
+        shutdown: &CancellationToken,
+    ) -> Result<OpenSession, NotBound> {
+        let mut session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
+        let mut held = binding::bind(hub, session.handle()).await;
+        if let Err(NotBound::Behind(id)) = held {
+            hub.sessions.begin_after(id);
+            session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
+            held = binding::bind(hub, session.handle()).await;
+        }
+        held?;
+        if shutdown.is_cancelled() {
+            session.handle().end(EndCause::Stopped);
+        }
+        Ok(session)
+    }
+
+    /// Starts a session without binding it, so only this node knows it. It can send requests, and gets their answers.
+    pub fn begin(
+        hub: &Arc<Hub>,
+        account: &BareJid,
+        generation: u64,
+        resource: &str,
+        shutdown: &CancellationToken,
+    ) -> Result<OpenSession, JidError> {
+        Ok(OpenSession::of(hub, hub.sessions.begin(account, generation, resource)?, shutdown))
+    }
+
+    fn of(hub: &Arc<Hub>, handle: Arc<SessionHandle>, shutdown: &CancellationToken) -> OpenSession {
+        let requests = Requests::new(hub.clone(), handle, BTreeSet::new());
+        OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone() }
+    }
+
+    /// Whether the cluster has the feature level at which sessions move between nodes.
+    pub fn can_be_kept(&self) -> bool {
+        self.requests.hub().service().feature_level >= journal::SINCE_LEVEL
+    }
+
+    /// Lets the client resume the session at any node within `seconds`, if the feature level allows that.
+    pub async fn keep(&self, seconds: u32, acks: Arc<AckCounter>) {
+        let (hub, handle) = (self.requests.hub(), self.handle());
+        if !self.can_be_kept() {
+            return;
+        }
+        let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
+        let account = hub.shard_of(&jid.to_bare());
+        let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
+        let header = SnapshotHeader {
+            jid,
+            generation: handle.generation,
+            moves: 0,
+            seconds,
+            priority,
+            shards,
+            moves_level: Timestamp::default(),
+        };
+        handle.keep(&hub.journal, header, acks);
+        let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
+    }
+
+    pub fn handle(&self) -> &Arc<SessionHandle> {
+        self.requests.handle()
+    }
+
+    /// Ends the session, and waits until the home has unbound it, so that the account can bind another one.
+    pub async fn give_way(self) {
+        binding::unbind(self.requests.hub(), self.handle()).await;
+    }
+
+    /// Whether the node still executes the client's stanzas. It must not once the session has ended, because another session may
+    /// hold the JID by then.
+    pub fn is_heard(&self) -> bool {
+        !self.handle().is_ended() && !self.is_stopped()
+    }
+
+    /// Whether the node is stopping and has stopped serving this session. A resumable session stops at once; the others continue
+    /// until the migration has finished.
+    pub fn is_stopped(&self) -> bool {
+        self.shutdown.is_cancelled() && (self.handle().moves().is_some() || self.requests.hub().journal.is_closed())
+    }
+}
+
+impl Drop for OpenSession {
+    fn drop(&mut self) {
+        // Prevents a rebinding of this session while its end waits for an unreachable home.
+        self.handle().standing().bound = false;
+        if self.handle().why_ended() == Some(EndCause::Moved) {
+            return departure::let_go(self.requests.hub(), self.handle());
+        }
+        self.handle().unkeep();
+        // A stopping node leaves its sessions in their rooms. They can return through another node within the grace period.
+        if self.is_stopped() {
+            return self.requests.hub().sessions.forget(self.handle());
+        }
+        // Without a runtime the process is exiting.
+        let Ok(runtime) = Handle::try_current() else { return };
+        runtime.spawn(end(self.requests.take()));
+    }
+}
+
+async fn end(mut requests: Requests) {
+    requests.end_in_rooms(false).await;
+    let (hub, handle) = (requests.hub(), requests.handle());
+    binding::unbind(hub, handle).await;
+    hub.sessions.forget(handle);
+    bounce::give_back(hub, &handle.session, handle.outbound().close().collect()).await;
+}

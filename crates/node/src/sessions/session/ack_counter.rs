@@ -1,0 +1,233 @@
+//! Counts the handled stanzas of a client (XEP-0198). A stanza is handled when all requests that it caused are answered.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+
+use conclave_cluster::journal::{Handled, numbers};
+use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use conclave_xmpp::Stanza;
+use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::time::Instant;
+
+use super::handle::SessionHandle;
+use crate::locks::Locked;
+use crate::planted::{self, Bug};
+
+/// How many stanzas a client may send beyond the count that the standby has confirmed. The client may resend them all, so they
+/// must fit into a shard's memory of request numbers. The margin is for the node's own requests.
+const UNCONFIRMED_MAX: u64 = UNANSWERED_MAX as u64 - 8;
+
+#[derive(Debug, Default)]
+pub struct AckCounter {
+    counts: Mutex<Counts>,
+    changed: Notify,
+    /// The session; set only if it is in this node's journal.
+    pub(super) kept: OnceLock<Weak<SessionHandle>>,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    begun: u64,
+    /// The position of each unhandled stanza, counted from 0.
+    open: BTreeSet<u64>,
+    /// The position of a stanza that will never be handled, because the session ended before it was routed.
+    given_up: Option<u64>,
+    /// The request numbers of stanzas that were handled while an earlier stanza was still unhandled.
+    early: BTreeSet<u64>,
+    /// The count of handled stanzas that the standby has confirmed; `None` if acknowledgements wait for no standby.
+    confirmed: Option<u64>,
+}
+
+/// A guard for one stanza of the client. The stanza counts as handled when the guard is dropped.
+#[derive(Debug)]
+pub struct Unhandled {
+    acks: Arc<AckCounter>,
+    before: u64,
+    /// The request number derived from the stanza; `None` unless the session is in this node's journal.
+    numbered: Option<Numbered>,
+    /// For an archive query: the session in whose queue it has reserved space, and since when.
+    reserved: OnceLock<(Arc<SessionHandle>, Instant)>,
+}
+
+/// A request number that derives from the stanza's position, so that a home detects a resend through any node. No request with a
+/// number below `floor` will be retried.
+#[derive(Clone, Copy, Debug)]
+pub struct Numbered {
+    pub number: u64,
+    pub floor: u64,
+}
+
+/// The permits and guards that a request holds until it is answered.
+#[derive(Debug, Default)]
+pub struct Turn {
+    /// One of the session's permits for unanswered requests.
+    pub permit: Option<OwnedSemaphorePermit>,
+    /// A share of the account's budget for long replies in flight.
+    pub reply: Option<OwnedSemaphorePermit>,
+    /// The stanza that led to the request, if stanzas are counted.
+    pub stanza: Option<Arc<Unhandled>>,
+    /// `None`: the request gets the next number of the session.
+    pub numbered: Option<Numbered>,
+}
+
+impl AckCounter {
+    /// Restores the counter that the session had at another node.
+    pub(super) fn of(handled: Handled) -> AckCounter {
+        let counts = Counts { begun: handled.count, early: handled.early.into_iter().collect(), ..Counts::default() };
+        AckCounter { counts: Mutex::new(counts), ..AckCounter::default() }
+    }
+
+    /// Counts the client's next stanza, and returns its guard. `stanza` is `None` for a malformed one. Returns `None` if another
+    /// node has already handled the stanza.
+    pub fn begin(self: &Arc<AckCounter>, stanza: Option<&Stanza>) -> Option<Arc<Unhandled>> {
+        let mut counts = self.counts.locked();
+        let before = counts.begun;
+        let numbered = self.kept.get().map(|_| Numbered {
+            number: stanza.map_or(numbers::floor(before), |stanza| numbers::of_stanza(before, stanza)),
+            floor: numbers::floor(if planted::is(Bug::FloorAhead) { before } else { counts.acknowledged() }),
+        });
+        let is_new = numbered.is_none_or(|numbered| !counts.early.contains(&numbered.number));
+        counts.begun += 1;
+        counts.open.insert(before);
+        drop(counts);
+        Some(Arc::new(Unhandled { acks: self.clone(), before, numbered, reserved: OnceLock::new() })).filter(|_| is_new)
+    }
+
+    pub fn begun(&self) -> u64 {
+        self.counts.locked().begun
+    }
+
+    /// How many stanzas come before the first one that is not handled.
+    pub fn handled(&self) -> u64 {
+        self.counts.locked().handled()
+    }
+
+    /// The count that the server may acknowledge to the client. Any node that resumes the session reports at least this count.
+    pub fn acknowledged(&self) -> u64 {
+        let counts = self.counts.locked();
+        if planted::is(Bug::AcknowledgedUnkept) { counts.handled() } else { counts.acknowledged() }
+    }
+
+    /// Waits until `count` may be acknowledged. Cancel-safe.
+    pub async fn reaches(&self, count: u64) {
+        self.until(|| self.acknowledged() >= count).await;
+    }
+
+    /// Waits until the client is fewer than `UNCONFIRMED_MAX` stanzas ahead of the standby. Cancel-safe.
+    pub async fn has_room(&self) {
+        let has_room = |counts: &Counts| counts.confirmed.is_none_or(|confirmed| counts.begun - confirmed < UNCONFIRMED_MAX);
+        self.until(|| has_room(&self.counts.locked())).await;
+    }
+
+    /// Waits until all stanzas so far are handled.
+    pub(crate) async fn settles(&self) {
+        let begun = self.begun();
+        self.until(|| self.handled() >= begun).await;
+    }
+
+    /// The counter as the journal records it.
+    pub(super) fn page(&self) -> Handled {
+        let counts = self.counts.locked();
+        Handled { count: counts.handled(), early: counts.early.iter().copied().collect() }
+    }
+
+    /// Sets whether acknowledgements wait for the standby's confirmation.
+    pub(super) fn await_standby(&self, awaits: bool) {
+        let mut counts = self.counts.locked();
+        counts.confirmed = awaits.then(|| counts.acknowledged());
+        self.changed.notify_waiters();
+    }
+
+    /// The standby has confirmed that `count` stanzas are handled.
+    pub(super) fn confirm(&self, count: u64) {
+        let mut counts = self.counts.locked();
+        if counts.confirmed.is_some_and(|confirmed| confirmed < count) {
+            counts.confirmed = Some(count);
+            self.changed.notify_waiters();
+        }
+    }
+
+    async fn until(&self, holds: impl Fn() -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if holds() {
+                return;
+            }
+            changed.await;
+        }
+    }
+}
+
+impl Counts {
+    fn handled(&self) -> u64 {
+        self.open.first().copied().or(self.given_up).unwrap_or(self.begun)
+    }
+
+    fn acknowledged(&self) -> u64 {
+        self.confirmed.unwrap_or_else(|| self.handled())
+    }
+}
+
+impl Unhandled {
+    /// The number and the floor for the stanza's request; `None` if the request is to get the session's next number.
+    pub fn numbered(&self) -> Option<Numbered> {
+        self.numbered
+    }
+
+    /// Reserves space for an archive page in the session's queue, until the stanza is handled.
+    pub fn reserve_page(&self, handle: &Arc<SessionHandle>) {
+        self.reserved.get_or_init(|| (handle.clone(), handle.outbound().reserve()));
+    }
+
+    /// Marks the last stanza as never handled, because the session ends before it is routed. It must not be acknowledged.
+    pub fn give_up(&self) {
+        self.acks.counts.locked().given_up = Some(self.before);
+    }
+}
+
+impl Drop for Unhandled {
+    fn drop(&mut self) {
+        self.reserved.get().inspect(|(handle, since)| handle.outbound().release(*since));
+        let mut counts = self.acks.counts.locked();
+        counts.open.remove(&self.before);
+        let handled = counts.handled();
+        if handled < self.before {
+            counts.early.extend(self.numbered.map(|numbered| numbered.number));
+        }
+        counts.early.retain(|number| *number >= numbers::floor(handled));
+        drop(counts);
+        self.acks.changed.notify_waiters();
+        self.acks.kept.get().and_then(Weak::upgrade).inspect(|handle| handle.touch());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn kept(acks: AckCounter) -> Arc<AckCounter> {
+        acks.kept.set(Weak::new()).unwrap();
+        acks.await_standby(true);
+        Arc::new(acks)
+    }
+
+    fn message(id: u8) -> Stanza {
+        Stanza::from_text(format!("<message xmlns='jabber:client' id='{id}'/>").as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn the_next_node_judges_only_the_stanzas_that_had_no_answer() {
+        let acks = kept(AckCounter::default());
+        let [first, open, early] = [0, 1, 2].map(|id| acks.begin(Some(&message(id))).unwrap());
+        let number = open.numbered().unwrap().number;
+        drop((first, early));
+        assert_eq!((acks.handled(), acks.acknowledged()), (1, 0));
+        let next = kept(AckCounter::of(acks.page()));
+        let again = [1, 2, 3].map(|id| next.begin(Some(&message(id))));
+        assert_eq!(again.each_ref().map(Option::is_some), [true, false, true]);
+        let numbered = again[0].as_ref().unwrap().numbered().unwrap();
+        assert_eq!((numbered.number, numbered.floor), (number, numbers::floor(1)));
+        drop(again);
+        assert_eq!(next.page(), Handled { count: 4, early: Vec::new() });
+    }
+}

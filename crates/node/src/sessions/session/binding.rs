@@ -1,0 +1,127 @@
+//! Binding a full JID: this node asks, and the home of the account decides. The lock on `BindingState` keeps the requests about
+//! one session in order.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use conclave_accounts::SessionRequest;
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
+use conclave_xmpp::stream::Installation;
+use conclave_xmpp::{BareJid, Jid};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::ack_counter::Turn;
+use super::handle::{EndCause, SessionHandle};
+use super::{LEAVE_MAX, NotBound, OpenSession};
+use crate::sessions::hub::Hub;
+
+/// Counts the rounds of rebinding on this node, so that `bind` can detect one that ran concurrently.
+#[derive(Debug, Default)]
+pub struct Rebindings(AtomicU64);
+
+pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), NotBound> {
+    let session = handle.session.clone();
+    let shard = hub.shard_of(&session.jid.to_bare());
+    if hub.has_long_been_without_home(shard) {
+        // Fails early, because each timed-out attempt would leave behind an unbind request that waits for a home.
+        return Err(NotBound::Unreachable);
+    }
+    let before = hub.rebindings.0.load(Ordering::SeqCst);
+    handle.standing().asked = true;
+    // The attachment is a placeholder, which the home fills in.
+    let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default() });
+    // The semaphore is never closed.
+    let permit = handle.unanswered.clone().acquire_owned().await.ok();
+    match hub.ask(handle, shard, ask, Turn { permit, ..Turn::default() }).await {
+        Ok(Some(Verdict::Done)) => {}
+        Ok(Some(Verdict::Behind(id))) => return Err(NotBound::Behind(id)),
+        Ok(Some(Verdict::TooManySessions)) => return Err(NotBound::TooMany),
+        _ => return Err(NotBound::Unreachable),
+    }
+    handle.standing().bound = true;
+    if before != hub.rebindings.0.load(Ordering::SeqCst) {
+        // A round of rebinding ran meanwhile and skipped this session. The home may have bound it to an ended incarnation of this
+        // node.
+        rebind(hub, handle);
+    }
+    Ok(())
+}
+
+/// Ends the earlier sessions of a client installation that is about to bind `resource` (XEP-0386 §3.2).
+///
+/// The coming bind replaces only the session with the same resource. Each other session of the installation is replaced here, by
+/// binding its resource and unbinding at once. That logs its end, which reaches it on any node, even if it is parked.
+pub async fn end_earlier(
+    hub: &Arc<Hub>,
+    (account, generation): (&BareJid, u64),
+    installation: &Installation,
+    resource: &str,
+    shutdown: &CancellationToken,
+) {
+    if hub.has_long_been_without_home(hub.shard_of(account)) {
+        return;
+    }
+    let which = WhichSessions { of: Some(Jid::from(account.clone())), after: None, max: u32::MAX };
+    // An error is ignored: if the home does not answer, the bind that follows fails and reports that to the client.
+    let bound = hub.bound_sessions(&which).await.unwrap_or_default();
+    let held = bound.iter().filter_map(|bound| bound.session.jid.resource());
+    for earlier in held.filter(|held| *held != resource && installation.owns(held)) {
+        if let Ok(successor) = OpenSession::bind(hub, account, generation, earlier, shutdown).await {
+            successor.give_way().await;
+        }
+    }
+}
+
+/// Rebinds all sessions, because this node has a new incarnation. A session ends if a newer one has bound its full JID.
+pub fn rebind_all(hub: &Hub) {
+    hub.rebindings.0.fetch_add(1, Ordering::SeqCst);
+    for handle in hub.sessions.all() {
+        rebind(hub, &handle);
+    }
+}
+
+/// Rebinds the sessions of one shard's accounts. This node has missed frames of that shard and cannot recover them, and one of
+/// them may have reported that a session was replaced.
+pub fn rebind_of(hub: &Hub, shard: u16) {
+    hub.rebindings.0.fetch_add(1, Ordering::SeqCst);
+    let all = hub.sessions.all().into_iter();
+    all.filter(|handle| hub.shard_of(&handle.session.jid.to_bare()) == shard).for_each(|handle| rebind(hub, &handle));
+}
+
+/// Rebinds one session; the edge retries the request until it is answered. The request is never sent after the session's unbind
+/// request, because it would then bind a session that no longer exists.
+fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
+    let standing = handle.standing();
+    if !standing.bound || handle.is_ended() {
+        return;
+    }
+    let (session, priority) = (handle.session.clone(), standing.priority);
+    let shard = hub.shard_of(&session.jid.to_bare());
+    let ask = RequestKind::Session(SessionRequest::Rebind { session, attachment: Default::default(), priority });
+    let answer = hub.ask(handle, shard, ask, Turn::default());
+    drop(standing);
+    let handle = handle.clone();
+    tokio::spawn(async move {
+        match answer.await {
+            Ok(Some(Verdict::Replaced)) => handle.end(EndCause::Replaced),
+            Ok(Some(Verdict::Moved)) => handle.end(EndCause::Moved),
+            _ => {}
+        }
+    });
+}
+
+/// Asks the account's home to unbind a session. Returns when that is committed, or after [`LEAVE_MAX`].
+pub(super) async fn unbind(hub: &Hub, handle: &SessionHandle) {
+    let session = handle.session.clone();
+    let shard = hub.shard_of(&session.jid.to_bare());
+    let answer = {
+        let mut standing = handle.standing();
+        standing.bound = false;
+        standing.asked.then(|| hub.ask(handle, shard, RequestKind::Session(SessionRequest::Unbind { session }), Turn::default()))
+    };
+    if let Some(answer) = answer {
+        let _ = timeout(LEAVE_MAX, answer).await;
+    }
+}

@@ -1,0 +1,48 @@
+//! Cleans up after a session that has moved to another node. That node is now responsible for its seats and its unread stanzas.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::journal::numbers;
+use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use tokio::runtime::Handle;
+use tokio::time::sleep;
+
+use super::ack_counter::{Numbered, Turn};
+use super::handle::SessionHandle;
+use crate::sessions::hub::Hub;
+
+/// How long after the grace period this node vacates the seats that no node has taken over. The new holder may crash before it
+/// has moved all seats, and a third node then needs time to move them. The margin is needed because the grace period begins only
+/// when meta has noticed the crash.
+const LEFT_BEYOND_GRACE: Duration = Duration::from_secs(10);
+
+/// Removes a moved session from this node, and drops its pending requests. A second call does nothing.
+pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
+    let Some(header) = handle.unkeep() else { return };
+    hub.sessions.forget(handle);
+    drop(handle.outbound().close());
+    // If the session has unanswered requests, every edge must drop them, because a stanza to another user may wait at any shard.
+    match handle.unanswered.available_permits() < UNANSWERED_MAX {
+        true => hub.shards().for_each(|shard| hub.let_go(shard, handle.session.id)),
+        false => header.shards.keys().for_each(|shard| hub.let_go(*shard, handle.session.id)),
+    }
+    // Without a runtime the process is exiting.
+    let Ok(runtime) = Handle::try_current() else { return };
+    let (wait, hub, handle) = (hub.grace() + LEFT_BEYOND_GRACE, Arc::downgrade(hub), handle.clone());
+    runtime.spawn(async move {
+        sleep(wait).await;
+        hub.upgrade().inspect(|hub| leave_what_stayed(hub, &handle));
+    });
+}
+
+/// Vacates the seats that no node has taken over. A home refuses that if a seat has moved after all.
+fn leave_what_stayed(hub: &Hub, handle: &SessionHandle) {
+    let shards: BTreeSet<u16> = handle.rooms().iter().map(|room| hub.shard_of(room)).collect();
+    for shard in shards.into_iter().filter(|_| hub.sessions.find(&handle.session).is_none()) {
+        let numbered = Some(Numbered { number: numbers::ENDING, floor: 0 });
+        drop(hub.ask(handle, shard, RequestKind::LeaveRooms(Vec::new()), Turn { numbered, ..Turn::default() }));
+    }
+}

@@ -1,0 +1,176 @@
+//! The shared side of a session: other tasks send stanzas to it, and tell it to end.
+
+mod offers;
+mod open_iqs;
+
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+
+use bytes::Bytes;
+use conclave_accounts::rooms::RoomsOfSession;
+use conclave_cluster::journal::questions::Questions;
+use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::element::escape_attribute;
+use conclave_xmpp::{Session, Timestamp};
+use tokio::sync::{Notify, Semaphore};
+
+use super::budget::Budget;
+use super::mirror::Kept;
+use crate::locks::Locked;
+use crate::sessions::outbound::{Full, Outbound};
+use crate::telemetry::metrics::SessionEnd;
+use crate::ticks;
+pub(crate) use offers::Taken;
+use open_iqs::Awaited;
+
+#[derive(Debug)]
+pub struct SessionHandle {
+    pub session: Session,
+    pub generation: u64,
+    /// The JID, escaped for the `to` attribute.
+    pub to: Bytes,
+    /// The number of the next request, unless that request takes its number from a stanza.
+    pub next_number: AtomicU64,
+    /// The session's request permits. Each unanswered request holds one.
+    pub unanswered: Arc<Semaphore>,
+    standing: Mutex<BindingState>,
+    rooms: Mutex<RoomsOfSession>,
+    /// The session's unanswered IQs to other occupants. They are recorded even without resumption, because the client may enable
+    /// it while an IQ is open.
+    questions: Mutex<Questions>,
+    awaited: Mutex<Awaited>,
+    outbound: Outbound,
+    /// The session's journal state; set when the session enters this node's journal.
+    pub(super) kept: OnceLock<Box<Kept>>,
+    /// The budget of the account; set when the node's table creates the session.
+    pub(super) budget: OnceLock<Arc<Budget>>,
+    end: OnceLock<EndCause>,
+    ended: Notify,
+}
+
+/// The session's state at its account's home, as of the last request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct BindingState {
+    /// Whether the home was ever asked to bind it.
+    pub asked: bool,
+    /// True from when the home confirms the binding until the session ends.
+    pub bound: bool,
+    /// The priority of its presence; `None` if it is unavailable.
+    pub priority: Option<i8>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum EndCause {
+    /// Another session has bound its full JID (RFC 6120 §7.7.2.2).
+    Replaced,
+    /// Another connection has tried to resume it with a count that is too high (XEP-0198 §4).
+    Miscounted,
+    SlowReader,
+    AccountDeleted,
+    ByAdministrator,
+    Stopped,
+    /// The session continues on another node.
+    Moved,
+}
+
+impl SessionHandle {
+    pub fn new(session: Session, generation: u64, limits: Amount) -> SessionHandle {
+        let mut to = String::new();
+        escape_attribute(&mut to, session.jid.as_str());
+        let outbound = Outbound::new(limits, to.len());
+        SessionHandle {
+            session,
+            generation,
+            to: Bytes::from(to),
+            next_number: AtomicU64::new(1),
+            unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),
+            standing: Mutex::default(),
+            rooms: Mutex::default(),
+            questions: Mutex::default(),
+            awaited: Mutex::default(),
+            outbound,
+            kept: OnceLock::new(),
+            budget: OnceLock::new(),
+            end: OnceLock::new(),
+            ended: Notify::new(),
+        }
+    }
+
+    /// Queues a stanza. `shard` is `None` for a stanza from this node. If the queue overflows, the session is ended.
+    pub fn push(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing) {
+        self.push_at(shard, outgoing, ticks::wall_clock());
+    }
+
+    /// Like `push`, for a stanza that was sent at `time`.
+    pub(crate) fn push_at(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) {
+        match (self.outbound.push_in_steps(shard, outgoing, time), self.budget.get()) {
+            (Err(Full), _) => self.end(EndCause::SlowReader),
+            (Ok(true), Some(budget)) => budget.limit_queues(),
+            (Ok(_), _) => {}
+        }
+        self.touch();
+    }
+
+    /// Locks the binding state. Requests about the binding are sent under this lock, so that they reach the home in order.
+    pub fn standing(&self) -> MutexGuard<'_, BindingState> {
+        self.standing.locked()
+    }
+
+    /// The rooms in which the session has a seat, as far as the edges know.
+    pub(super) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
+        self.rooms.locked()
+    }
+
+    /// The session's unanswered IQs to other occupants.
+    pub(super) fn questions(&self) -> MutexGuard<'_, Questions> {
+        self.questions.locked()
+    }
+
+    fn awaited(&self) -> MutexGuard<'_, Awaited> {
+        self.awaited.locked()
+    }
+
+    pub fn outbound(&self) -> &Outbound {
+        &self.outbound
+    }
+
+    /// Asks the session's owner to end it. Only the first cause is recorded.
+    pub fn end(&self, end: EndCause) {
+        if self.end.set(end).is_ok() {
+            self.ended.notify_waiters();
+        }
+    }
+
+    /// `None` until the server ends the session.
+    pub fn why_ended(&self) -> Option<EndCause> {
+        self.end.get().copied()
+    }
+
+    /// The metric label for the cause of the end; `None` unless the server has ended the session.
+    pub fn end_label(&self) -> Option<SessionEnd> {
+        self.why_ended().map(|cause| match cause {
+            EndCause::Replaced | EndCause::Miscounted => SessionEnd::Replaced,
+            EndCause::SlowReader => SessionEnd::SlowReader,
+            EndCause::AccountDeleted => SessionEnd::AccountDeleted,
+            EndCause::ByAdministrator => SessionEnd::Ended,
+            EndCause::Stopped => SessionEnd::Stopped,
+            EndCause::Moved => SessionEnd::Moved,
+        })
+    }
+
+    pub fn is_ended(&self) -> bool {
+        self.end.get().is_some()
+    }
+
+    /// Waits until `end` is called, and returns the cause. Cancel-safe.
+    pub async fn ended(&self) -> EndCause {
+        loop {
+            let ended = self.ended.notified();
+            if let Some(end) = self.end.get() {
+                return *end;
+            }
+            ended.await;
+        }
+    }
+}

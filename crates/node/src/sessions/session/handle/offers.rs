@@ -1,0 +1,126 @@
+//! Decides whether a session accepts a stanza from another user. Such stanzas must not overflow its queue, or any user could end
+//! another's session.
+
+use conclave_cluster::edge::crowded;
+use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::{Iq, IqKind, Stanza, StanzaName};
+
+use super::SessionHandle;
+use super::open_iqs::Answer;
+
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) enum Taken {
+    AsItIs,
+    /// The stanza answers an IQ of the session, but is too long for the queue. The session gets this error instead.
+    Instead(Outgoing),
+    /// The stanza is dropped: it answers an IQ for which the session has already received a timeout error.
+    Already,
+    Nothing,
+}
+
+impl SessionHandle {
+    /// Records the client's stanza if it is an IQ request to another session of this service.
+    pub fn await_answer(&self, stanza: &Stanza) {
+        if let Stanza::Iq(iq) = stanza
+            && iq.is_request()
+            && iq.head.to.as_ref().is_some_and(|to| to.resource().is_some() && to.domain() == self.session.jid.domain())
+        {
+            self.awaited().note(iq);
+        }
+    }
+
+    /// Records that the edge has answered a stanza of the client with a timeout error.
+    pub(crate) fn give_up_answer(&self, stanza: &Stanza) {
+        if let Stanza::Iq(iq) = stanza {
+            self.awaited().give_up(iq);
+        }
+    }
+
+    /// Decides whether the session accepts a serialized stanza from another user. The stanza already has its `to` attribute.
+    pub(crate) fn takes(&self, bytes: &[u8]) -> Taken {
+        let is_crowded = self.outbound.is_crowded();
+        let may_be_awaited = StanzaName::of(bytes) == Some(StanzaName::Iq) && !self.awaited().is_empty();
+        if !is_crowded && !may_be_awaited {
+            return Taken::AsItIs;
+        }
+        let stanza = Stanza::from_text(bytes);
+        let awaited = if let Ok(Stanza::Iq(iq)) = &stanza { self.awaited().take(iq) } else { None };
+        match stanza {
+            _ if awaited == Some(Answer::Second) => Taken::Already,
+            Ok(Stanza::Iq(iq)) if awaited.is_some() => self.takes_answer(iq, bytes.len()),
+            _ if !is_crowded => Taken::AsItIs,
+            Ok(stanza) if !can_go_back(&stanza) && self.outbound.has_reserve_for(bytes.len()) => Taken::AsItIs,
+            _ => Taken::Nothing,
+        }
+    }
+
+    fn takes_answer(&self, mut answer: Iq, bytes: usize) -> Taken {
+        if self.outbound.takes_reply(Amount { stanzas: 1, bytes }) {
+            return Taken::AsItIs;
+        }
+        answer.head.to = answer.head.from.take();
+        let request = Stanza::Iq(Iq { kind: IqKind::Get, payloads: Vec::new(), ..answer });
+        request.error_reply(&crowded()).map_or(Taken::Nothing, |error| Taken::Instead(Outgoing::Stanza(error)))
+    }
+}
+
+/// Whether a refused stanza can bounce. An error never answers an error, and a room has no session that could receive one.
+fn can_go_back(stanza: &Stanza) -> bool {
+    let is_of_session = stanza.head().from.as_ref().is_some_and(|from| from.resource().is_some());
+    is_of_session && stanza.may_be_answered() && !matches!(stanza, Stanza::Presence(_))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use conclave_xmpp::{FullJid, Session};
+
+    use super::*;
+
+    /// A session that has sent two IQs to Bob, and has `bytes` unread in its queue of 100,000 bytes.
+    fn with_unread(bytes: usize) -> Arc<SessionHandle> {
+        let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id: 1 };
+        let handle = Arc::new(SessionHandle::new(session, 0, Amount { stanzas: 100, bytes: 100_000 }));
+        for id in [1, 2] {
+            let request = format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>");
+            handle.await_answer(&Stanza::from_text(request.as_bytes()).unwrap());
+        }
+        handle.push(None, Outgoing::Whole(vec![b' '; bytes].into()));
+        handle
+    }
+
+    #[tokio::test]
+    async fn a_crowded_session_gets_one_answer_to_each_of_its_iqs_and_no_other() {
+        let handle = with_unread(80_000);
+        let takes = |from: &str, id: u8, bytes: usize| {
+            let payload = format!("<q xmlns='q'>{}</q>", "x".repeat(bytes));
+            handle.takes(format!("<iq to='ann@h/1' from='{from}' id='{id}' type='result'>{payload}</iq>").as_bytes())
+        };
+        assert_eq!([takes("eve@h/1", 1, 1), takes("bob@h/1", 3, 1)], [Taken::Nothing, Taken::Nothing]);
+        assert_eq!([takes("bob@h/1", 1, 1), takes("bob@h/1", 1, 1)], [Taken::AsItIs, Taken::Nothing]);
+        let long = format!("{:?}", takes("bob@h/1", 2, 30_000));
+        assert!(long.contains("from='bob@h/1' id='2' type='error'><error type='wait'>"), "{long}");
+    }
+
+    #[tokio::test]
+    async fn an_iq_that_has_timed_out_gets_no_second_answer_unless_the_client_asks_again() {
+        let handle = with_unread(1);
+        let request =
+            |id: u8| Stanza::from_text(format!("<iq to='bob@h/1' id='{id}' type='get'><q xmlns='q'/></iq>").as_bytes()).unwrap();
+        [1, 2].into_iter().for_each(|id| handle.give_up_answer(&request(id)));
+        handle.await_answer(&request(2));
+        let takes = |id: u8| handle.takes(format!("<iq to='ann@h/1' from='bob@h/1' id='{id}' type='result'/>").as_bytes());
+        assert_eq!([takes(1), takes(2)], [Taken::Already, Taken::AsItIs]);
+    }
+
+    #[tokio::test]
+    async fn what_cannot_go_back_has_a_reserve() {
+        let attributes = ["from='bob@h/1' type='chat'", "from='bob@h/1' type='error'", "from='r@c'"];
+        for (unread, expected) in [(40_000, [true, true, true]), (60_000, [false, true, true]), (80_000, [false; 3])] {
+            let handle = with_unread(unread);
+            let is_taken = |attributes| handle.takes(format!("<message to='ann@h/1' {attributes}/>").as_bytes()) == Taken::AsItIs;
+            assert_eq!(attributes.map(is_taken), expected, "{unread}");
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Tracks a session's unanswered IQs to other users, so that their answers are accepted even when its queue is crowded. A refused
+//! answer would be lost: it cannot bounce, and its sender does not retry.
+
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use conclave_xmpp::{Iq, Jid};
+
+/// The most IQs remembered; a further one evicts the oldest. A client may query all occupants of a room at once, but only IQs to
+/// real JIDs count here, and few clients know that many.
+const AWAITED_MAX: usize = 256;
+
+/// The unanswered IQs, oldest first. Each is stored as a hash of its receiver and its id, because both may be long.
+#[derive(Debug, Default)]
+pub(crate) struct Awaited(VecDeque<(u64, Answer)>);
+
+/// Whether an incoming answer is the first that the client gets for its IQ.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Answer {
+    First,
+    /// The request has timed out, and the session has already got an error.
+    Second,
+}
+
+impl Awaited {
+    pub fn note(&mut self, request: &Iq) {
+        let key = key(request.head.to.as_ref(), request);
+        // A client may retry a timed-out IQ with the same id. The answer to the retry must not be dropped.
+        self.0.retain(|awaited| *awaited != (key, Answer::Second));
+        if self.0.len() == AWAITED_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back((key, Answer::First));
+    }
+
+    /// Records that the edge has answered `request` with a timeout error. The request may still reach the other user.
+    pub fn give_up(&mut self, request: &Iq) {
+        let open = (key(request.head.to.as_ref(), request), Answer::First);
+        self.0.iter_mut().find(|awaited| **awaited == open).into_iter().for_each(|(_, answer)| *answer = Answer::Second);
+    }
+
+    /// Removes the request that `answer` responds to; `None` if there is no such request.
+    pub fn take(&mut self, answer: &Iq) -> Option<Answer> {
+        let key = key(answer.head.from.as_ref(), answer);
+        let at = self.0.iter().position(|(awaited, _)| *awaited == key).filter(|_| !answer.is_request())?;
+        self.0.remove(at).map(|(_, answer)| answer)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+fn key(other: Option<&Jid>, iq: &Iq) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (other.map(Jid::as_str), iq.head.id.as_deref()).hash(&mut hasher);
+    hasher.finish()
+}

@@ -1,0 +1,46 @@
+//! Requests on behalf of an address that has no client: a room, or the service itself.
+
+use std::sync::Arc;
+
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_xmpp::web_socket::Framing;
+use conclave_xmpp::{BareJid, Session};
+use tokio_util::sync::CancellationToken;
+
+use super::OpenSession;
+use crate::sessions::hub::Hub;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Unanswered {
+    #[error(transparent)]
+    Address(#[from] conclave_xmpp::JidError),
+    #[error("the node is shutting down; the outcome of the request is not known")]
+    NodeEnds,
+    #[error(transparent)]
+    Unread(#[from] std::io::Error),
+}
+
+/// Sends a request to a shard on behalf of `sender`, from a temporary session. Returns the serialized stanzas of the reply.
+pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, ask: RequestKind) -> Result<Vec<u8>, Unanswered> {
+    ask_once_as(hub, sender, hub.sessions.next_id(), shard, ask).await
+}
+
+/// Like `ask_as`, with a given session id. The shard ignores the request if it has already logged one with that id, from any
+/// node.
+pub(crate) async fn ask_once_as(
+    hub: &Arc<Hub>,
+    sender: &BareJid,
+    id: u64,
+    shard: u16,
+    ask: RequestKind,
+) -> Result<Vec<u8>, Unanswered> {
+    let handle = hub.sessions.make(Session { jid: sender.with_resource("administration")?, id }, hub.generation_of(sender));
+    hub.sessions.put(&handle);
+    let mut session = OpenSession::of(hub, handle.clone(), &CancellationToken::new());
+    let answered = session.requests.ask(shard, ask).await.await;
+    answered.map_err(|_| Unanswered::NodeEnds)?;
+    // The queue has the whole reply by now, because the home answers a request only after all stanzas that it caused.
+    let mut sent = Vec::new();
+    session.outflow.batch(handle.outbound(), &handle.to, Framing::Stream).write(&mut sent).await?;
+    Ok(sent)
+}

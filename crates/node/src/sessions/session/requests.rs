@@ -1,0 +1,232 @@
+//! A session's requests to the homes, in the order in which its client sent the stanzas.
+
+mod park_notice;
+mod vcards;
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use conclave_accounts::byte_rate::Excess;
+use conclave_accounts::{SessionRequest, rooms, vcard};
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::edge::PATIENCE_MS;
+use conclave_cluster::journal::{SnapshotHeader, numbers};
+use conclave_cluster::shard::repeats::UNANSWERED_MAX;
+use conclave_xmpp::backlog::{Backlog, Outgoing};
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Presence, Stanza, StanzaError};
+use tokio::sync::oneshot::error::TryRecvError;
+use tokio::time::timeout;
+
+use super::LEAVE_MAX;
+use super::ack_counter::{Numbered, Turn, Unhandled};
+use super::handle::SessionHandle;
+use crate::sessions::bounce;
+use crate::sessions::hub::{HomeDecision, Hub};
+use crate::sessions::resumption::Mode;
+use crate::telemetry::metrics::Refused;
+pub use park_notice::ParkingNotices;
+
+pub struct Requests {
+    hub: Arc<Hub>,
+    handle: Arc<SessionHandle>,
+    /// The shards to whose rooms the session has sent a request. It can have seats in no others.
+    shards: BTreeSet<u16>,
+    /// The pending answers to the session's join requests.
+    entering: Vec<HomeDecision>,
+    /// The ack counter's guard for the stanza that is being routed; empty if stanzas are not counted.
+    pub routed: Weak<Unhandled>,
+}
+
+impl Requests {
+    pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>, shards: BTreeSet<u16>) -> Requests {
+        Requests { hub, handle, shards, entering: Vec::new(), routed: Weak::new() }
+    }
+
+    /// Returns a copy for the task that ends the session. The set of shards moves into the copy, so `self` is left without
+    /// shards.
+    pub(super) fn take(&mut self) -> Requests {
+        Requests::new(self.hub.clone(), self.handle.clone(), std::mem::take(&mut self.shards))
+    }
+
+    pub(super) fn shards(&self) -> impl Iterator<Item = u16> {
+        self.shards.iter().copied()
+    }
+
+    pub fn hub(&self) -> &Arc<Hub> {
+        &self.hub
+    }
+
+    pub fn handle(&self) -> &Arc<SessionHandle> {
+        &self.handle
+    }
+
+    /// Counts a stanza against the account's byte rate. Returns the stanza to route; `None` if it was refused.
+    pub fn within_budget(&self, stanza: Stanza) -> Option<Stanza> {
+        let Some(budget) = self.handle.budget.get() else { return Some(stanza) };
+        match budget.count(stanza) {
+            Ok(stanza) => Some(stanza),
+            Err(Excess::Shortened(stanza)) => Some(*stanza),
+            Err(Excess::Refused(error)) => {
+                self.reply(error);
+                None
+            }
+        }
+    }
+
+    /// Sends a request to a shard. Waits first while the session has too many unanswered requests.
+    pub async fn ask(&self, shard: u16, ask: RequestKind) -> HomeDecision {
+        self.hub.ask(&self.handle, shard, ask, self.turn().await)
+    }
+
+    async fn turn(&self) -> Turn {
+        // The semaphore is never closed.
+        let (permit, stanza) = (self.handle.unanswered.clone().acquire_owned().await.ok(), self.routed.upgrade());
+        Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
+    }
+
+    /// Sends a stanza to a room or its occupants. The home's answer, if any, arrives in the session's queue. A join is refused if
+    /// the session is already in `rooms_max` rooms.
+    pub async fn ask_room(&mut self, room: BareJid, stanza: Stanza, rooms_max: usize) {
+        if let Some(iq) = vcard::request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())) {
+            return self.ask_vcard_through(room, iq.clone()).await;
+        }
+        let enters = rooms::may_enter(&stanza);
+        if enters && let Err(error) = self.admit(&room, rooms_max).await {
+            self.hub.metrics.refused.count(Refused::Full);
+            return self.reply(stanza.error_reply(&error));
+        }
+        let shard = self.hub.shard_of(&room);
+        if !self.list(shard).await {
+            return self
+                .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
+        }
+        let reply = match self.handle.budget.get().filter(|_| rooms::may_get_long_reply(&stanza)) {
+            Some(budget) => budget.reserve_reply().await,
+            None => None,
+        };
+        let turn = Turn { reply, ..self.turn().await };
+        let answer = self.hub.ask(&self.handle, shard, RequestKind::Room(room, stanza), turn);
+        self.entering.extend(enters.then_some(answer));
+    }
+
+    /// Adds a shard to the snapshot header before the session first uses its rooms, because the next holder contacts only the
+    /// shards listed there.
+    ///
+    /// The standby is told first. Then the account's shard is told, which from then on refuses snapshots that lack the shard.
+    /// Returns false unless both confirm in time.
+    async fn list(&mut self, shard: u16) -> bool {
+        if !self.shards.contains(&shard) && self.handle.is_kept() {
+            self.handle.change_header(|header| header.shards.extend([(shard, None)]));
+            let listed = async {
+                self.hub.journal.flush().await;
+                self.note_at_account().await
+            };
+            // Boxed, so that the future of each connection stays small.
+            if Box::pin(timeout(Duration::from_millis(PATIENCE_MS), listed)).await != Ok(true) {
+                return false;
+            }
+        }
+        self.shards.insert(shard);
+        true
+    }
+
+    /// Sends the header's counts of moves and shards to the account's shard. Returns false if another node has the session.
+    pub(super) async fn note_at_account(&self) -> bool {
+        let Some(SnapshotHeader { jid, moves, shards, .. }) = self.handle.header() else { return false };
+        let asked = SessionRequest::Resumable { session: self.handle.session.clone(), moves, shards: shards.len() as u32 };
+        let answer = self.hub.ask(&self.handle, self.hub.shard_of(&jid.to_bare()), RequestKind::Session(asked), Turn::default());
+        answer.await == Ok(Some(Verdict::Done))
+    }
+
+    /// Checks whether the session may join one more room. Only a session near its limit waits here.
+    async fn admit(&mut self, room: &BareJid, max: usize) -> Result<(), StanzaError> {
+        // Forgets the answered joins. An edge records a seat before it answers the join, so no room is missed in the count.
+        self.entering.retain_mut(|answer| matches!(answer.try_recv(), Err(TryRecvError::Empty)));
+        if self.handle.rooms().admit(room, self.entering.len(), max).is_ok() {
+            return Ok(());
+        }
+        // Pending requests may still lower the count: a room may refuse a join, or the session may be leaving one.
+        self.all_answered().await;
+        self.handle.rooms().admit(room, 0, max)
+    }
+
+    /// Waits until the homes have answered all stanzas so far, or the requests have timed out.
+    pub async fn all_answered(&self) {
+        drop(self.handle.unanswered.acquire_many(UNANSWERED_MAX as u32).await);
+    }
+
+    /// Sends a stanza to a user of this service. The home's answer, if any, arrives in the session's queue.
+    pub async fn ask_user(&self, to: Jid, stanza: Stanza) {
+        let shard = self.hub.shard_of(&to.to_bare());
+        drop(self.ask(shard, RequestKind::User(to, stanza)).await);
+    }
+
+    /// Sets the session's priority, and sends the presence to the sessions of its account (RFC 6121 §4.2.2, §4.4.2, §4.5.2).
+    /// `priority` is `None` for unavailable presence. Waits for the home, so that the change applies to the client's next stanza.
+    pub async fn broadcast(&self, presence: Presence, priority: Option<i8>) {
+        let (turn, session) = (self.turn().await, self.handle.session.clone());
+        let account = session.jid.to_bare();
+        let shard = self.hub.shard_of(&account);
+        self.handle.standing().priority = priority;
+        self.handle.change_header(|header| header.priority = priority);
+        // Only one request can use the stanza's number for duplicate detection. The presence gets it, because setting the
+        // priority is idempotent. The home answers both requests in order.
+        drop(self.hub.ask(
+            &self.handle,
+            shard,
+            RequestKind::Session(SessionRequest::Presence { session, priority }),
+            Turn::default(),
+        ));
+        // The result is ignored, because the edge sends the client an error if the request fails.
+        let _ = self.hub.ask(&self.handle, shard, RequestKind::User(account.into(), Stanza::Presence(presence)), turn).await;
+    }
+
+    /// Makes the session non-resumable, and leaves all its rooms. Unread private messages from occupants bounce, unless the
+    /// client `has_closed` its stream cleanly: such a client reads all stanzas, even if it does not acknowledge them.
+    pub async fn end_in_rooms(&mut self, has_closed: bool) {
+        self.routed = Weak::new();
+        if self.handle.moves().is_some() {
+            self.handle.unkeep();
+            self.handle.set_mode(Mode::Alone);
+            self.handle.next_number.fetch_max(numbers::ENDING, Ordering::Relaxed);
+        }
+        if has_closed {
+            self.handle.outbound().with(Backlog::end_counting);
+        } else if !self.shards.is_empty() {
+            let unread = self.handle.outbound().with(|backlog| backlog.whole()).stanzas;
+            for (room, error) in bounce::whispers(&self.handle.session, &self.hub.service_domain, unread.into()) {
+                drop(self.hub.ask(&self.handle, self.hub.shard_of(&room), RequestKind::Room(room, error), Turn::default()));
+            }
+        }
+        self.leave_rooms(&[]).await;
+    }
+
+    /// Leaves all rooms. Returns when that is committed, or after `LEAVE_MAX`.
+    pub async fn leave_rooms(&mut self, presence: &[Element]) {
+        // The leave uses the stanza's number plus one, because the broadcast of the same presence may have used the number
+        // itself.
+        let numbered = self.routed.upgrade().and_then(|stanza| stanza.numbered());
+        let numbered = numbered.map(|numbered| Numbered { number: numbered.number + 1, ..numbered });
+        // A leave must not be blocked, so it takes no request permit and does not wait for unanswered requests.
+        let leave = |shard| {
+            self.hub.ask(&self.handle, shard, RequestKind::LeaveRooms(presence.to_vec()), Turn { numbered, ..Turn::default() })
+        };
+        let answers: Vec<HomeDecision> = std::mem::take(&mut self.shards).into_iter().map(leave).collect();
+        let all = async {
+            for answer in answers {
+                // The receive fails only if the process is exiting.
+                let _ = answer.await;
+            }
+        };
+        let _ = timeout(LEAVE_MAX, all).await;
+    }
+
+    pub fn reply(&self, stanza: Option<Encoded>) {
+        if let Some(stanza) = stanza {
+            self.handle.push(None, Outgoing::Stanza(stanza));
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The settings that the homes of this node use. They follow the cluster-wide service settings in meta.
+
+use std::sync::Arc;
+
+use conclave_cluster::home::HomeSettings;
+use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_muc::{Budgets, Service};
+use tokio::sync::watch;
+use tracing::{info, warn};
+
+use crate::vital;
+use conclave_config::{AdminsInRooms, ServiceTerms, Settings, WhoMay};
+
+#[derive(Clone, Debug)]
+pub struct HomeTerms {
+    pub service: Arc<Service>,
+    pub home: HomeSettings,
+    /// The limit on the rooms of all shards that have a replica on this node.
+    pub rooms_max: usize,
+}
+
+/// Returns a receiver that is updated whenever the service settings in meta change. `secret` is the key for occupant ids.
+pub fn follow(settings: &Settings, secret: [u8; 32], mut meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<HomeTerms> {
+    let own = settings.of_the_service();
+    let mut last = {
+        let meta = meta.borrow_and_update();
+        say_what_is_overruled(settings, &meta);
+        (meta.service().clone(), meta.feature_level())
+    };
+    let (terms, followed) = watch::channel(HomeTerms::read(&last.0, last.1, &own, secret));
+    vital::spawn("the task that watches the service settings", async move {
+        while meta.changed().await.is_ok() {
+            let now = {
+                let meta = meta.borrow_and_update();
+                (meta.service().clone(), meta.feature_level())
+            };
+            if now != last {
+                say_what_changed(&last.0, &now.0);
+                terms.send_replace(HomeTerms::read(&now.0, now.1, &own, secret));
+                last = now;
+            }
+        }
+    });
+    followed
+}
+
+impl HomeTerms {
+    fn read(service: &ServiceSettings, feature_level: u32, own: &ServiceSettings, secret: [u8; 32]) -> HomeTerms {
+        let (terms, complaints) = ServiceTerms::read(service, own);
+        for complaint in complaints {
+            warn!(
+                "cannot parse a service setting; using this node's own value instead: {complaint}. Check whether this node runs \
+                 an older version than the others"
+            );
+        }
+        let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
+        let service = Service {
+            admins,
+            admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
+            creation_restricted: terms.room_creation == WhoMay::Admins,
+            persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
+            publicity_restricted: terms.public_rooms == WhoMay::Admins,
+            occupants_max: limits.occupants_per_room_max,
+            history_max: limits.history_max,
+            archive_days: limits.archive_days,
+            groupchat_bytes_max: limits.groupchat_bytes_max,
+            room_messages_per_second: limits.room_messages_per_second,
+            budgets: Budgets {
+                rooms_max: limits.rooms_per_account_max as u64,
+                bytes_per_minute: limits.account_bytes_per_minute,
+                memory_bytes_max: limits.account_memory_bytes_max,
+            },
+            lock_milliseconds: u64::from(limits.room_lock_seconds_max) * 1000,
+            room_defaults: terms.room_defaults,
+            secret,
+            feature_level,
+            contacts,
+            web_chat,
+        };
+        HomeTerms {
+            service: Arc::new(service),
+            home: HomeSettings {
+                grace_ms: detach_grace_ms,
+                sessions_per_account_max: limits.sessions_per_account_max,
+                feature_level,
+            },
+            rooms_max: limits.rooms_max,
+        }
+    }
+}
+
+fn say_what_is_overruled(settings: &Settings, meta: &Meta) {
+    for (key, own, holds) in settings.overruled(meta.service(), meta.shards()) {
+        let change = if meta.service().contains_key(key) {
+            "Use `conclave settings set` to change the cluster's value"
+        } else {
+            "The cluster's value cannot be changed"
+        };
+        warn!(
+            "`{key}` is {own:?} in this node's settings, but {holds:?} in the cluster; using the cluster's value. A node's own \
+             value applies only when the cluster is created. {change}"
+        );
+    }
+}
+
+fn say_what_changed(before: &ServiceSettings, now: &ServiceSettings) {
+    for (key, value) in now.iter().filter(|(key, value)| before.get(*key) != Some(value)) {
+        info!(name: "setting_changed", "service setting `{key}` is now {value:?}");
+    }
+}

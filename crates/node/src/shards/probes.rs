@@ -1,0 +1,167 @@
+//! Each node asks all others once a second for their time and whether their disks are full: see `proto/probe.proto`.
+
+mod time;
+mod time_repair;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_raft::NodeId;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tonic::{Request, Response, Status};
+
+use crate::membership::Cluster;
+use crate::shards::shard_task::Replicas;
+use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::ticks;
+pub use time::FILE as TIME_FILE;
+use time::Time;
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.probe.v1");
+}
+
+use wire::probe_client::ProbeClient;
+pub use wire::probe_server::ProbeServer;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The timeout of a probe. It also bounds the error of a peer's time.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// How long a node may rely on a peer's report. By then the next probe is answered or has timed out.
+pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
+
+/// Round trips above this many milliseconds raise an alarm. Above 400, a lease expires before the peer can renew it.
+const ROUND_TRIP_MAX_MS: i64 = 350;
+
+/// This many slow probes in a row indicate a slow link rather than a busy moment.
+const SLOW_PROBES: u32 = 10;
+
+#[derive(Clone)]
+pub struct Probes(Arc<Probing>);
+
+struct Probing {
+    alarms: Alarms,
+    replicas: Arc<Replicas>,
+    time: Time,
+    /// The other nodes whose disks are full.
+    full: watch::Sender<BTreeSet<u32>>,
+    /// Whether the node has compared its clock with those of the reachable peers at least once.
+    compared: watch::Sender<bool>,
+}
+
+struct Report {
+    offset: i64,
+    disk_full: bool,
+    /// How many answers in a row were slow.
+    slow: u32,
+}
+
+impl Probes {
+    /// Checks the wall clock against the time that the node has saved in `dir`.
+    pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
+        let (full, compared) = (watch::Sender::default(), watch::Sender::default());
+        Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, compared }))
+    }
+
+    /// Waits for the first comparison of the clocks. Only then may [`ticks::wall_clock`] be used for the timestamps of log
+    /// entries.
+    pub async fn compared(&self) {
+        // The wait cannot fail, because `self` owns the sender.
+        let _ = self.0.compared.subscribe().wait_for(|compared| *compared).await;
+    }
+
+    /// Whether the disk is full on this node, or on a peer for which `has_replica` is true.
+    pub fn is_disk_full(&self, has_replica: impl Fn(u32) -> bool) -> bool {
+        self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
+    }
+
+    /// Probes the other nodes for as long as the process runs.
+    pub async fn run(self, cluster: Cluster) {
+        let mut reports = BTreeMap::new();
+        loop {
+            let peers = peers(&cluster);
+            reports.retain(|node, _| peers.contains(node));
+            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
+            while let Some((node, report)) = asked.next().await {
+                let slow = reports.remove(&node).map_or(0, |last: Report| last.slow);
+                reports.extend(report.map(|report| (node, Report { slow: report.slow * (slow + 1), ..report })));
+                // Decides as soon as a majority confirms this node's clock, so that a frozen peer does not delay the node's
+                // start.
+                if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
+                    self.judge(&reports, peers.len() + 1);
+                }
+            }
+            self.judge(&reports, peers.len() + 1);
+            self.0.time.save_if_due().await;
+            tokio::time::sleep_until(ticks::next(INTERVAL)).await;
+        }
+    }
+
+    fn judge(&self, reports: &BTreeMap<u32, Report>, members: usize) {
+        let Probing { alarms, time, full, compared, .. } = &*self.0;
+        alarms.set(Alarm::ClockWrong, time.compare(&offsets(reports), members));
+        compared.send_replace(true);
+        full.send_replace(reports.iter().filter(|(_, report)| report.disk_full).map(|(node, _)| *node).collect());
+        let ahead = self.shards_ahead().len();
+        let repair =
+            "so messages get wrong dates and archives expire early; if `date` is right, run `conclave cluster repair-time`";
+        alarms.set(
+            Alarm::TimeAhead,
+            (ahead > 0).then(|| format!("the time of {} is in the future, {repair}", time_repair::shards(ahead))),
+        );
+        let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
+            format!(
+                "the round trip to node {node} is over {ROUND_TRIP_MAX_MS} ms, so shards may lose their homes; check the network"
+            )
+        });
+        alarms.set(Alarm::PeerSlow, slow);
+    }
+}
+
+/// The other nodes that have ever run.
+fn peers(cluster: &Cluster) -> Vec<u32> {
+    let (me, meta) = (cluster.me().borrow().node, cluster.meta().borrow().clone());
+    meta.nodes().iter().filter(|(node, entry)| **node != me && entry.incarnation != 0).map(|(node, _)| *node).collect()
+}
+
+fn offsets(reports: &BTreeMap<u32, Report>) -> Vec<i64> {
+    reports.values().map(|report| report.offset).collect()
+}
+
+fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Channel>> {
+    cluster.raft().channel(NodeId(node.into())).map(ProbeClient::new)
+}
+
+async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
+    let sent = ticks::monotonic_ms();
+    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
+    let round_trip = ticks::monotonic_ms() - sent;
+    // If this process was frozen, a reply can be late without the timeout having fired. Such a reply is discarded.
+    let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
+    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
+        offset: time_ms.saturating_sub(sent + round_trip / 2),
+        disk_full,
+        slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
+    });
+    (node, report)
+}
+
+#[tonic::async_trait]
+impl wire::probe_server::Probe for Probes {
+    async fn report(&self, _: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
+        let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full }))
+    }
+
+    async fn repair_time(&self, request: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {
+        Ok(Response::new(self.repair(request.into_inner())))
+    }
+}

@@ -1,0 +1,402 @@
+//! One task for each replica of a shard on this node. It executes the outputs of the replica's driver.
+
+mod commits;
+mod group;
+mod replicas;
+mod streams;
+
+use std::collections::VecDeque;
+use std::future::{Future, pending};
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use conclave_cluster::Incarnation;
+use conclave_cluster::edge::Bounce;
+use conclave_cluster::home::{LookingUp, Reading};
+use conclave_cluster::meta::{Meta, Placement, last_change};
+use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
+use conclave_cluster::wire::delivery::ToHome;
+use conclave_muc::archive::Revision;
+use conclave_raft::{Applied, Group, Leader, Leadership, Step};
+use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep_until};
+use tracing::{info, warn};
+
+use crate::shards::home_terms::HomeTerms;
+use crate::shards::letters;
+use crate::shards::probes::Probes;
+use crate::storage::archives::Archives;
+use crate::telemetry::metrics::{Metrics, Refused};
+use crate::{ticks, vital};
+use group::Proposals;
+pub use replicas::{ReplicaFigures, Replicas};
+pub use streams::EdgeStream;
+use streams::EdgeStreams;
+
+#[derive(Debug)]
+pub enum ToShard {
+    Opened(EdgeStream),
+    /// A message from an edge.
+    Word {
+        stream_id: u64,
+        edge: Incarnation,
+        word: ToHome,
+    },
+    Left(u64),
+    /// The result of an archive query that ran in another task.
+    WasRead {
+        reading: Reading,
+        stanzas: Result<Vec<Encoded>, StanzaError>,
+    },
+    /// The result of looking up a message's revisions in the archive.
+    LookedUp {
+        asked: LookingUp,
+        revisions: Vec<Revision>,
+    },
+    /// The operator wants the shard's time rewound, if it is ahead.
+    RewindTime,
+}
+
+/// Reports that a shard has removed the data of a deleted account: the account, the number of its deletion, and the shard.
+pub type Cleared = (BareJid, u64, u16);
+
+#[derive(Clone)]
+pub struct ShardContext {
+    pub replicas: Arc<Replicas>,
+    pub me: watch::Receiver<Incarnation>,
+    pub meta: watch::Receiver<Arc<Meta>>,
+    /// Like `meta`, but updated only when the live incarnations or the deleted accounts change.
+    pub lives: watch::Receiver<Arc<Meta>>,
+    /// The queue of the bounce task, for stanzas between users that were not delivered.
+    pub bounces: mpsc::Sender<Bounce>,
+    pub letters: mpsc::Sender<letters::Posted>,
+    pub cleared: mpsc::Sender<Cleared>,
+    pub terms: watch::Receiver<HomeTerms>,
+    /// The total number of rooms in the shards that have a replica on this node.
+    pub rooms: Arc<AtomicUsize>,
+    pub metrics: Arc<Metrics>,
+    pub archives: Archives,
+    pub probes: Probes,
+}
+
+/// Starts the task of a replica. The task ends when the group is stopped on this node.
+pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
+    // The channel needs no bound, because each session may leave only a limited number of requests unanswered.
+    let (inbox, receiver) = mpsc::unbounded_channel();
+    shared.replicas.put(shard, inbox);
+    let terms = shared.terms.borrow().clone();
+    let me = *shared.me.borrow();
+    let mut driver = ReplicaDriver::new(me, terms.home, terms.service, ticks::now());
+    driver.count_in(shared.replicas.ledger.clone());
+    let task = ShardTask {
+        driver,
+        rooms_max: terms.rooms_max,
+        shared,
+        shard,
+        proposals: Proposals::of(group.clone()),
+        group,
+        leadership: None,
+        streams: EdgeStreams::default(),
+        barrier: None,
+        proposed_at: VecDeque::new(),
+        bounced: VecDeque::new(),
+        rooms_counted: 0,
+        rests: false,
+        tend_at: Instant::now() + TEND,
+    };
+    vital::spawn("the replica task of a shard", task.run(receiver, applied));
+}
+
+enum Event {
+    Refused(Leadership),
+    Step(Step),
+    Leader(Leader),
+    Barrier(u64, bool),
+    Meta,
+    Terms,
+    Me,
+    Word(ToShard),
+    Tick,
+    Stopped,
+}
+
+type BarrierRound = Pin<Box<dyn Future<Output = (u64, bool)> + Send>>;
+
+struct ShardTask {
+    shared: ShardContext,
+    shard: u16,
+    group: Group,
+    driver: ReplicaDriver<Leadership>,
+    rooms_max: usize,
+    proposals: Proposals,
+    /// The leadership under which the driver was home at the last check, if it was. The task compares it to log each new
+    /// activation.
+    leadership: Option<Leadership>,
+    streams: EdgeStreams,
+    barrier: Option<BarrierRound>,
+    /// When the entries in flight were proposed.
+    proposed_at: VecDeque<Instant>,
+    /// Bounces that wait for space in the bounce queue. They come in bursts: when a node crashes, all stanzas sent to it bounce.
+    bounced: VecDeque<Bounce>,
+    rooms_counted: usize,
+    /// Whether the task is idle and ticks only every `REST`: no event has come since the last tick, and nothing is due.
+    rests: bool,
+    /// When the archive is next expired and verified.
+    tend_at: Instant,
+}
+
+const TICK: Duration = Duration::from_millis(driver::TICK);
+const REST: Duration = Duration::from_millis(driver::REST);
+
+/// The interval for expiring old messages and verifying an archive. Each round verifies one file of 32 MiB, so 5 GB take a week.
+const TEND: Duration = Duration::from_secs(60 * 60);
+
+impl ShardTask {
+    async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<ToShard>, mut applied: Applied) {
+        let (mut meta, mut me, mut terms) = (self.shared.lives.clone(), self.shared.me.clone(), self.shared.terms.clone());
+        let mut leader = self.group.leader();
+        let alarm = sleep_until(ticks::next(TICK));
+        tokio::pin!(alarm);
+        self.note_meta();
+        loop {
+            let event = tokio::select! {
+                biased;
+                leadership = self.proposals.submit_until_refused() => Event::Refused(leadership),
+                step = applied.next() => step.map_or(Event::Stopped, Event::Step),
+                change = leader.changed() => change.map_or(Event::Stopped, Event::Leader),
+                (round, passed) = round(&mut self.barrier) => Event::Barrier(round, passed),
+                Ok(()) = meta.changed() => Event::Meta,
+                Ok(()) = terms.changed() => Event::Terms,
+                Ok(()) = me.changed() => Event::Me,
+                word = inbox.recv() => word.map_or(Event::Stopped, Event::Word),
+                () = &mut alarm => Event::Tick,
+            };
+            let is_tick = matches!(event, Event::Tick);
+            if std::mem::take(&mut self.rests) && !is_tick {
+                self.driver.tick(self.moment());
+                alarm.as_mut().reset(ticks::next(TICK));
+            }
+            if self.take(event, &mut applied).is_break() {
+                break;
+            }
+            self.carry_out();
+            if is_tick {
+                self.rests = self.driver.can_rest() && self.bounced.is_empty();
+                alarm.as_mut().reset(ticks::next(if self.rests { REST } else { TICK }));
+            }
+        }
+        self.publish(None);
+        self.count_rooms(0);
+        let (me, meta) = (self.shared.me.borrow().node, self.shared.meta.borrow());
+        let is_of_this_node = |placement: &Placement| placement.target.contains(&me) || placement.voters.contains(&me);
+        if !meta.placement(self.shard).is_some_and(is_of_this_node) {
+            self.shared.archives.forget(self.shard);
+        }
+    }
+
+    fn take(&mut self, event: Event, applied: &mut Applied) -> ControlFlow<()> {
+        match event {
+            Event::Refused(leadership) => {
+                if self.leadership == Some(leadership) {
+                    info!(shard = self.shard, %leadership, "the Raft log rejected a proposal; deactivating this home");
+                }
+                self.driver.refused(leadership, self.moment());
+            }
+            Event::Step(step) => self.follow(step, applied),
+            Event::Leader(leader) => self.driver.note_leader(known(leader), self.moment()),
+            Event::Barrier(round, passed) => {
+                self.barrier = None;
+                self.driver.barrier_ended(round, passed, self.moment());
+            }
+            Event::Meta => self.note_meta(),
+            Event::Terms => {
+                let HomeTerms { home, service, rooms_max } = self.shared.terms.borrow().clone();
+                self.rooms_max = rooms_max;
+                self.driver.set(home, service);
+            }
+            Event::Me => {
+                self.proposed_at.clear();
+                let me = *self.shared.me.borrow();
+                self.driver.note_me(me, self.moment());
+            }
+            Event::Word(word) => self.hear(word),
+            Event::Tick => self.tick(),
+            Event::Stopped => return ControlFlow::Break(()),
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn moment(&self) -> Moment {
+        let rooms_full = self.shared.rooms.load(Ordering::Relaxed) >= self.rooms_max;
+        let has_replica = |node| self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters.contains(&node));
+        Moment {
+            now: ticks::now(),
+            time: ticks::wall_clock(),
+            rooms_full,
+            disk_full: self.shared.probes.is_disk_full(has_replica),
+        }
+    }
+
+    fn hear(&mut self, word: ToShard) {
+        match word {
+            ToShard::Opened(stream) => self.streams.open(stream),
+            ToShard::Word { stream_id, edge, word } => self.driver.hear(stream_id, edge, word, self.moment()),
+            ToShard::Left(stream_id) => {
+                self.streams.close(stream_id);
+                self.driver.left(stream_id);
+            }
+            ToShard::RewindTime => self.driver.rewind_time(self.moment()),
+            ToShard::LookedUp { asked, revisions } => self.driver.looked_up(&asked, revisions, self.moment()),
+            ToShard::WasRead { reading, stanzas } => self.driver.was_read(reading, stanzas, self.moment()),
+        }
+    }
+
+    fn note_meta(&mut self) {
+        let (living, deleted) = {
+            let meta = self.shared.meta.borrow();
+            (meta.incarnations(), meta.deleted_accounts(self.shard))
+        };
+        self.driver.note_meta(living, deleted, self.moment());
+    }
+
+    fn tick(&mut self) {
+        self.streams.sweep().into_iter().for_each(|stream_id| self.driver.left(stream_id));
+        let at = self.moment();
+        if self.driver.is_stuck(at.now) {
+            warn!(name: "home_stuck", shard = self.shard, "timed out waiting for the Raft log to commit; reactivating this home");
+            self.proposed_at.clear();
+        }
+        self.driver.tick(at);
+        self.shared.metrics.count_refused(self.driver.take_refused());
+        self.shared.metrics.refused.count_all(Refused::Budget, self.shared.replicas.ledger.take_refused());
+        self.note_figures();
+        if Instant::now() >= self.tend_at {
+            self.tend_at = Instant::now() + TEND;
+            self.shared.archives.tend(self.shard, self.forgotten_before());
+        }
+    }
+
+    /// The time before which archived messages expire; `None` if they never do. It is based on the earlier of the wall clock and
+    /// the shard's last change, so that a clock that is ahead deletes nothing.
+    fn forgotten_before(&self) -> Option<Timestamp> {
+        let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
+        self.shared.terms.borrow().service.archives_since(now)
+    }
+
+    fn note_figures(&self) {
+        let shard = self.driver.replica().shard();
+        let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
+        let serves = self.driver.replica().serves().is_some();
+        let figures = ReplicaFigures {
+            epoch: shard.epoch(),
+            applied: shard.applied(),
+            time: self.driver.replica().time(),
+            serves,
+            rooms,
+            occupants,
+        };
+        self.publish(Some(figures));
+    }
+
+    /// Publishes the replica's figures; `None` when it stops. The metrics of rooms and occupants count only shards whose home is
+    /// here.
+    fn publish(&self, figures: Option<ReplicaFigures>) {
+        let at_home = |figures: Option<ReplicaFigures>| figures.filter(|figures| figures.serves).unwrap_or_default();
+        let (former, now) = (at_home(self.shared.replicas.note(self.shard, figures)), at_home(figures));
+        self.shared.metrics.rooms.inc_by(now.rooms as i64 - former.rooms as i64);
+        self.shared.metrics.occupants.inc_by(now.occupants as i64 - former.occupants as i64);
+    }
+
+    fn carry_out(&mut self) {
+        if self.leadership != self.driver.leadership() {
+            self.leadership = self.driver.leadership();
+            self.proposed_at.clear();
+            if let Some(leadership) = self.leadership {
+                info!(name: "home_taken", shard = self.shard, %leadership, "this node is becoming the shard's home");
+            }
+        }
+        while let Some(output) = self.driver.next_output() {
+            match output {
+                ReplicaDriverOutput::Propose { leadership, entry } => {
+                    // This only queues the entry. `run` polls `submit_until_refused`, which submits it to Raft.
+                    self.proposals.push(leadership, entry.into(), self.driver.replica().in_flight());
+                    self.proposed_at.push_back(Instant::now());
+                }
+                ReplicaDriverOutput::Barrier(round) => {
+                    let group = self.group.clone();
+                    self.barrier = Some(Box::pin(async move { (round, group::barrier(group).await) }));
+                }
+                ReplicaDriverOutput::Say { stream_id, said } => {
+                    if !self.streams.say(stream_id, said) {
+                        self.driver.left(stream_id);
+                    }
+                }
+                ReplicaDriverOutput::Close(stream_id) => self.streams.close(stream_id),
+                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push_back(bounce),
+                ReplicaDriverOutput::Letter(letter) => letters::post(&self.shared.letters, *letter),
+                ReplicaDriverOutput::Cleared(account, number) => {
+                    // A full queue loses nothing, because the driver reports the account again later.
+                    let _ = self.shared.cleared.try_send((account, number, self.shard));
+                }
+                ReplicaDriverOutput::Read(reading) => self.read(reading),
+                ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
+            }
+        }
+        self.give_back();
+    }
+
+    fn read(&self, reading: Reading) {
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.when_done(
+            async move { ToShard::WasRead { stanzas: archives.answer(shard, (*reading.query).clone()).await, reading } },
+        );
+    }
+
+    fn look_up(&self, asked: LookingUp) {
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.when_done(
+            async move { ToShard::LookedUp { revisions: archives.look_up(shard, (*asked.lookup).clone()).await, asked } },
+        );
+    }
+
+    /// Reads the archives in another task. If the replica stops meanwhile, the result is dropped, and the edge asks the next
+    /// home.
+    fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
+        let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
+        tokio::spawn(async move {
+            let read = read.await;
+            if let Some(inbox) = replicas.get(shard) {
+                let _ = inbox.send(read);
+            }
+        });
+    }
+
+    /// Moves waiting bounces into the bounce queue until that is full. The next tick retries the rest.
+    fn give_back(&mut self) {
+        while let Some(bounce) = self.bounced.pop_front() {
+            if let Err(TrySendError::Full(bounce)) = self.shared.bounces.try_send(bounce) {
+                return self.bounced.push_front(bounce);
+            }
+        }
+    }
+}
+
+fn known(leader: Leader) -> driver::KnownLeader<Leadership> {
+    match leader {
+        Leader::Us(leadership) => driver::KnownLeader::Us(leadership),
+        Leader::Other(node) => u32::try_from(node.0).map_or(driver::KnownLeader::Nobody, driver::KnownLeader::Other),
+        Leader::Nobody => driver::KnownLeader::Nobody,
+    }
+}
+
+async fn round(barrier: &mut Option<BarrierRound>) -> (u64, bool) {
+    match barrier {
+        Some(round) => round.await,
+        None => pending().await,
+    }
+}

@@ -1,0 +1,91 @@
+//! How the replica applies the entries that the log commits.
+
+use std::sync::atomic::Ordering;
+
+use conclave_raft::{Applied, Step};
+use tracing::error;
+
+use super::ShardTask;
+use crate::planted::{self, Bug};
+
+/// How many Raft steps the task applies in a row before it handles other events.
+const STEPS_AT_ONCE: usize = 256;
+
+impl ShardTask {
+    /// Applies `first`, and up to `STEPS_AT_ONCE` further steps that are already waiting.
+    pub(super) fn follow(&mut self, first: Step, applied: &mut Applied) {
+        let mut next = Some(first);
+        for _ in 0..STEPS_AT_ONCE {
+            let Some(step) = next else { break };
+            self.step(step);
+            next = applied.try_next();
+        }
+        if let Some(step) = next {
+            self.step(step);
+        }
+        self.count_rooms(self.driver.replica().shard().room_count());
+    }
+
+    fn step(&mut self, step: Step) {
+        match step {
+            Step::State { index, pairs } => {
+                self.driver.restore(index, &pairs).unwrap_or_else(|undecodable| self.stop(index.unwrap_or(0), &undecodable));
+                self.shared.archives.begin(self.shard, self.driver.replica().shard().archived());
+                self.shared.archives.name_rooms(self.shard, self.driver.replica().shard(), &pairs);
+            }
+            Step::Entry { index, proposal } => {
+                let committed = self.driver.committed(index, proposal.as_deref(), self.moment());
+                committed.unwrap_or_else(|undecodable| self.stop(index, &undecodable));
+                let archived = self.driver.take_archived();
+                if !archived.is_empty() {
+                    self.shared.archives.keep(self.shard, &archived);
+                }
+                self.count_commits();
+                self.carry_out();
+            }
+            Step::Changes(answer) => {
+                let changes = self.driver.changes().into_iter();
+                let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into))).collect();
+                if planted::is(Bug::CheckpointAhead) {
+                    return answer.give(changes);
+                }
+                // A checkpoint lets Raft truncate the log, so the archive must be synced first. Only the log can restore unsynced
+                // messages.
+                self.shared.archives.synced(self.shard, || answer.give(changes));
+            }
+            Step::Freeze(answer) => {
+                let records = self.driver.replica().freeze();
+                answer.give(Box::new(records.map(|(key, value)| (key.into(), value.into()))));
+            }
+        }
+    }
+
+    /// Exits the process because a log entry cannot be decoded. Continuing would skip a change that the other replicas apply.
+    fn stop(&self, index: u64, undecodable: &dyn std::fmt::Display) -> ! {
+        error!(
+            shard = self.shard,
+            index,
+            "cannot decode a shard's log: {undecodable}; exiting. Check whether this node runs an older version than the others"
+        );
+        std::process::exit(1)
+    }
+
+    fn count_commits(&mut self) {
+        let metrics = &self.shared.metrics;
+        while self.proposed_at.len() > self.driver.replica().in_flight() {
+            let Some(at) = self.proposed_at.pop_front() else { break };
+            metrics.commits.inc();
+            metrics.commit_seconds.observe(at.elapsed());
+        }
+    }
+
+    pub(super) fn count_rooms(&mut self, now: usize) {
+        let rooms = &self.shared.rooms;
+        if now > self.rooms_counted {
+            rooms.fetch_add(now - self.rooms_counted, Ordering::Relaxed);
+        } else {
+            rooms.fetch_sub(self.rooms_counted - now, Ordering::Relaxed);
+        }
+        self.rooms_counted = now;
+    }
+}

@@ -1,0 +1,119 @@
+//! The requests of a shard's task to its Raft group.
+
+use std::collections::VecDeque;
+use std::future::{Future, pending};
+use std::pin::Pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use conclave_cluster::replica::batch_delay::BatchDelay;
+use conclave_raft::{Group, GroupRefusal, Leadership, NotCommitted, Proposed};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Sleep, sleep_until};
+use tracing::debug;
+
+use crate::ticks;
+
+/// The pause before a failed barrier is reported, so that the driver does not retry in a busy loop.
+const BARRIER_PAUSE: Duration = Duration::from_millis(50);
+
+/// The queue of proposals for a shard's log, in order. The shard's own task submits them, because another task would have to be
+/// woken for each message.
+pub(super) struct Proposals {
+    group: Group,
+    waiting: VecDeque<(Leadership, Bytes)>,
+    /// How many entries of `waiting` may be submitted now. The rest are held back to form a batch, at most until `alarm` fires.
+    released: usize,
+    gathering: BatchDelay,
+    alarm: Pin<Box<Sleep>>,
+    /// The proposal that is being submitted and that the log has not accepted yet.
+    submitting: Option<Submitting>,
+    under_way: FuturesUnordered<Outcome>,
+}
+
+type Submitting = Pin<Box<dyn Future<Output = (Leadership, Result<Proposed, GroupRefusal>)> + Send>>;
+type Outcome = Pin<Box<dyn Future<Output = (Leadership, Result<u64, NotCommitted>)> + Send>>;
+
+impl Proposals {
+    pub fn of(group: Group) -> Proposals {
+        let (gathering, alarm) = (BatchDelay::default(), Box::pin(sleep_until(ticks::at(0))));
+        Proposals {
+            group,
+            waiting: VecDeque::new(),
+            released: 0,
+            gathering,
+            alarm,
+            submitting: None,
+            under_way: FuturesUnordered::new(),
+        }
+    }
+
+    /// Adds an entry at the end. The queue needs no bound, because a home limits its entries `in_flight`.
+    pub fn push(&mut self, leadership: Leadership, entry: Bytes, in_flight: usize) {
+        self.gathering.add(in_flight, ticks::now());
+        self.waiting.push_back((leadership, entry));
+    }
+
+    /// Submits the queued proposals for as long as it is polled. When the log refuses one, returns the leadership under which it
+    /// was proposed. Cancel-safe.
+    ///
+    /// A refusal ends the activation, because the later entries were decided on a state that includes the refused one. The node
+    /// may still be the leader: a leader also refuses when it has lost contact with the majority, or is about to transfer
+    /// leadership.
+    pub async fn submit_until_refused(&mut self) -> Leadership {
+        loop {
+            if self.gathering.due().is_some() {
+                self.released += self.gathering.release(ticks::now());
+            }
+            let due = self.gathering.due().map(ticks::at);
+            if let Some(due) = due.filter(|due| *due != self.alarm.deadline()) {
+                self.alarm.as_mut().reset(due);
+            }
+            if self.submitting.is_none() && self.released > 0 {
+                self.released -= 1;
+                self.submitting =
+                    self.waiting.pop_front().map(|(leadership, entry)| submit(self.group.clone(), leadership, entry));
+            }
+            let (leadership, why) = tokio::select! {
+                biased;
+                (leadership, submitted) = submitted(&mut self.submitting) => match submitted {
+                    Ok(proposed) => {
+                        self.under_way.push(Box::pin(async move { (leadership, proposed.settled().await) }));
+                        continue;
+                    }
+                    Err(refusal) => (leadership, refusal.into()),
+                },
+                Some((leadership, outcome)) = self.under_way.next() => match outcome {
+                    Ok(_) => continue,
+                    Err(why) => (leadership, why),
+                },
+                () = &mut self.alarm, if due.is_some() => continue,
+            };
+            debug!(group = %self.group.id().0, %why, "the Raft log rejected a proposal");
+            return leadership;
+        }
+    }
+}
+
+fn submit(group: Group, leadership: Leadership, entry: Bytes) -> Submitting {
+    Box::pin(async move { (leadership, group.submit(leadership, entry).await) })
+}
+
+async fn submitted(submitting: &mut Option<Submitting>) -> (Leadership, Result<Proposed, GroupRefusal>) {
+    let Some(under_way) = submitting else { return pending().await };
+    let submitted = under_way.await;
+    *submitting = None;
+    submitted
+}
+
+/// Runs Raft's ReadIndex. Returns true if a majority confirms that this node still led the shard at some moment after the call.
+pub(super) async fn barrier(group: Group) -> bool {
+    // The home need not wait for the returned index: it has applied its own `Activate` entry, and tracks its later proposals
+    // itself.
+    let passed = group.read_barrier().await.is_ok();
+    if !passed {
+        tokio::time::sleep(BARRIER_PAUSE).await;
+    }
+    passed
+}

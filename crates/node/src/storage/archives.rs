@@ -1,0 +1,296 @@
+//! The room archives on this node's disk (`DIR/archive`), with a directory for each shard that has a replica here.
+//!
+//! One thread writes all archives, in log order. It syncs an archive before a checkpoint lets the log drop the same entries, so
+//! an archive never lacks a message that users saw. Queries run on other threads.
+
+mod accepted_loss;
+mod cleanup;
+mod copy;
+mod fetch;
+mod files;
+mod names;
+mod records;
+mod source;
+#[cfg(test)]
+pub(crate) mod tests;
+mod wipe;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+
+use conclave_archive::{ArchiveReader, Record};
+use conclave_cluster::Shard;
+use conclave_muc::archive::{Archived, Lookup, Query, Revision, answer, look_up};
+use conclave_raft::Pair;
+use conclave_raft::fatal::Cause;
+use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
+use tokio::sync::{Mutex, Semaphore, oneshot};
+use tracing::{error, warn};
+
+pub use accepted_loss::accept_loss;
+pub use copy::{Copied, Copying};
+pub use fetch::ArchivesServer;
+use files::Files;
+use names::Named;
+pub(crate) use names::RoomNames;
+pub(crate) use records::{Wipe, is_message, records_of};
+use source::{Room, Unreadable};
+pub(crate) use wipe::repeat_wipes;
+
+pub const DIR: &str = "archive";
+
+/// The directory of a shard's archive, below the data directory `node`.
+pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
+    node.join(DIR).join(shard.to_string())
+}
+
+/// The limit on concurrent queries, over all shards. More would only compete for the same disk.
+const READING_MAX: usize = 8;
+
+/// After a message, the writer sleeps this long to batch further ones, because waking it costs as much as a write. Any other job
+/// wakes it at once.
+const GATHERING: Duration = Duration::from_millis(20);
+
+/// While the writer is busy, it runs jobs for this long between two slices of cleanup.
+const BETWEEN_SLICES: Duration = Duration::from_millis(20);
+
+#[derive(Clone)]
+pub struct Archives {
+    dir: Arc<PathBuf>,
+    jobs: Sender<Job>,
+    writer: Thread,
+    reading: Arc<Semaphore>,
+    /// Lookups for retractions have separate permits, so that archive queries cannot delay a moderator.
+    looking_up: Arc<Semaphore>,
+    /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
+    copying: Arc<Mutex<()>>,
+    disk_bytes: Arc<AtomicU64>,
+    disk_reserve: Arc<AtomicU64>,
+}
+
+enum Job {
+    /// A replica starts from a state. `archived` is the log index of that state's last archived message, or 0 if it has none.
+    Begin { shard: u16, archived: u64 },
+    /// Appends the records of committed entries.
+    Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
+    /// The limit for all archives together, in bytes; 0: no limit.
+    Limit(u64),
+    /// `archive_days` has changed.
+    Expire { days: u32, now: Timestamp },
+    /// Deletes the messages from before this time, and verifies the next file.
+    Tend { shard: u16, before: Option<Timestamp> },
+    /// Syncs the shard's archive to disk, then calls `then`.
+    Sync { shard: u16, then: Box<dyn FnOnce() + Send> },
+    /// Gets a reader, and opens the archive if necessary.
+    Read { shard: u16, reader: oneshot::Sender<ArchiveReader> },
+    /// Gets a reader only if the shard has a replica here.
+    Find { shard: u16, found: oneshot::Sender<Option<Found>> },
+    /// Lists the gaps and damaged segments of all archives.
+    Lacks(oneshot::Sender<Vec<(u16, Lack)>>),
+    /// Installs a segment that was fetched from another replica.
+    Adopt { shard: u16, name: String, file: PathBuf, adopted: oneshot::Sender<Result<(), String>> },
+    /// A fetch is complete. `upto` is the log index at which the filled gap ends; `None` if only damaged segments were fetched.
+    Complete { shard: u16, upto: Option<u64>, done: oneshot::Sender<()> },
+    /// Deletes the archive of a shard that no longer has a replica here.
+    Forget { shard: u16 },
+}
+
+/// The archive of a local replica.
+pub(crate) struct Found {
+    pub reader: ArchiveReader,
+    /// The log index of the newest record, even if that record has been deleted; 0 if there never was one.
+    pub last: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Lack {
+    /// The records up to this log index are missing; `None` if there is no gap.
+    pub upto: Option<u64>,
+    /// The names of the damaged segments.
+    pub damaged: Vec<String>,
+}
+
+impl Archives {
+    /// Starts the writer thread for this directory. It exits when the last handle is dropped.
+    ///
+    /// # Errors
+    /// The directory or the thread cannot be created.
+    pub fn start(dir: PathBuf) -> std::io::Result<Archives> {
+        std::fs::create_dir_all(&dir)?;
+        // The channel needs no bound: the shards' logs are on the same disk, so they cannot outrun the writer.
+        let (jobs, received) = channel();
+        let mut files = Files::new(dir.clone());
+        let disk_bytes = files.freeing.total.clone();
+        let writer =
+            thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
+        Ok(Archives {
+            dir: Arc::new(dir),
+            jobs,
+            writer,
+            reading: Arc::new(Semaphore::new(READING_MAX)),
+            looking_up: Arc::new(Semaphore::new(READING_MAX)),
+            copying: Arc::default(),
+            disk_bytes,
+            disk_reserve: Arc::default(),
+        })
+    }
+
+    /// Call when a replica starts or installs a snapshot. `archived` is the log index of the state's last archived message, or 0
+    /// if it has none.
+    pub fn begin(&self, shard: u16, archived: u64) {
+        self.give(Job::Begin { shard, archived });
+    }
+
+    /// Archives the changes of an entry. The log replays entries after a restart; the archive ignores those duplicates.
+    pub fn keep(&self, shard: u16, archived: &[Archived]) {
+        self.give(Job::Keep { shard, records: records_of(archived), names: names::of_changes(archived) });
+    }
+
+    /// Records the room names of a replica's initial state, for `conclave disk`. `state` was read from `pairs`.
+    pub fn name_rooms(&self, shard: u16, state: &Shard, pairs: &[Pair]) {
+        self.give(Job::Keep { shard, records: Vec::new(), names: names::of_state(state, pairs) });
+    }
+
+    /// Limits the total size of all archives; above it, the oldest messages are deleted. 0 means no limit.
+    pub fn limit(&self, bytes_max: u64) {
+        self.give(Job::Limit(bytes_max));
+    }
+
+    /// Deletes the files of all archives that are older than `days`.
+    pub fn expire(&self, days: u32, now: Timestamp) {
+        self.give(Job::Expire { days, now });
+    }
+
+    pub fn disk_bytes(&self) -> u64 {
+        self.disk_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Sets the disk reserve. Fetching segments from other nodes stops when only half of it is free.
+    pub fn set_disk_reserve(&self, bytes: u64) {
+        self.disk_reserve.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Deletes messages from before a time, and verifies one file. The files are verified in turn.
+    pub fn tend(&self, shard: u16, before: Option<Timestamp>) {
+        self.give(Job::Tend { shard, before });
+    }
+
+    /// Calls `then` when everything passed to `keep` so far is on disk.
+    pub fn synced(&self, shard: u16, then: impl FnOnce() + Send + 'static) {
+        self.give(Job::Sync { shard, then: Box::new(then) });
+    }
+
+    /// Deletes an archive, because its replica has moved to another node.
+    pub fn forget(&self, shard: u16) {
+        self.give(Job::Forget { shard });
+    }
+
+    /// Answers an archive query. Fails if the archive cannot be read.
+    pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
+        self.read(shard, &self.reading, move |reader| answer(&query, &Room { reader, room: &query.room, archive: query.archive }))
+            .await
+    }
+
+    /// Finds the revisions of a message. Returns none if the archive is damaged, so that a retraction still wipes the message
+    /// itself.
+    pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
+        let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
+        self.read(shard, &self.looking_up, read).await.unwrap_or_default()
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        shard: u16,
+        permits: &Semaphore,
+        read: impl FnOnce(ArchiveReader) -> Result<T, Unreadable> + Send + 'static,
+    ) -> Result<T, StanzaError> {
+        let ends = || StanzaError::wait("this node is shutting down");
+        let _turn = permits.acquire().await.map_err(|_| ends())?;
+        let reader = self.ask(|reader| Job::Read { shard, reader }).await.ok_or_else(ends)?;
+        let read = tokio::task::spawn_blocking(move || read(reader)).await.map_err(|_| ends())?;
+        read.map_err(|damage| {
+            if Cause::of(&damage) == Cause::OpenFiles {
+                warn!(name: "open_files_exhausted", shard, "an archive cannot be read now: {damage}");
+                return StanzaError::wait("the server has too many open files; retry later");
+            }
+            error!(name: "archive_damaged", shard, "an archive cannot be read: {damage}");
+            StanzaError::new(Condition::InternalServerError).kind(ErrorKind::Wait).text(
+                "this part of the archive is missing here or damaged; retry later, after it has been fetched from another node",
+            )
+        })
+    }
+
+    async fn ask<T>(&self, job: impl FnOnce(oneshot::Sender<T>) -> Job) -> Option<T> {
+        let (answer, given) = oneshot::channel();
+        self.give(job(answer));
+        given.await.ok()
+    }
+
+    fn give(&self, job: Job) {
+        let can_wait = matches!(job, Job::Keep { .. });
+        // The thread outlives all handles.
+        let _ = self.jobs.send(job);
+        if !can_wait {
+            self.writer.unpark();
+        }
+    }
+}
+
+/// Aborts the process if the writer thread panics, because checkpoints depend on that thread.
+struct Vital;
+
+impl Drop for Vital {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            error!(name: "task_panicked", "the archive thread panicked; aborting the process");
+            std::process::abort();
+        }
+    }
+}
+
+fn write(files: &mut Files, jobs: &Receiver<Job>) {
+    let _vital = Vital;
+    let (mut has_kept, mut freed_at) = (false, Instant::now());
+    loop {
+        let next = jobs.try_recv();
+        // Wipes are batched while messages keep coming. Finish them before any other job can see the archive, and when idle.
+        if !matches!(next, Ok(Job::Keep { .. })) {
+            files.finish_wiping();
+        }
+        if next.is_err() || freed_at.elapsed() >= BETWEEN_SLICES {
+            files.save_names();
+            let has_more = files.free_some();
+            freed_at = Instant::now();
+            if has_more && matches!(next, Err(TryRecvError::Empty)) {
+                continue;
+            }
+        }
+        if next.is_err() && has_kept {
+            thread::park_timeout(GATHERING);
+        }
+        let Ok(job) = next.or_else(|_| jobs.recv()) else { return };
+        has_kept = matches!(job, Job::Keep { .. });
+        match job {
+            Job::Begin { shard, archived } => files.begin(shard, archived),
+            Job::Keep { shard, records, names } => files.keep(shard, &records, names),
+            Job::Limit(bytes_max) => files.freeing.limit(bytes_max),
+            Job::Expire { days, now } => files.expire(days, now),
+            Job::Tend { shard, before } => files.tend(shard, before),
+            Job::Sync { shard, then } => files.sync_then(shard, then),
+            // The caller may have stopped waiting.
+            Job::Read { shard, reader } => drop(reader.send(files.reader(shard))),
+            Job::Find { shard, found } => drop(found.send(files.find(shard))),
+            Job::Lacks(answer) => drop(answer.send(files.lacks())),
+            Job::Adopt { shard, name, file, adopted } => drop(adopted.send(files.adopt(shard, &name, &file))),
+            Job::Complete { shard, upto, done } => {
+                files.complete(shard, upto);
+                let _ = done.send(());
+            }
+            Job::Forget { shard } => files.forget(shard),
+        }
+    }
+}

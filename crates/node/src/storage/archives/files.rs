@@ -1,0 +1,165 @@
+//! The state of the writer thread: the open archives of all shards.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use conclave_archive::{Archive, ArchiveReader, Damage, Record};
+use conclave_raft::fatal::stop;
+use conclave_xmpp::Timestamp;
+use tracing::{error, info, warn};
+
+use super::cleanup::{Freeing, Pending};
+use super::names::{Named, RoomNames};
+use super::records::Wipe;
+use super::wipe::{repeat_wipes, wipe};
+use super::{Found, Lack};
+
+const SEGMENT: &str = ".seg";
+
+pub(super) struct Files {
+    pub dir: PathBuf,
+    pub shards: BTreeMap<u16, Archive>,
+    pub freeing: Freeing,
+    names: BTreeMap<u16, RoomNames>,
+    /// Wipes are batched, because each batch waits for the disk.
+    wipes: BTreeMap<u16, Vec<Wipe>>,
+}
+
+impl Files {
+    pub fn new(dir: PathBuf) -> Files {
+        Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
+    }
+
+    /// Records a gap if the replica's state includes messages up to the index `archived` that the archive lacks. That happens
+    /// when the replica started from another replica's snapshot.
+    pub fn begin(&mut self, shard: u16, archived: u64) {
+        let (dir, archive) = self.of(shard);
+        let has = archive.last().map_or(0, |(index, _)| index);
+        if archived > has {
+            archive.set_missing(Some(archived)).unwrap_or_else(|cause| stop(dir, "record a gap in the archive in", &cause));
+            info!(name: "archive_lacks", shard, "the archive ends at entry {has}; messages up to {archived} will be fetched");
+        }
+        self.measure(shard);
+    }
+
+    pub fn keep(&mut self, shard: u16, records: &[Record], names: Vec<Named>) {
+        let (dir, archive) = self.of(shard);
+        for record in records {
+            archive.append(record).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
+        }
+        records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
+        self.freeing.count_appended(shard, records);
+        self.names.entry(shard).or_insert_with(|| RoomNames::read(&self.dir.join(shard.to_string()))).note(names);
+    }
+
+    pub fn save_names(&mut self) {
+        self.names.values_mut().for_each(RoomNames::save);
+    }
+
+    /// Executes the wipes collected since the last call; after a restart, the log repeats some. The messages of an ended room can
+    /// no longer be queried, so wiping them is left to [`Files::free_some`].
+    pub fn finish_wiping(&mut self) {
+        for (shard, wipes) in std::mem::take(&mut self.wipes) {
+            let (dir, archive) = self.of(shard);
+            let rooms = wipe(archive, wipes).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+            self.freeing.pending.extend(rooms.into_iter().map(|room| (shard, Pending::Wipe(room))));
+        }
+    }
+
+    pub fn tend(&mut self, shard: u16, before: Option<Timestamp>) {
+        if let Some(before) = before {
+            self.forget_before(shard, before);
+        }
+        let archive = self.of(shard).1;
+        // Only log the damage: `fetch_missing` repairs it from another node.
+        match archive.next_to_verify().map(|name| archive.verify(&name)) {
+            Some(Err(damage)) if archive.damaged().iter().any(|known| known.file == damage.file) => {
+                error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
+            }
+            Some(Err(failure)) => warn!(shard, "could not verify an archive: {failure}"),
+            Some(Ok(())) | None => {}
+        }
+    }
+
+    pub fn forget_before(&mut self, shard: u16, before: Timestamp) {
+        let (dir, archive) = self.of(shard);
+        let gone = archive
+            .expire(before.0, crate::ticks::wall_clock().0)
+            .unwrap_or_else(|cause| stop(dir, "delete expired archive files in", &cause));
+        if gone > 0 {
+            info!(shard, "deleted {gone} archive files older than `archive_days`");
+            self.measure(shard);
+        }
+    }
+
+    pub fn sync(&mut self, shard: u16) {
+        if let Some(archive) = self.shards.get_mut(&shard) {
+            archive.sync().unwrap_or_else(|cause| stop(&self.dir, "sync an archive in", &cause));
+        }
+        self.measure(shard);
+    }
+
+    pub fn reader(&mut self, shard: u16) -> ArchiveReader {
+        self.of(shard).1.reader()
+    }
+
+    pub fn find(&self, shard: u16) -> Option<Found> {
+        let archive = self.shards.get(&shard)?;
+        Some(Found { reader: archive.reader(), last: archive.last().map_or(0, |(index, _)| index) })
+    }
+
+    /// Deletes a shard's archive. A failure is only logged, because nothing reads these files any more.
+    pub fn forget(&mut self, shard: u16) {
+        self.shards.remove(&shard);
+        self.names.remove(&shard);
+        self.freeing.pending.retain(|(of, _)| *of != shard);
+        self.measure(shard);
+        let dir = self.dir.join(shard.to_string());
+        if let Err(cause) = std::fs::remove_dir_all(&dir) {
+            warn!(shard, "could not delete {}: {cause}", dir.display());
+        }
+    }
+
+    pub fn lacks(&self) -> Vec<(u16, Lack)> {
+        let lack = |archive: &Archive| {
+            let named = |damage: &Damage| Some(damage.file.file_name()?.to_str()?.to_owned());
+            let segments: Vec<String> = archive.damaged().iter().filter_map(named).collect();
+            Lack { upto: archive.missing(), damaged: segments.into_iter().filter(|name| name.ends_with(SEGMENT)).collect() }
+        };
+        let all = self.shards.iter().map(|(shard, archive)| (*shard, lack(archive)));
+        all.filter(|(_, lack)| *lack != Lack::default()).collect()
+    }
+
+    pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
+        let (dir, archive) = self.of(shard);
+        archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
+        // The peer may not have executed all wipes yet. While there is a gap, nothing reads the segment, and `complete` repeats
+        // the wipes.
+        if archive.missing().is_none() {
+            repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+        }
+        self.measure(shard);
+        Ok(())
+    }
+
+    /// Closes the gap that ends at `upto`, unless a newer gap has opened since. Repeats all wipes first, because wipe records in
+    /// the fetched segments may apply to other segments.
+    pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
+        let (dir, archive) = self.of(shard);
+        if upto.is_some() && archive.missing() == upto {
+            repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+            archive.close_gap().unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
+            self.measure(shard);
+        }
+    }
+
+    pub fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {
+        let archive = self.shards.entry(shard).or_insert_with(|| {
+            let dir = self.dir.join(shard.to_string());
+            let archive = Archive::open(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
+            archive.damaged().iter().for_each(|damage| error!(name: "archive_damaged", shard, "an archive is damaged: {damage}"));
+            archive
+        });
+        (&self.dir, archive)
+    }
+}

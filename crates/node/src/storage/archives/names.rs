@@ -1,0 +1,74 @@
+//! Maps archive numbers to room JIDs, in a text file beside the segments. Only `conclave disk` needs it: the records do not name
+//! their rooms, and a running node keeps its state database locked.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use conclave_cluster::Shard;
+use conclave_muc::archive::Archived;
+use conclave_raft::Pair;
+use conclave_xmpp::BareJid;
+use tracing::debug;
+
+/// An archive's number and its room; `None` if the room has ended.
+pub(super) type Named = (u64, Option<BareJid>);
+
+pub(crate) struct RoomNames {
+    path: PathBuf,
+    pub rooms: BTreeMap<u64, BareJid>,
+    is_changed: bool,
+}
+
+impl RoomNames {
+    /// Reads the file in the directory of a shard's archive. Skips lines without a valid JID.
+    pub fn read(dir: &Path) -> RoomNames {
+        let path = dir.join("rooms");
+        let line = |line: &str| {
+            let (archive, room) = line.split_once(' ')?;
+            Some((archive.parse().ok()?, BareJid::parse(room).ok()?))
+        };
+        let rooms = fs::read_to_string(&path).unwrap_or_default().lines().filter_map(line).collect();
+        RoomNames { path, rooms, is_changed: false }
+    }
+
+    pub(super) fn note(&mut self, names: Vec<Named>) {
+        for (archive, room) in names {
+            self.is_changed |= match room {
+                Some(room) => self.rooms.insert(archive, room).is_none(),
+                None => self.rooms.remove(&archive).is_some(),
+            };
+        }
+    }
+
+    /// Writes the file if it has changed. It needs no sync and may fail, because the next start records all rooms again.
+    pub(super) fn save(&mut self) {
+        if !std::mem::take(&mut self.is_changed) {
+            return;
+        }
+        let lines: Vec<String> = self.rooms.iter().map(|(archive, room)| format!("{archive} {room}\n")).collect();
+        let unfinished = self.path.with_extension("new");
+        if let Err(cause) = fs::write(&unfinished, lines.concat()).and_then(|()| fs::rename(&unfinished, &self.path)) {
+            debug!("could not write {}: {cause}", self.path.display());
+        }
+    }
+}
+
+pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
+    let named = |change: &Archived| match change {
+        Archived::Kept(kept) => Some((kept.archive, Some(kept.message.room.clone()))),
+        Archived::Ended { archive, .. } => Some((*archive, None)),
+        Archived::Retracted(_) => None,
+    };
+    archived.iter().filter_map(named).collect()
+}
+
+/// The rooms in `state`, which was read from `pairs`. `proto/room.proto` describes the keys.
+pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
+    let named = |(key, _): &Pair| {
+        let jid = std::str::from_utf8(key.strip_prefix(b"room/")?.strip_suffix(b"\0head")?).ok()?;
+        let room = state.room(&BareJid::parse(jid).ok()?)?.state()?;
+        Some((room.archive?, Some(room.jid)))
+    };
+    pairs.iter().filter_map(named).collect()
+}

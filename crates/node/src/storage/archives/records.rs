@@ -1,0 +1,92 @@
+//! Converts archive changes to records. `proto/archive.proto` describes the record header of each kind.
+
+use conclave_archive::{NOBODY, Record};
+use conclave_cluster::wire::archive::{decode, encode};
+use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
+use conclave_xmpp::BareJid;
+
+/// Owners from this value up mark wipe records. A room's owner number is a log index, which never gets this high.
+pub(super) const WIPES: u64 = 1 << 63;
+
+/// The owner of the tombstones for the message at `index`. One owner per message lets a segment's index find the tombstone.
+pub(super) fn tombstones_of(index: u64) -> u64 {
+    WIPES | index
+}
+
+/// The owner of the records that say that a room has ended.
+const ENDINGS: u64 = u64::MAX;
+
+/// Converts changes, given in log order, to records. A message is the first change of its entry, and so has part 0.
+pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
+    let entries = archived.chunk_by(|one, next| one.index() == next.index());
+    entries.flat_map(|entry| entry.iter().zip(0..)).map(|(change, part)| Record { part, ..record_of(change) }).collect()
+}
+
+fn record_of(change: &Archived) -> Record {
+    let wipe = Record { index: change.index(), id_hash: change.archive(), ..Record::default() };
+    match change {
+        Archived::Kept(kept) => {
+            let end = kept.message.stanza_id.get(16..).unwrap_or_default();
+            let (kind, id_hash) = (end.len() as u8, u64::from_str_radix(end, 16).unwrap_or(0));
+            Record {
+                index: kept.index,
+                part: 0,
+                time_ms: kept.message.time.0,
+                owner: kept.archive,
+                kind,
+                id_hash,
+                body: encode(kept),
+            }
+        }
+        Archived::Retracted(Tombstone { archive, of, message, .. }) => {
+            let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });
+            Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }
+        }
+        Archived::Ended { time, .. } => Record { time_ms: time.0, owner: ENDINGS, ..wipe },
+    }
+}
+
+pub(crate) fn is_message(record: &Record) -> bool {
+    record.owner != NOBODY && record.owner < WIPES
+}
+
+/// Rebuilds a message's stanza id from its record header, which is never wiped.
+pub(super) fn stanza_id(record: &Record) -> String {
+    match usize::from(record.kind) {
+        0 => format!("{:016x}", record.index),
+        digits => format!("{:016x}{:0digits$x}", record.index, record.id_hash),
+    }
+}
+
+/// The instruction in a wipe record: which other records to wipe.
+pub(crate) enum Wipe {
+    /// A message was retracted. Holds the archive and index of that message, with the tombstone as the content.
+    Message(ArchivedMessage),
+    /// A room has ended with the entry `index`.
+    Room { archive: u64, index: u64 },
+}
+
+impl Wipe {
+    /// Decodes a wipe record. `None` for a message, and for a tombstone that was wiped with its room.
+    pub fn of(record: &Record) -> Option<Wipe> {
+        match record.owner {
+            ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),
+            // The room's JID is not stored, and a wipe does not need it.
+            WIPES.. => {
+                decode(&record.body, &BareJid::from_stored(""), record.id_hash, record.owner - WIPES).ok().map(Wipe::Message)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the body of this record must be wiped.
+    pub fn concerns(&self, record: &Record) -> bool {
+        match self {
+            Wipe::Message(kept) => {
+                (record.owner, record.index) == (kept.archive, kept.index) && kept.message.stanza_id == stanza_id(record)
+            }
+            Wipe::Room { archive, .. } if (WIPES..ENDINGS).contains(&record.owner) => record.id_hash == *archive,
+            Wipe::Room { archive, .. } => record.owner == *archive,
+        }
+    }
+}

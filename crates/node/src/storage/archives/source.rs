@@ -1,0 +1,91 @@
+//! The archive of one room, as `conclave_muc` reads it.
+
+use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery};
+use conclave_cluster::wire::Undecodable;
+use conclave_cluster::wire::archive::decode;
+use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
+use conclave_muc::effect::GroupchatMessage;
+use conclave_xmpp::{BareJid, Fragment, Timestamp};
+
+use super::records::{Wipe, stanza_id, tombstones_of};
+
+/// The most tombstones read for one message. The first normally matches; it does not if a moderator named a wrong stanza id of
+/// the old format.
+const TOMBSTONES_MAX: usize = 4;
+
+pub(super) struct Room<'a> {
+    pub reader: ArchiveReader,
+    pub room: &'a BareJid,
+    pub archive: u64,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unreadable {
+    #[error("{0}")]
+    File(Damage),
+    #[error("{0}")]
+    Record(Undecodable),
+}
+
+impl Room<'_> {
+    fn read(&self, record: &Record) -> Result<ArchivedMessage, Unreadable> {
+        if record.body.is_empty() {
+            return Ok(self.wiped(record));
+        }
+        decode(&record.body, self.room, self.archive, record.index).map_err(Unreadable::Record)
+    }
+
+    /// The tombstone of a retracted message. If the tombstone is unreadable, returns only the message's index, time and stanza
+    /// id.
+    fn wiped(&self, record: &Record) -> ArchivedMessage {
+        let message = GroupchatMessage {
+            room: self.room.clone(),
+            nick: None,
+            occupant_id: None,
+            id: None,
+            stanza_id: stanza_id(record).into(),
+            lang: None,
+            content: Fragment::default(),
+            time: Timestamp(record.time_ms),
+            dated: false,
+        };
+        let empty = ArchivedMessage { archive: self.archive, index: record.index, message: message.into(), sender: None };
+        let (owner, after) = (tombstones_of(record.index), Some((record.index, u32::MAX)));
+        let found =
+            self.reader.page(&RecordQuery { owner, after, max: TOMBSTONES_MAX, ..RecordQuery::default() }).unwrap_or_default();
+        match found.records.iter().filter_map(Wipe::of).find(|wipe| wipe.concerns(record)) {
+            Some(Wipe::Message(tombstone)) => empty.replaced_by(&tombstone.message),
+            _ => empty,
+        }
+    }
+}
+
+impl MessageSource for Room<'_> {
+    type Damage = Unreadable;
+
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Unreadable> {
+        let query = RecordQuery {
+            owner: self.archive,
+            after: wanted.after.map(|index| (index, u32::MAX)),
+            before: wanted.before.map(|index| (index, 0)),
+            start_ms: wanted.since.map(|since| since.0),
+            end_ms: wanted.until.map(|until| until.0),
+            backwards: wanted.newest,
+            max: wanted.max,
+        };
+        let page = self.reader.page(&query).map_err(Unreadable::File)?;
+        let messages = page.records.iter().map(|record| self.read(record)).collect::<Result<_, _>>()?;
+        Ok(MessagePage { messages, complete: page.complete })
+    }
+
+    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Unreadable> {
+        let record = self.reader.get(self.archive, index, 0).map_err(Unreadable::File)?;
+        record.map(|record| self.read(&record)).transpose()
+    }
+
+    fn extent(&self, retention: Retention) -> Result<Extent, Unreadable> {
+        let (since, max) = (retention.since.unwrap_or_default(), retention.messages_max.unwrap_or(u64::MAX));
+        let extent = self.reader.extent(self.archive, (since.0, crate::ticks::wall_clock().0), max).map_err(Unreadable::File)?;
+        Ok(Extent { after: extent.after.map(|(index, _)| index), count: extent.count })
+    }
+}

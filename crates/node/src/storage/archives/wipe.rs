@@ -1,0 +1,44 @@
+//! Executes wipe records. A message in a damaged segment is wiped once an intact copy has been fetched.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use conclave_archive::{Archive, OwnerWipe};
+
+use super::records::{WIPES, Wipe, tombstones_of};
+
+/// Executes all wipe records of an archive again.
+pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
+    for records in archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX) {
+        for mut room in wipe(archive, records?.iter().filter_map(Wipe::of))? {
+            while !archive.wipe_slice(&mut room)? {}
+        }
+    }
+    Ok(())
+}
+
+/// Wipes single messages and tombstones. Returns the wipes of whole rooms, which are still to be done.
+pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<Vec<OwnerWipe>> {
+    let (mut records, mut rooms, mut ended, mut last) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
+    for wipe in wipes {
+        match wipe {
+            Wipe::Message(ref kept) => {
+                records.extend(archive.reader().find(kept.archive, kept.index, 0)?.filter(|record| wipe.concerns(record)));
+            }
+            // The number of an archive is the index of its first message.
+            Wipe::Room { archive: room, index } => {
+                rooms.push(archive.begin_wipe(room, room..=index));
+                ended.insert(room);
+                last = last.max(index);
+            }
+        }
+    }
+    // Tombstones contain nicks and reasons, so they are wiped with their room.
+    if let Some(&first) = ended.first() {
+        for tombstones in archive.records_of_owners(tombstones_of(first)..=tombstones_of(last), first..=last) {
+            records.extend(tombstones?.into_iter().filter(|tombstone| ended.contains(&tombstone.id_hash)));
+        }
+    }
+    let places: Vec<_> = records.iter().map(|record| (record.owner, record.index, record.part)).collect();
+    archive.wipe_all(&places).map(|_| rooms)
+}

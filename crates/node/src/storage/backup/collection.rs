@@ -1,0 +1,110 @@
+//! A backup of a running cluster: the state of each group, from the node that leads it, and the archives.
+
+use std::io::{self, Write};
+
+use conclave_cluster::meta::{Meta, archived_in, is_account};
+use conclave_muc::archive;
+use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
+
+use super::{BackupHeader, META, Writer, group_of, name_of};
+use crate::storage::archives::{Archives, Copied, Copying};
+
+/// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
+/// one after the other, so their states may be seconds apart. Returns the backup's start time, in seconds since 1970.
+///
+/// Meta is copied first. If its state were newer than a shard's, it might no longer list a deleted account whose affiliations
+/// that shard still has to remove.
+///
+/// # Errors
+/// A group has no leader, or writing to the output failed. The backup ends with the same error message.
+pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Archives, to: W) -> Result<u64, String> {
+    let time = crate::ticks::wall_clock().0 / 1000;
+    let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
+    let begun = blocking(move || begin(to, &state, time)).await;
+    let (mut writer, meta) = begun.map_err(|cause| unwritten(META, &cause))?;
+    for (shard, placement) in (0..meta.shards()).filter_map(|shard| Some((shard, meta.placement(shard)?))) {
+        let group = group_of(shard);
+        let has_archive = meta.feature_level() >= archive::SINCE_LEVEL;
+        let voters = placement.voters.iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
+        match obtain(raft, archives, shard, voters.collect()).await {
+            Ok((state, archive)) => {
+                let written = write(writer, group, state, archive).await;
+                writer = written.map_err(|cause| unwritten(group, &cause))?;
+            }
+            Err(why) => {
+                let told = why.clone();
+                // Ignore a failure: if the output is closed, it has no reader to inform.
+                let _ = blocking(move || writer.fail(told)).await;
+                return Err(why);
+            }
+        }
+    }
+    blocking(move || writer.end().map(drop)).await.map_err(|cause| format!("the backup could not be completed: {cause}"))?;
+    Ok(time)
+}
+
+/// Writes the header and the state of meta. Also returns that state, but without the accounts, because there may be many.
+fn begin<W: Write>(to: W, state: &GroupState, time: u64) -> io::Result<(Writer<W>, Meta)> {
+    let records = state.pairs().filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| is_account(key)));
+    let records = records.collect::<io::Result<Vec<_>>>()?;
+    let meta = Meta::read(&records).map_err(|cause| io::Error::other(cause.to_string()))?;
+    let mut writer = Writer::begin(to, &BackupHeader::of(&meta, time, false))?;
+    writer.group(META, state.index(), state.pairs())?;
+    Ok((writer, meta))
+}
+
+/// Gets the state of a shard, and a cursor over its archive. `voters` is empty if the cluster has no archives.
+async fn obtain<'a>(
+    raft: &RaftNode,
+    archives: &'a Archives,
+    shard: u16,
+    mut voters: Vec<NodeId>,
+) -> Result<(GroupState, Option<Copying<'a>>), String> {
+    let group = group_of(shard);
+    let state = raft.acknowledged_state(group).await.map_err(|said| leaderless(group, &said))?;
+    if voters.is_empty() {
+        return Ok((state, None));
+    }
+    // Prefer the node that supplied the state: it has wiped every message that was retracted up to that state.
+    voters.sort_by_key(|voter| *voter != state.from());
+    if !voters.contains(&state.from()) {
+        voters.insert(0, state.from());
+    }
+    let archived = state.pairs().find_map(|pair| pair.ok().and_then(|(key, value)| archived_in(&key, &value))).unwrap_or(0);
+    let copying = archives.copy(raft, shard, &voters, (state.index(), archived)).await;
+    let copying = copying
+        .map_err(|said| format!("cannot read the archive of {} from any node: {said}. Retry the backup", name_of(group)))?;
+    Ok((state, Some(copying)))
+}
+
+async fn write<W: Write + Send + 'static>(
+    mut writer: Writer<W>,
+    group: GroupId,
+    state: GroupState,
+    archive: Option<Copying<'_>>,
+) -> io::Result<Writer<W>> {
+    if let Some(mut archive) = archive {
+        let lacks = archive.lacks();
+        writer = blocking(move || writer.archive(group, Vec::new(), lacks).map(|()| writer)).await?;
+        while let Some(Copied { records, lacks }) = archive.next().await.map_err(io::Error::other)? {
+            writer = blocking(move || writer.archive(group, records, lacks).map(|()| writer)).await?;
+        }
+    }
+    blocking(move || writer.group(group, state.index(), state.pairs()).map(|()| writer)).await
+}
+
+fn leaderless(group: GroupId, said: &str) -> String {
+    format!(
+        "{} cannot be read, because its Raft group has no leader: {said}. Start the missing nodes and retry; if a majority is \
+         permanently lost, use `conclave backup salvage`",
+        name_of(group)
+    )
+}
+
+fn unwritten(group: GroupId, cause: &io::Error) -> String {
+    format!("the state of {} could not be written: {cause}", name_of(group))
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+}

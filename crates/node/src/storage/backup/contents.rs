@@ -1,0 +1,115 @@
+//! The header of a backup, and a summary of its contents.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+
+use conclave_cluster::meta::{Meta, is_account, is_room};
+use conclave_muc::archive;
+use conclave_raft::GroupId;
+
+use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, META, wire};
+
+/// Describes the cluster that was backed up, and the program that wrote the backup.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct BackupHeader {
+    /// The version of the program that made it.
+    pub version: String,
+    pub feature_level: u32,
+    /// When the backup started, in seconds since 1970.
+    pub time: u64,
+    pub cluster: String,
+    /// The domain of the accounts.
+    pub domain: String,
+    /// The domain of the rooms.
+    pub service_domain: String,
+    pub shards: u16,
+    /// Whether the backup was salvaged from the directories of stopped nodes.
+    pub salvaged: bool,
+}
+
+/// A summary of a backup's contents.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Contents {
+    /// The groups whose states the backup contains.
+    pub groups: BTreeSet<GroupId>,
+    pub rooms: u64,
+    pub accounts: u64,
+    /// Bytes of all states.
+    pub bytes: u64,
+    /// Messages in the archives of rooms.
+    pub archived: u64,
+    /// Descriptions of the archive parts that could not be read.
+    pub lacks: Vec<String>,
+}
+
+impl BackupHeader {
+    /// The header for a backup of the cluster that `meta` describes. `time` is the start time in seconds since 1970.
+    pub fn of(meta: &Meta, time: u64, salvaged: bool) -> BackupHeader {
+        let said = |key: &str| meta.service().get(key).cloned().unwrap_or_default();
+        BackupHeader {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            feature_level: meta.feature_level(),
+            time,
+            cluster: meta.cluster().to_owned(),
+            domain: said("domain"),
+            service_domain: said("service_domain"),
+            shards: meta.shards(),
+            salvaged,
+        }
+    }
+
+    pub(super) fn to_wire(&self) -> wire::Head {
+        let BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
+        let shards = shards.into();
+        let format = if feature_level < archive::SINCE_LEVEL { FORMAT_WITHOUT_ARCHIVES } else { FORMAT };
+        wire::Head { format, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
+    }
+
+    pub(super) fn from_wire(head: wire::Head) -> Option<BackupHeader> {
+        let wire::Head { version, feature_level, time, cluster, domain, service_domain, shards, salvaged, .. } = head;
+        let shards = u16::try_from(shards).ok()?;
+        Some(BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged })
+    }
+}
+
+impl Contents {
+    /// Reads a backup to its end, and counts its contents.
+    ///
+    /// # Errors
+    /// The backup is damaged or incomplete.
+    pub fn read<R: Read>(reader: &mut BackupReader<R>) -> Result<Contents, BackupError> {
+        let mut contents = Contents::default();
+        while let Some(section) = reader.next_section()? {
+            let group = match section {
+                BackupSection::Archive(archived) => {
+                    contents.count_archived(&archived);
+                    continue;
+                }
+                BackupSection::Group(group) => group,
+            };
+            contents.groups.insert(group.group);
+            for pair in reader.pairs() {
+                let (key, value) = pair?;
+                contents.count(group.group, &key, &value);
+            }
+        }
+        Ok(contents)
+    }
+
+    pub fn count_archived(&mut self, archived: &ArchiveChunk) {
+        self.archived += archived.records.iter().filter(|record| crate::storage::archives::is_message(record)).count() as u64;
+        self.lacks.extend(archived.lacks.clone());
+    }
+
+    /// Counts a record of a group's state.
+    pub fn count(&mut self, group: GroupId, key: &[u8], value: &[u8]) {
+        self.rooms += u64::from(group != META && is_room(key));
+        self.accounts += u64::from(group == META && is_account(key));
+        self.bytes += (key.len() + value.len()) as u64;
+    }
+
+    /// The shards of the cluster whose states are not in the backup.
+    pub fn missing(&self, head: &BackupHeader) -> Vec<u16> {
+        (0..head.shards).filter(|shard| !self.groups.contains(&GroupId(u32::from(*shard) + 1))).collect()
+    }
+}

@@ -1,0 +1,90 @@
+//! Backups: all that a cluster stores, in one file. `proto/backup.proto` describes the format.
+//!
+//! ```text
+//! writer, reader    the file, part by part; each part's checksum is verified first
+//! contents          what is in a backup, in numbers
+//! collection        a backup of a running cluster, from the leaders of all groups
+//! salvage, replay   a backup from the directories of stopped nodes
+//! ```
+//!
+//! `storage::restore` makes a backup the first node of a new cluster.
+
+mod collection;
+mod contents;
+mod reader;
+mod replay;
+mod salvage;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+use std::io;
+
+use conclave_raft::{GroupId, OpenError};
+
+use crate::membership::{META, group_of};
+pub use collection::collect;
+pub use conclave_archive::Record;
+pub use contents::{BackupHeader, Contents};
+pub use reader::{ArchiveChunk, BackupReader, BackupSection, GroupHeader};
+pub use salvage::{SalvageError, salvage};
+pub use writer::Writer;
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    include!(concat!(env!("OUT_DIR"), "/conclave.backup.v1.rs"));
+}
+
+/// A backup begins with this.
+const MAGIC: [u8; 16] = *b"conclave backup\n";
+
+/// The highest format that this version reads and writes.
+const FORMAT: u32 = 2;
+
+/// The format for clusters whose rooms have no archives. Versions from before archives can read it.
+const FORMAT_WITHOUT_ARCHIVES: u32 = 1;
+
+/// Bytes of a SHA-256, which ends each part.
+const DIGEST_BYTES: usize = 32;
+
+/// The maximum size of a part. A value of up to 16 MiB may be added to a part that is nearly full.
+const PART_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Why a backup cannot be read. Each message is a predicate: the caller puts the file name before it.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error("is not a Conclave backup")]
+    Strange,
+    #[error(
+        "was created by Conclave {version}, but this is Conclave {}: use that version or a later one",
+        env!("CARGO_PKG_VERSION")
+    )]
+    Newer { version: String },
+    #[error("is damaged in {place}: {reason}. Use another backup")]
+    Damaged {
+        /// The name of the affected group.
+        place: String,
+        /// The check that failed.
+        reason: String,
+    },
+    #[error("is truncated: it ends in {place}. Check that it was copied completely")]
+    Cut {
+        /// The name of the group in which it ends.
+        place: String,
+    },
+    #[error("is incomplete: {0}")]
+    Failed(String),
+    #[error("cannot be read: {0}")]
+    Read(io::Error),
+    /// The restored directory cannot be written.
+    #[error("cannot be restored: {0}")]
+    Open(#[from] OpenError),
+}
+
+/// The name of a group, for messages.
+pub fn name_of(group: GroupId) -> String {
+    match group.0.checked_sub(1) {
+        None => "the accounts and settings".to_owned(),
+        Some(shard) => format!("shard {shard}"),
+    }
+}

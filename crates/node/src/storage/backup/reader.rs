@@ -1,0 +1,166 @@
+//! Reads a backup, part by part, in constant memory.
+
+use std::io::Read;
+
+use bytes::Bytes;
+use conclave_archive::Record;
+use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_raft::{GroupId, Pair};
+use prost::Message;
+use sha2::{Digest, Sha256};
+
+use super::contents::BackupHeader;
+use super::{BackupError, DIGEST_BYTES, FORMAT, MAGIC, META, PART_BYTES_MAX, name_of, wire};
+use wire::part::Part;
+
+pub struct BackupReader<R> {
+    from: R,
+    digest: Sha256,
+    /// The reader's position, for error messages.
+    place: String,
+    groups: u32,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum BackupSection {
+    /// A part of a shard's archive. The shard's state follows the last part.
+    Archive(ArchiveChunk),
+    /// The state of a group follows. Its pairs must be read before anything else.
+    Group(GroupHeader),
+}
+
+/// Consecutive records of a shard's archive.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ArchiveChunk {
+    pub group: GroupId,
+    pub records: Vec<Record>,
+    /// A description of what could not be read when the backup was created.
+    pub lacks: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct GroupHeader {
+    pub group: GroupId,
+    /// The index of the last log entry that the state includes.
+    pub index: u64,
+}
+
+impl<R: Read> BackupReader<R> {
+    /// Reads the beginning of a backup.
+    ///
+    /// # Errors
+    /// The input is not a backup, or this version cannot read it.
+    pub fn open(from: R) -> Result<(BackupHeader, BackupReader<R>), BackupError> {
+        let mut reader = BackupReader { from, digest: Sha256::new(), place: "its header".to_owned(), groups: 0 };
+        let magic = reader.read(MAGIC.len()).map_err(|error| match error {
+            BackupError::Cut { .. } => BackupError::Strange,
+            other => other,
+        })?;
+        if magic != MAGIC {
+            return Err(BackupError::Strange);
+        }
+        let Part::Head(head) = reader.part()? else { return Err(reader.damaged("the header is missing")) };
+        if head.format > FORMAT || head.feature_level > FEATURE_LEVEL {
+            return Err(BackupError::Newer { version: head.version });
+        }
+        let head = BackupHeader::from_wire(head).ok_or_else(|| reader.damaged("it has too many shards"))?;
+        Ok((head, reader))
+    }
+
+    /// Reads the next section; `None` at the end of a complete backup.
+    pub fn next_section(&mut self) -> Result<Option<BackupSection>, BackupError> {
+        match self.part()? {
+            Part::Records(wire::Records { group, records, lacks }) if group > META.0 => {
+                self.place = name_of(GroupId(group));
+                let records = records.into_iter().map(|record| self.record(record)).collect::<Result<_, _>>()?;
+                let lacks = Some(lacks).filter(|lacks| !lacks.is_empty());
+                Ok(Some(BackupSection::Archive(ArchiveChunk { group: GroupId(group), records, lacks })))
+            }
+            Part::Group(wire::Group { group, index }) => {
+                self.groups += 1;
+                self.place = name_of(GroupId(group));
+                Ok(Some(BackupSection::Group(GroupHeader { group: GroupId(group), index })))
+            }
+            Part::End(wire::End { groups }) if groups == self.groups => Ok(None),
+            Part::End(_) => Err(self.damaged("the next group is missing")),
+            _ => Err(self.damaged("its parts are out of order")),
+        }
+    }
+
+    fn record(&self, record: wire::Record) -> Result<Record, BackupError> {
+        let wire::Record { index, part, time_ms, owner, kind, id_hash, body } = record;
+        let kind = u8::try_from(kind).map_err(|_| self.damaged("an archive record has an unknown kind"))?;
+        Ok(Record { index, part, time_ms, owner, kind, id_hash, body: body.into() })
+    }
+
+    /// The pairs of the group whose header was just read. If any are missing or damaged, the iterator ends with one error.
+    pub fn pairs(&mut self) -> impl Iterator<Item = Result<Pair, BackupError>> {
+        let (mut end, mut is_over) = (wire::GroupEnd::default(), false);
+        let parts = std::iter::from_fn(move || {
+            if is_over {
+                return None;
+            }
+            let part = self.part();
+            is_over = !matches!(part, Ok(Part::Pairs(_)));
+            match part {
+                Ok(Part::Pairs(wire::Pairs { pairs })) => {
+                    end.pairs += pairs.len() as u64;
+                    end.bytes += pairs.iter().map(|pair| (pair.key.len() + pair.value.len()) as u64).sum::<u64>();
+                    Some(pairs.into_iter().map(|pair| Ok((pair.key, pair.value))).collect::<Vec<_>>())
+                }
+                Ok(Part::GroupEnd(said)) if said == end => None,
+                Ok(Part::GroupEnd(_)) => Some(vec![Err(self.damaged("some of its records are missing"))]),
+                Ok(_) => Some(vec![Err(self.damaged("its parts are out of order"))]),
+                Err(error) => Some(vec![Err(error)]),
+            }
+        });
+        parts.flatten()
+    }
+
+    /// Checks that no data follows the backup's end marker.
+    pub fn close(mut self) -> Result<(), BackupError> {
+        let mut more = [0];
+        match self.from.read(&mut more) {
+            Ok(0) => Ok(()),
+            Ok(_) => Err(BackupError::Damaged {
+                place: "its end".to_owned(),
+                reason: "unexpected data follows the end marker".to_owned(),
+            }),
+            Err(cause) => Err(BackupError::Read(cause)),
+        }
+    }
+
+    fn part(&mut self) -> Result<Part, BackupError> {
+        let mut length = [0; 4];
+        length.copy_from_slice(&self.read(4)?);
+        let length = u32::from_be_bytes(length) as usize;
+        if length > PART_BYTES_MAX {
+            return Err(self.damaged("a part exceeds the maximum length"));
+        }
+        let part = self.read(length)?;
+        let digest = self.digest.clone().finalize();
+        if self.read(DIGEST_BYTES)? != digest[..] {
+            return Err(self.damaged("checksum mismatch"));
+        }
+        let part = wire::Part::decode(Bytes::from(part)).ok().and_then(|part| part.part);
+        match part.ok_or_else(|| self.damaged("a part cannot be decoded"))? {
+            Part::Failed(why) => Err(BackupError::Failed(why)),
+            part => Ok(part),
+        }
+    }
+
+    /// Reads exactly `bytes` bytes. The buffer grows as data arrives, so that a damaged length causes no large allocation.
+    fn read(&mut self, bytes: usize) -> Result<Vec<u8>, BackupError> {
+        let mut read = Vec::new();
+        self.from.by_ref().take(bytes as u64).read_to_end(&mut read).map_err(BackupError::Read)?;
+        if read.len() < bytes {
+            return Err(BackupError::Cut { place: self.place.clone() });
+        }
+        self.digest.update(&read);
+        Ok(read)
+    }
+
+    fn damaged(&self, reason: &str) -> BackupError {
+        BackupError::Damaged { place: self.place.clone(), reason: reason.to_owned() }
+    }
+}

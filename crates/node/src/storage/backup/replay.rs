@@ -1,0 +1,62 @@
+//! Rebuilds the state of a stopped replica from its last checkpoint and the entries after it.
+
+use conclave_cluster::Shard;
+use conclave_cluster::meta::{Meta, last_change};
+use conclave_cluster::wire::{log, meta as meta_log};
+use conclave_muc::archive::Archived;
+use conclave_raft::{GroupId, Pair, Stopped};
+use conclave_xmpp::Timestamp;
+
+/// A replica's state with all its entries applied.
+pub(super) struct Replayed<S> {
+    pub state: S,
+    /// The index of the last applied entry.
+    pub index: u64,
+}
+
+pub(super) fn meta(stopped: &Stopped, group: GroupId) -> Result<Replayed<Meta>, String> {
+    let (checkpoint, pairs) = stopped.checkpoint(group).map_err(|error| error.to_string())?;
+    let mut state = Meta::read(&pairs).map_err(|cause| cause.to_string())?;
+    let mut index = checkpoint.unwrap_or(0);
+    for entry in stopped.entries(group) {
+        let entry = entry.map_err(|error| error.to_string())?;
+        index = entry.index;
+        if let Some(bytes) = entry.proposal {
+            let changes = meta_log::decode_entry(&bytes).map_err(|cause| format!("entry {index}: {cause}"))?;
+            changes.iter().for_each(|change| state.apply(change));
+        }
+    }
+    Ok(Replayed { state, index })
+}
+
+pub(super) struct ReplayedShard {
+    pub applied: Replayed<Shard>,
+    /// When the shard last changed.
+    pub time: Timestamp,
+    /// The archive changes of the entries after the checkpoint. The archive files may lack them.
+    pub archived: Vec<Archived>,
+}
+
+pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<ReplayedShard, String> {
+    let (checkpoint, pairs) = stopped.checkpoint(group).map_err(|error| error.to_string())?;
+    let mut state = Shard::read(checkpoint, &pairs).map_err(|cause| cause.to_string())?;
+    drop(pairs);
+    let mut archived = Vec::new();
+    for entry in stopped.entries(group) {
+        let entry = entry.map_err(|error| error.to_string())?;
+        match entry.proposal {
+            Some(bytes) => {
+                let change = log::decode(&bytes).map_err(|cause| format!("entry {}: {cause}", entry.index))?;
+                archived.extend(state.apply(entry.index, &change).archived);
+            }
+            None => state.pass(entry.index),
+        }
+    }
+    let (index, time) = (state.applied(), last_change(&state));
+    Ok(ReplayedShard { applied: Replayed { state, index }, time, archived })
+}
+
+/// Converts state records to the pairs that the backup writer takes.
+pub(super) fn pairs(records: impl Iterator<Item = (Vec<u8>, Vec<u8>)>) -> impl Iterator<Item = std::io::Result<Pair>> {
+    records.map(|(key, value)| Ok((key.into(), value.into())))
+}

@@ -1,0 +1,104 @@
+//! The backup file format: round trips, and errors that name the position of each fault.
+
+use std::io;
+
+use bytes::Bytes;
+use conclave_raft::{GroupId, Pair};
+
+use super::*;
+
+fn head() -> BackupHeader {
+    BackupHeader {
+        version: "9.8.7".to_owned(),
+        feature_level: 1,
+        time: 5,
+        cluster: "c".to_owned(),
+        domain: "example.org".to_owned(),
+        service_domain: "rooms.example.org".to_owned(),
+        shards: 2,
+        salvaged: false,
+    }
+}
+
+fn pairs(kind: &str, count: usize) -> Vec<Pair> {
+    (0..count).map(|n| (format!("{kind}{n}\0head").into(), Bytes::from(vec![7; 200]))).collect()
+}
+
+fn records() -> Vec<Record> {
+    (0..3).map(|index| Record { index, part: 1, time_ms: 2, owner: 3, kind: 4, id_hash: 5, body: vec![6; 40_000] }).collect()
+}
+
+fn written(head: &BackupHeader) -> Vec<u8> {
+    let mut writer = Writer::begin(Vec::new(), head).unwrap();
+    writer.group(META, 3, pairs("account/", 2).into_iter().map(Ok)).unwrap();
+    writer.archive(GroupId(2), records(), Some("shard 1 lacks something".to_owned())).unwrap();
+    // More than one part.
+    writer.group(GroupId(2), 9, pairs("room/", 400).into_iter().map(Ok)).unwrap();
+    writer.end().unwrap()
+}
+
+fn read(bytes: &[u8]) -> Result<(BackupHeader, Contents), BackupError> {
+    let (head, mut reader) = BackupReader::open(bytes)?;
+    let contents = Contents::read(&mut reader)?;
+    reader.close().map(|()| (head, contents))
+}
+
+#[test]
+fn what_is_written_is_read() {
+    let (found, contents) = read(&written(&head())).unwrap();
+    assert_eq!(found, head());
+    assert_eq!((contents.accounts, contents.rooms, contents.archived, contents.missing(&found)), (2, 400, 3, vec![0]));
+    let bytes = written(&head());
+    let (_, mut reader) = BackupReader::open(&bytes[..]).unwrap();
+    assert_eq!(reader.next_section().unwrap(), Some(BackupSection::Group(GroupHeader { group: META, index: 3 })));
+    assert_eq!(reader.pairs().collect::<Result<Vec<_>, _>>().unwrap(), pairs("account/", 2));
+    let (mut found, mut lacks) = (Vec::new(), Vec::new());
+    while let Some(BackupSection::Archive(archived)) = reader.next_section().unwrap() {
+        assert_eq!(archived.group, GroupId(2));
+        found.extend(archived.records);
+        lacks.extend(archived.lacks);
+    }
+    assert_eq!((found, lacks), (records(), vec!["shard 1 lacks something".to_owned()]));
+}
+
+#[test]
+fn every_flipped_bit_and_every_cut_is_found() {
+    let whole = written(&head());
+    let places = (0..whole.len()).filter(|at| *at < 1000 || at % 997 == 0 || *at > whole.len() - 200);
+    for at in places {
+        let mut bytes = whole.clone();
+        bytes[at] ^= 1 << (at % 8);
+        assert!(read(&bytes).is_err(), "byte {at}");
+        assert!(read(&whole[..at]).is_err(), "cut at {at}");
+    }
+    let mut longer = whole.clone();
+    longer.push(0);
+    assert_eq!(said(&longer), "is damaged in its end: unexpected data follows the end marker. Use another backup");
+}
+
+fn said(bytes: &[u8]) -> String {
+    read(bytes).unwrap_err().to_string()
+}
+
+#[test]
+fn faults_are_named_with_their_place() {
+    let whole = written(&head());
+    let mut flipped = whole.clone();
+    flipped[whole.len() - 5000] ^= 1;
+    assert_eq!(said(&flipped), "is damaged in shard 1: checksum mismatch. Use another backup");
+    assert_eq!(said(&whole[..whole.len() - 5000]), "is truncated: it ends in shard 1. Check that it was copied completely");
+    assert_eq!(said(b"PK"), "is not a Conclave backup");
+    assert_eq!(said(&[b'x'; 100]), "is not a Conclave backup");
+    let newer = written(&BackupHeader { feature_level: 1000, ..head() });
+    assert!(said(&newer).starts_with("was created by Conclave 9.8.7, but this is Conclave "), "{}", said(&newer));
+    let mut told = Vec::new();
+    Writer::begin(&mut told, &head()).unwrap().fail("nobody leads shard 1".to_owned()).unwrap();
+    assert_eq!(said(&told), "is incomplete: nobody leads shard 1");
+}
+
+#[test]
+fn an_error_of_a_state_ends_the_backup() {
+    let mut writer = Writer::begin(Vec::new(), &head()).unwrap();
+    let broken = [Ok((Bytes::new(), Bytes::new())), Err(io::Error::other("torn"))];
+    assert_eq!(writer.group(GroupId(1), 1, broken.into_iter()).unwrap_err().to_string(), "torn");
+}

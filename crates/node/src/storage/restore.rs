@@ -1,0 +1,250 @@
+//! Restores a backup into an empty directory, which becomes the first node of a new cluster.
+//!
+//! The files are built in `DIR/restoring`, and moved into place at the end. The identity is moved last, because no node starts
+//! without it.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt, chown};
+use std::path::{Path, PathBuf};
+
+use conclave_archive::Archive;
+use conclave_cluster::meta::{Authority as SignedBy, Meta, MetaRefusal, NewCluster, generation_in, node_in, with_archive};
+use conclave_raft::{GroupId, OpenError, Pair, Restoring};
+
+use crate::membership::authority::Authority;
+use crate::membership::creation::{cluster_name, identity_of};
+use crate::membership::error::IdentityError;
+use crate::membership::group_of;
+use crate::membership::identity::{self, NodeRecord};
+use crate::membership::{META, raft_id};
+use crate::storage::archives;
+use crate::storage::backup::{
+    ArchiveChunk, BackupError, BackupHeader, BackupReader, BackupSection, Contents, GroupHeader, name_of,
+};
+
+/// The subdirectory in which the files are built.
+const UNFINISHED: &str = "restoring";
+
+/// The subdirectory with the log and the state of all groups.
+const RAFT: &str = "raft";
+
+/// The subdirectory of `UNFINISHED` in which the node's identity is built.
+const NODE: &str = "node";
+
+/// A new file system has this directory in its root, so it does not count as data.
+const OF_THE_SYSTEM: &str = "lost+found";
+
+/// A node that was restored from a backup, and has not started yet.
+pub struct Restored {
+    pub node: u32,
+    pub cluster: String,
+    authority: Authority,
+    pub head: BackupHeader,
+    pub contents: Contents,
+}
+
+/// Why a restore failed. The directory is unchanged.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// A restore never overwrites existing data.
+    #[error("{} is not empty: it has {:?}. Restoring needs an empty directory", .0.display(), .1)]
+    NotEmpty(PathBuf, String),
+    #[error("could not {0} {path}: {2}", path = .1.display())]
+    Directory(&'static str, PathBuf, io::Error),
+    #[error("the backup {0}")]
+    Backup(#[from] BackupError),
+    #[error("could not write the archive of {0}: {1}")]
+    Archive(String, io::Error),
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The cluster has run out of node numbers.
+    #[error("{0}")]
+    Meta(#[from] MetaRefusal),
+}
+
+/// Makes an empty directory the first node of a new cluster. `peer` is the node's peer address (`host:port`), if known.
+///
+/// # Errors
+/// [`RestoreError`]. The directory is unchanged.
+pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Restored, RestoreError> {
+    check_empty(dir)?;
+    let (head, mut reader) = BackupReader::open(from)?;
+    let unfinished = Unfinished { dir: dir.to_owned(), was_there: dir.is_dir() };
+    conclave_raft::directory::make(dir).map_err(failed("make", dir))?;
+    let built = Restoring::begin(&unfinished.path(), RAFT)?;
+    let restored = fill(built, &unfinished.path().join(archives::DIR), head, &mut reader, peer.as_deref())?;
+    reader.close()?;
+    let record = NodeRecord::new(restored.cluster.clone(), restored.node, peer, BTreeMap::new());
+    identity::store(&unfinished.path().join(NODE), &identity_of(&restored.authority, record)?, None)?;
+    unfinished.put_in_place()?;
+    Ok(restored)
+}
+
+/// Writes all groups into the new directory. Shards are written as they are read. Meta is written last, because it needs the
+/// highest node number that occurs in any shard.
+fn fill(
+    mut built: Restoring,
+    into: &Path,
+    head: BackupHeader,
+    reader: &mut BackupReader<impl Read>,
+    peer: Option<&str>,
+) -> Result<Restored, RestoreError> {
+    let (mut contents, mut last_node, mut last_generation, mut meta) = (Contents::default(), 0, 0, None);
+    let mut archive = None;
+    while let Some(section) = reader.next_section()? {
+        let GroupHeader { group, index } = match section {
+            BackupSection::Archive(archived) => {
+                contents.count_archived(&archived);
+                append(&mut archive, into, &archived)?;
+                continue;
+            }
+            BackupSection::Group(group) => group,
+        };
+        let upto = end(archive.take(), group)?;
+        contents.groups.insert(group);
+        let pairs = reader.pairs().map(|pair| {
+            let (key, mut value) = pair?;
+            contents.count(group, &key, &value);
+            if group != META {
+                last_node = last_node.max(node_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
+                last_generation = last_generation.max(generation_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
+                value = with_archive(&key, &value, upto).map_err(|cause| unreadable(group, &cause))?.into();
+            }
+            Ok::<Pair, RestoreError>((key, value))
+        });
+        if group == META {
+            meta = Some((index, pairs.collect::<Result<Vec<_>, _>>()?));
+        } else {
+            built.put(group, index, pairs)?;
+        }
+    }
+    let (index, records) = meta.ok_or_else(|| unreadable(META, &"they are missing"))?;
+    let meta = Meta::read(&records).map_err(|cause| unreadable(META, &cause))?;
+    let cluster = cluster_name();
+    let authority = Authority::new(&cluster).map_err(IdentityError::Certificate)?;
+    let (meta, node) = meta.restored(NewCluster {
+        name: cluster.clone(),
+        authority: SignedBy { certificate: authority.certificate.clone(), key: authority.key.clone() },
+        peer: peer.unwrap_or_default().to_owned(),
+        shards: (0..head.shards).filter(|shard| contents.groups.contains(&group_of(*shard))).collect(),
+        last_node,
+        last_generation,
+        backed_up: head.time,
+    })?;
+    let records = meta.records().into_iter().map(|(key, value)| Ok::<Pair, RestoreError>((key.into(), value.into())));
+    built.put(META, index, records)?;
+    built.finish(&cluster, raft_id(node))?;
+    Ok(Restored { node, cluster, authority, head, contents })
+}
+
+/// Appends records to their shard's archive. Opens that archive at the shard's first chunk.
+fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &ArchiveChunk) -> Result<(), RestoreError> {
+    if archive.as_ref().is_none_or(|(group, _)| *group != archived.group) {
+        end(archive.take(), archived.group)?;
+        let dir = into.join((archived.group.0 - 1).to_string());
+        *archive = Some((archived.group, Archive::open(&dir).map_err(failed("write", &dir))?));
+    }
+    let Some((_, archive)) = archive else { return Ok(()) };
+    archived.records.iter().try_for_each(|record| archive.append(record)).map_err(failed("write", into))
+}
+
+/// Completes the archive that precedes the state of `group`. Returns its last log index; `None` if the group has no archive.
+fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64>, RestoreError> {
+    let Some((of, mut archive)) = archive else { return Ok(None) };
+    if of != group {
+        return Err(unreadable(of, &"the backup has its archive, but not its state"));
+    }
+    // Repeat the wipes: the backup may have taken a message from one replica, and its retraction from another.
+    archives::repeat_wipes(&mut archive)
+        .and_then(|()| archive.sync())
+        .map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
+    Ok(Some(archive.last().map_or(0, |(index, _)| index)))
+}
+
+fn unreadable(group: GroupId, cause: &dyn std::fmt::Display) -> RestoreError {
+    BackupError::Damaged { place: name_of(group), reason: cause.to_string() }.into()
+}
+
+fn failed(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> RestoreError {
+    move |cause| RestoreError::Directory(what, path.to_owned(), cause)
+}
+
+/// Refuses a directory that contains data. Removes the leftovers of an interrupted restore.
+fn check_empty(dir: &Path) -> Result<(), RestoreError> {
+    let entries = match fs::read_dir(dir) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries.map_err(failed("list", dir))?,
+    };
+    let names = entries.map(|entry| entry.map(|entry| entry.file_name())).collect::<io::Result<Vec<_>>>();
+    let names = names.map_err(failed("list", dir))?;
+    let has = |name: &str| names.iter().any(|found| found == name);
+    // If there is no identity yet, `raft` and `archive` were moved into place by an interrupted restore.
+    let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR] } else { &[] };
+    let is_data = |name: &&std::ffi::OsString| {
+        *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
+    };
+    if let Some(name) = names.iter().find(is_data) {
+        return Err(RestoreError::NotEmpty(dir.to_owned(), name.to_string_lossy().into_owned()));
+    }
+    for path in left.iter().filter(|name| has(name)).map(|name| dir.join(name)) {
+        fs::remove_dir_all(&path).map_err(failed("remove", &path))?;
+    }
+    Ok(())
+}
+
+/// Whether `path` was left by a node that only waited to join a cluster: its socket, or an empty archive directory.
+fn is_of_a_waiting_node(path: &Path) -> bool {
+    let is_empty = || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
+    fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket()) || path.ends_with(archives::DIR) && is_empty()
+}
+
+/// The directory under construction. It is removed when this is dropped.
+struct Unfinished {
+    dir: PathBuf,
+    was_there: bool,
+}
+
+impl Unfinished {
+    fn path(&self) -> PathBuf {
+        self.dir.join(UNFINISHED)
+    }
+
+    /// Gives the new files to the owner of the data directory, because root often runs the restore. Then moves them into place.
+    fn put_in_place(&self) -> Result<(), RestoreError> {
+        let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
+        // Skip this if root owns the directory, as with a Kubernetes volume: the node writes to that through its group.
+        if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
+            give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
+        }
+        let has_archives = made.join(archives::DIR).exists();
+        let moved = if has_archives { fs::rename(made.join(archives::DIR), self.dir.join(archives::DIR)) } else { Ok(()) };
+        let moved = moved
+            .and_then(|()| fs::rename(made.join(RAFT), self.dir.join(RAFT)))
+            .and_then(|()| File::open(&self.dir)?.sync_all())
+            .and_then(|()| fs::rename(made.join(NODE).join("identity"), self.dir.join("identity")))
+            .and_then(|()| File::open(&self.dir)?.sync_all());
+        moved.map_err(failed("move the new files to", &self.dir))
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        // The next attempt removes any leftovers.
+        let _ = fs::remove_dir_all(self.path());
+        if !self.was_there {
+            // After a successful restore the directory is not empty, so this fails and leaves it.
+            let _ = fs::remove_dir(&self.dir);
+        }
+    }
+}
+
+fn give(path: &Path, user: u32, group: u32) -> io::Result<()> {
+    if path.is_dir() {
+        fs::read_dir(path)?.try_for_each(|entry| give(&entry?.path(), user, group))?;
+    }
+    chown(path, Some(user), Some(group))
+}

@@ -1,0 +1,141 @@
+//! Counters with the label `why`.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
+use prometheus_client::metrics::MetricType;
+
+use super::Counter;
+
+/// A fixed set of reasons, so that each has a counter from the start.
+pub trait ReasonLabel: Copy + 'static {
+    /// The values of the label, in the order of the reasons.
+    const WORDS: &'static [&'static str];
+
+    /// The index of this reason in `WORDS`.
+    fn place(self) -> usize;
+}
+
+macro_rules! reasons {
+    ($($(#[doc = $about:literal])+ $list:ident { $($(#[doc = $doc:literal])+ $name:ident = $word:literal,)+ })+) => {$(
+        $(#[doc = $about])+
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum $list {
+            $($(#[doc = $doc])+ $name,)+
+        }
+
+        impl ReasonLabel for $list {
+            const WORDS: &'static [&'static str] = &[$($word),+];
+
+            fn place(self) -> usize {
+                self as usize
+            }
+        }
+    )+};
+}
+
+reasons! {
+    /// Why a valid stanza was refused.
+    Refused {
+        /// The home of the room or of the account did not answer in time, or its answer was lost.
+        NoHome = "no_home",
+        /// The room, the service or the account has reached a limit.
+        Full = "full",
+        /// The room gets more messages than `room_messages_per_second`.
+        Pace = "pace",
+        /// The stanza, or a stanza that it would cause, is too large.
+        Size = "size",
+        /// The receiver does not read fast enough.
+        Crowded = "crowded",
+        /// The account has used up one of its budgets.
+        Budget = "budget",
+        /// A disk is full.
+        Disk = "disk",
+    }
+    /// Why a connection ended before the client logged in.
+    TurnedAway {
+        /// `connections_max` connections are open.
+        ConnectionsMax = "connections_max",
+        /// The address has `connections_per_address_max` connections.
+        AddressMax = "connections_per_address_max",
+        /// The TLS handshake failed: no common parameters, or the client rejected the certificate.
+        Tls = "tls",
+        /// The client did not log in within `unauthenticated_seconds_max`.
+        TooSlow = "too_slow",
+        /// A load balancer's connection did not begin with a PROXY protocol header.
+        ProxyProtocol = "proxy_protocol",
+        /// Clients have used up their share of the file descriptors.
+        OpenFiles = "open_files",
+    }
+    /// Why a session ended.
+    SessionEnd {
+        /// The client closed its stream.
+        Left = "left",
+        /// The connection broke.
+        Lost = "lost",
+        /// The client violated the protocol, or exceeded a limit on what it may send.
+        Error = "error",
+        /// Another connection bound the same resource, or tried to resume the session with too high a count.
+        Replaced = "replaced",
+        /// The client read too slowly.
+        SlowReader = "slow_reader",
+        /// Its account was deleted.
+        AccountDeleted = "account_deleted",
+        /// An administrator ended it.
+        Ended = "ended",
+        /// This node stops or is drained.
+        Stopped = "stopped",
+        /// The session moved to another node.
+        Moved = "moved",
+    }
+}
+
+/// One counter for each reason. Cheap to clone; all clones share their counts.
+pub struct Reasons<R>(Arc<[Counter]>, PhantomData<fn(R)>);
+
+impl<R: ReasonLabel> Reasons<R> {
+    pub fn count(&self, why: R) {
+        self.0[why.place()].inc();
+    }
+
+    pub fn count_all(&self, why: R, number: u64) {
+        self.0[why.place()].inc_by(number);
+    }
+
+    pub fn get(&self, why: R) -> u64 {
+        self.0[why.place()].get()
+    }
+}
+
+impl<R: ReasonLabel> Default for Reasons<R> {
+    fn default() -> Reasons<R> {
+        Reasons(R::WORDS.iter().map(|_| Counter::default()).collect(), PhantomData)
+    }
+}
+
+impl<R> Clone for Reasons<R> {
+    fn clone(&self) -> Reasons<R> {
+        Reasons(self.0.clone(), PhantomData)
+    }
+}
+
+impl<R: ReasonLabel> EncodeMetric for Reasons<R> {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
+        for (word, counter) in R::WORDS.iter().zip(self.0.iter()) {
+            counter.encode(encoder.encode_family(&[("why", *word)])?)?;
+        }
+        Ok(())
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Counter
+    }
+}
+
+impl<R> fmt::Debug for Reasons<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reasons").finish_non_exhaustive()
+    }
+}

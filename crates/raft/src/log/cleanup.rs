@@ -1,0 +1,61 @@
+//! Shrinks the log: removes unused segments, and copies the few live entries of an old segment to the end of the log.
+
+use super::index::Index;
+use super::op::Op;
+use super::reader::Run;
+use super::writer::{Writer, or_stop};
+
+/// An idle group can pin old segments with a few entries. With more segments than this, the writer may copy those forward.
+const SEGMENTS_HELD_MAX: usize = 4;
+
+impl Writer {
+    /// Does one bounded step of cleanup, so that queued writes do not wait long.
+    pub fn clean(&mut self) {
+        self.remove_unused();
+        if !self.crowded {
+            return;
+        }
+        let bytes_max = self.shared.frame_bytes_max();
+        let runs = self.shared.lock().index.worth_moving(bytes_max);
+        self.crowded = !runs.is_empty();
+        if runs.is_empty() {
+            return;
+        }
+        let ops: Vec<Op> = runs.iter().map(copy).collect();
+        self.write_own(&ops);
+        self.remove_unused();
+    }
+}
+
+fn copy(run: &Run) -> Op {
+    Op::Copy { group: run.group, first: run.first, entries: or_stop(run.read()) }
+}
+
+impl Index {
+    /// Removes the oldest segment from the index and returns its number, if it has no live entry and is not `current`.
+    pub fn take_unused(&mut self, current: u64) -> Option<u64> {
+        let oldest = self.segments.first_entry().filter(|oldest| *oldest.key() != current && oldest.get().entries == 0)?;
+        Some(oldest.remove().segment.number)
+    }
+
+    /// Selects about one frame of live entries to copy out of the oldest segment, if the log is long and mostly dead data.
+    ///
+    /// Nothing is copied while half of the log is live. So cleanup at most doubles the bytes written, and the log takes at most
+    /// twice its live bytes, or five segments.
+    fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
+        let used = self.live_bytes();
+        match self.segments.values().next() {
+            Some(oldest) if self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes() => {
+                let oldest = oldest.segment.number;
+                let mut bytes = 0;
+                let mut fits = |run: &Run| {
+                    let is_first = bytes == 0;
+                    bytes += run.bytes();
+                    is_first || bytes <= bytes_max
+                };
+                self.runs(bytes_max, |place| place.segment == oldest).into_iter().take_while(|run| fits(run)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}

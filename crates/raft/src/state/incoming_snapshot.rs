@@ -1,0 +1,122 @@
+//! A snapshot that a peer is sending.
+
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::block::{Subject, Whole};
+use super::snapshot::{self, INSTALL, Name, PART, create_directory};
+use super::{SnapshotFile, StateError};
+use crate::directory::check_room;
+
+/// The maximum bytes of a snapshot. Both sides hold the state in memory, so real states are far smaller.
+pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
+
+/// A transfer in progress. If it is dropped, it can be resumed under the same name, even after a restart.
+#[derive(Debug)]
+pub(crate) struct Incoming {
+    directory: PathBuf,
+    path: PathBuf,
+    file: Arc<File>,
+    name: Name,
+    size: u64,
+    received: u64,
+}
+
+impl Incoming {
+    /// Begins a transfer, or resumes the one with this name. Deletes the partial files of the group's other transfers.
+    ///
+    /// # Errors
+    /// [`StateError::Refused`] if the snapshot is too large, or [`SnapshotFile::write`] could not have made this name for this
+    /// group. The name is checked because it comes from a peer and becomes part of a path.
+    pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
+        let name = Name::parse(name).filter(|name| name.group == group);
+        let name = name.ok_or_else(|| StateError::refused(format!("its name is not a valid snapshot name for group {group}")))?;
+        if size > SNAPSHOT_BYTES_MAX {
+            return Err(StateError::refused(format!("it has {size} bytes; the maximum is {SNAPSHOT_BYTES_MAX}")));
+        }
+        let directory = create_directory(dir).map_err(StateError::io(dir, "create a directory for snapshots in"))?;
+        let path = directory.join(name.to_string()).with_extension(PART);
+        delete_others(&directory, group, &path).map_err(StateError::io(&directory, "clear"))?;
+        let (file, received) = open(&path, size).map_err(StateError::io(&path, "open"))?;
+        // Installing needs space too: the database stores the state again, with 50% overhead.
+        check_room(dir, size - received + size * 3 / 2).map_err(StateError::io(&path, "receive"))?;
+        let file = Arc::new(file);
+        Ok(Incoming { directory, path, file, name, size, received })
+    }
+
+    /// The bytes received so far, which is the offset of the next chunk.
+    pub fn received(&self) -> u64 {
+        self.received
+    }
+
+    /// Appends a chunk if `offset` equals [`Incoming::received`], and ignores it otherwise. Returns the bytes received so far.
+    ///
+    /// # Errors
+    /// [`StateError::Refused`] if the data exceeds the announced size. After any other error, the transfer can be resumed.
+    pub fn write(&mut self, offset: u64, bytes: &[u8]) -> Result<u64, StateError> {
+        if offset != self.received {
+            return Ok(self.received);
+        }
+        if bytes.len() as u64 > self.size - self.received {
+            return Err(StateError::refused(format!("it is larger than the announced {} bytes", self.size)));
+        }
+        self.file.write_all_at(bytes, offset).map_err(StateError::io(&self.path, "write"))?;
+        self.received += bytes.len() as u64;
+        Ok(self.received)
+    }
+
+    /// Verifies and syncs the received file, and renames it to mark it as ready to install.
+    ///
+    /// # Errors
+    /// [`StateError::Refused`] if the file is incomplete; the transfer can be resumed. [`StateError::Damaged`] if it is corrupt
+    /// or does not match its name; it is then deleted and must be sent again.
+    pub fn finish(self) -> Result<SnapshotFile, StateError> {
+        if self.received < self.size {
+            return Err(StateError::refused(format!("only {} of its {} bytes were received", self.received, self.size)));
+        }
+        let whole = self.verify().inspect_err(|error| {
+            if !matches!(error, StateError::Io { .. }) {
+                let _ = std::fs::remove_file(&self.path);
+            }
+        });
+        let (subject, whole) = whole?;
+        let install = self.path.with_extension(INSTALL);
+        let placed = self.file.sync_all().and_then(|()| std::fs::rename(&self.path, &install));
+        placed.and_then(|()| File::open(&self.directory)?.sync_all()).map_err(StateError::io(&install, "write"))?;
+        Ok(SnapshotFile::of(install, self.file, subject, whole))
+    }
+
+    fn verify(&self) -> Result<(Subject, Whole), StateError> {
+        let (subject, whole) = snapshot::verify(&self.path, &self.file)?;
+        if (subject.group, subject.index) != (self.name.group, self.name.index) {
+            let reason = format!("it contains group {} at index {}, which does not match its name", subject.group, subject.index);
+            return Err(StateError::damaged(&self.path, reason));
+        }
+        Ok((subject, whole))
+    }
+}
+
+fn open(path: &Path, size: u64) -> io::Result<(File, u64)> {
+    let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    let received = file.metadata()?.len();
+    if received > size {
+        file.set_len(0)?;
+        return Ok((file, 0));
+    }
+    Ok((file, received))
+}
+
+fn delete_others(directory: &Path, group: u32, path: &Path) -> io::Result<()> {
+    for entry in std::fs::read_dir(directory)? {
+        let other = entry?.path();
+        let name = other.file_stem().and_then(|name| Name::parse(name.to_str()?));
+        if other.extension().is_some_and(|ending| ending == PART) && name.is_some_and(|name| name.group == group) && other != path
+        {
+            std::fs::remove_file(other)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! Loads and verifies a group's whole state.
+
+use bytes::Bytes;
+
+use super::head::Head;
+use super::record::{Assembly, generation_of, generation_prefix, group_prefix};
+use super::writer::Writer;
+use super::{Pair, StateError, StateHash};
+
+/// A group's state as its last checkpoint left it. Everything in it was verified.
+#[derive(Debug)]
+pub(crate) struct Stored {
+    /// The index of the last entry applied to this state.
+    pub(crate) index: u64,
+    /// Opaque metadata that the caller saved with the checkpoint.
+    pub(crate) note: Bytes,
+    pub(crate) hash: StateHash,
+    /// In arbitrary order. A pair's key and value share one allocation.
+    pub(crate) pairs: Vec<Pair>,
+}
+
+/// Returns `None` if the group has no checkpoint.
+pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateError> {
+    let path = writer.database.path();
+    let head = writer.head(group);
+    check_strays(writer, group, head)?;
+    let Some(head) = head else { return Ok(None) };
+    let damaged = |reason: String| StateError::damaged(path, format!("group {group}: {reason}"));
+    let mut pairs = Vec::new();
+    let mut hash = StateHash::default();
+    let mut assembly = Assembly::default();
+    for record in writer.database.scan(&generation_prefix(group, head.generation))? {
+        let (key, chunk) = record?;
+        if let Some((pair, digest)) = assembly.take(&key, &chunk).map_err(damaged)? {
+            hash.add(digest);
+            pairs.push(pair);
+        }
+    }
+    assembly.end().map_err(damaged)?;
+    if pairs.len() as u64 != head.count {
+        return Err(damaged(format!("its header lists {} pairs, but {} were found", head.count, pairs.len())));
+    }
+    if hash != head.hash {
+        return Err(damaged(format!("its header has hash {}, but its pairs hash to {hash}", head.hash)));
+    }
+    Ok(Some(Stored { index: head.index, note: head.note.clone(), hash, pairs }))
+}
+
+/// Fails on records outside the header's generation. They mean that a header was lost, because startup has already deleted all
+/// unfinished and obsolete generations.
+fn check_strays(writer: &Writer, group: u32, head: Option<&Head>) -> Result<(), StateError> {
+    let database = &writer.database;
+    for record in database.scan(&group_prefix(group))? {
+        let (key, _) = record?;
+        if generation_of(&key) != head.map(|head| head.generation) {
+            return Err(StateError::damaged(database.path(), format!("group {group}: found records without a group header")));
+        }
+    }
+    Ok(())
+}

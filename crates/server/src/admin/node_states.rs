@@ -1,0 +1,212 @@
+//! The state of all nodes and groups. Each node is asked for itself, and for the groups that it leads: see `proto/standing.proto`.
+
+mod figures;
+mod installed;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
+use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::{Code, Request, Response, Status};
+
+use super::cluster::{Behind, GroupLine, NodeFigures};
+use super::operations::undrain;
+
+pub use super::of_node::overview;
+
+/// The generated messages and calls.
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.standing.v1");
+}
+
+use wire::standing_client::StandingClient;
+pub use wire::standing_server::StandingServer;
+
+/// The timeout for a node's response. A frozen node never responds.
+const ANSWER_MAX: Duration = Duration::from_secs(1);
+
+/// How long a node may take to accept an undrain. It reads its settings file first.
+const UNDRAIN_MAX: Duration = Duration::from_secs(5);
+
+/// Answers for its groups as soon as the node is open, and for the node itself a little later.
+#[derive(Clone, Default)]
+pub struct StandingService(Arc<Answering>);
+
+#[derive(Default)]
+struct Answering {
+    raft: OnceLock<RaftNode>,
+    /// Weak, because the node owns this service.
+    node: OnceLock<Weak<conclave_node::Node>>,
+}
+
+impl StandingService {
+    /// Answers for the groups of this node from now on.
+    pub fn open(&self, raft: &RaftNode) {
+        // It is set only here, and once.
+        let _ = self.0.raft.set(raft.clone());
+    }
+
+    /// Answers for the node itself, too.
+    pub fn know(&self, node: &Arc<conclave_node::Node>) {
+        // It is set only here, and once.
+        let _ = self.0.node.set(Arc::downgrade(node));
+    }
+
+    /// `None` before the node has started and after it was dropped.
+    pub fn node(&self) -> Option<Arc<conclave_node::Node>> {
+        self.0.node.get().and_then(Weak::upgrade)
+    }
+}
+
+#[tonic::async_trait]
+impl wire::standing_server::Standing for StandingService {
+    async fn groups(&self, _: Request<wire::GroupsRequest>) -> Result<Response<wire::GroupsReply>, Status> {
+        let raft = self.0.raft.get().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let figures = match self.node() {
+            Some(node) => Some(NodeFigures::of(&node).await.into()),
+            None => None,
+        };
+        Ok(Response::new(wire::GroupsReply { groups: led(raft), figures }))
+    }
+
+    async fn events(&self, request: Request<wire::EventsRequest>) -> Result<Response<wire::EventsReply>, Status> {
+        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let most = usize::try_from(request.into_inner().most).unwrap_or(EVENTS_MAX);
+        Ok(Response::new(wire::EventsReply { events: node.about.newest(most).into_iter().map(wire::Event::from).collect() }))
+    }
+
+    async fn undrain(&self, request: Request<wire::UndrainRequest>) -> Result<Response<wire::UndrainReply>, Status> {
+        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        undrain::obey(&node, request.into_inner().incarnation).map_err(Status::failed_precondition)?;
+        Ok(Response::new(wire::UndrainReply {}))
+    }
+}
+
+/// The responses of all nodes.
+pub struct Gathered {
+    /// The groups by number. Those whose leader did not answer are missing.
+    pub groups: BTreeMap<u32, GroupLine>,
+    /// The nodes that answered, this one among them. Older versions have no figures.
+    pub nodes: BTreeMap<u32, Option<NodeFigures>>,
+}
+
+/// Asks all other nodes for themselves and for the groups that they lead, and adds what is known here.
+pub async fn gather(raft: &RaftNode) -> Gathered {
+    let mut nodes: BTreeMap<u32, Option<NodeFigures>> = number(raft.id().0).map(|me| (me, None)).into_iter().collect();
+    let mut groups: BTreeMap<u32, GroupLine> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
+    let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask(raft, peer.node, ANSWER_MAX).await) });
+    for (node, reply) in join_all(asked).await {
+        let Some(reply) = reply else { continue };
+        nodes.extend(number(node.0).map(|node| (node, reply.figures.map(NodeFigures::from))));
+        groups.extend(reply.groups.into_iter().filter_map(|group| line(node, group)));
+    }
+    Gathered { groups, nodes }
+}
+
+/// Whether a node answers within this time.
+pub async fn answers(raft: &RaftNode, node: u32, within: Duration) -> bool {
+    ask(raft, NodeId(node.into()), within).await.is_some()
+}
+
+async fn ask(raft: &RaftNode, node: NodeId, within: Duration) -> Option<wire::GroupsReply> {
+    let mut client = StandingClient::new(raft.channel(node)?);
+    Some(timeout(within, client.groups(wire::GroupsRequest {})).await.ok()?.ok()?.into_inner())
+}
+
+/// Asks another node to end its drain.
+pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Result<(), String> {
+    let silent =
+        |why: &str| format!("node {node} has not confirmed the request ({why}); check `conclave cluster status`, and retry");
+    let mut client = StandingClient::new(raft.channel(NodeId(node.into())).ok_or_else(|| silent("it is not a known peer"))?);
+    let reply = timeout(UNDRAIN_MAX, client.undrain(wire::UndrainRequest { incarnation })).await;
+    reply.map_err(|_| silent("timed out"))?.map(drop).map_err(|status| match status.code() {
+        Code::Unimplemented => format!("node {node} runs an older version, which cannot undrain; restart it instead"),
+        Code::FailedPrecondition => status.message().to_owned(),
+        _ => silent(status.message()),
+    })
+}
+
+/// Asks all other nodes for their newest events, up to a limit per node. Also returns the nodes that sent no events.
+pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
+    let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask_events(raft, peer.node, most).await) });
+    let (mut all, mut missing) = (Vec::new(), BTreeSet::new());
+    for (node, events) in join_all(asked).await {
+        let Some(node) = number(node.0) else { continue };
+        match events {
+            // A peer may be of a newer version that keeps more, and must not fill the memory of this node.
+            Some(events) => all.extend(events.into_iter().take(EVENTS_MAX).map(|event| event.seen_by(node))),
+            None => {
+                missing.insert(node);
+            }
+        }
+    }
+    (all, missing)
+}
+
+async fn ask_events(raft: &RaftNode, node: NodeId, most: u32) -> Option<Vec<wire::Event>> {
+    let mut client = StandingClient::new(raft.channel(node)?);
+    Some(timeout(ANSWER_MAX, client.events(wire::EventsRequest { most })).await.ok()?.ok()?.into_inner().events)
+}
+
+impl wire::Event {
+    fn seen_by(self, node: u32) -> NodeEvent {
+        let wire::Event { time_ms, event, about, life, text } = self;
+        NodeEvent { time_ms, node, event, about, life, text }
+    }
+}
+
+impl From<NodeEvent> for wire::Event {
+    fn from(event: NodeEvent) -> wire::Event {
+        let NodeEvent { time_ms, node: _, event, about, life, text } = event;
+        wire::Event { time_ms, event, about, life, text }
+    }
+}
+
+fn led(raft: &RaftNode) -> Vec<wire::Group> {
+    let running = raft.stored_groups().into_iter().filter_map(|group| raft.group(group));
+    running.filter(|group| matches!(group.leader().now(), Leader::Us(_))).map(|group| said(&group)).collect()
+}
+
+fn said(group: &Group) -> wire::Group {
+    let status = group.status();
+    let last = status.last.map_or(0, |last| last + 1);
+    let behind = status.matched.iter().map(|(node, matched)| {
+        let entries = last.saturating_sub(matched.map_or(0, |matched| matched + 1));
+        wire::Behind { node: node.0, entries }
+    });
+    let GroupId(number) = group.id();
+    wire::Group {
+        group: number,
+        voters: status.voters.iter().map(|node| node.0).collect(),
+        learners: status.learners.iter().map(|node| node.0).collect(),
+        committed: status.committed,
+        applied: status.applied,
+        behind: behind.filter(|behind| behind.entries > 0).collect(),
+    }
+}
+
+fn line(leader: NodeId, group: wire::Group) -> Option<(u32, GroupLine)> {
+    let nodes = |nodes: Vec<u64>| nodes.into_iter().filter_map(number).collect();
+    let behind =
+        group.behind.into_iter().filter_map(|behind| Some(Behind { node: number(behind.node)?, entries: behind.entries }));
+    let line = GroupLine {
+        shard: group.group.checked_sub(1).map(u16::try_from).transpose().ok()?,
+        leader: number(leader.0),
+        preferred: None,
+        voters: nodes(group.voters),
+        learners: nodes(group.learners),
+        committed: group.committed,
+        applied: group.applied,
+        behind: behind.collect(),
+    };
+    Some((group.group, line))
+}
+
+fn number(node: u64) -> Option<u32> {
+    u32::try_from(node).ok()
+}

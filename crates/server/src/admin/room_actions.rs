@@ -1,0 +1,135 @@
+//! Room operations on behalf of the server's operators: the service sends the room's home the requests that an owner would.
+//!
+//! Each request comes from a session of the service that lasts as long as the request. Homes allow the service everything that
+//! owners may do, and some requests of its own.
+
+use std::sync::Arc;
+
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_muc::service_request::ServiceRequest;
+use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::session::proxy_requests::ask_as;
+use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns};
+
+use super::{Reason, Refusal};
+
+/// Why a room operation failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum NotDone {
+    /// There is no such room.
+    NoRoom,
+    /// The home refused the request. A home that runs an older version may not know it.
+    Refused { condition: Condition, text: String },
+    /// No valid response arrived, so the outcome is unknown.
+    Unknown(String),
+}
+
+impl NotDone {
+    pub fn refusal(self, room: &BareJid) -> Refusal {
+        let text = match &self {
+            NotDone::NoRoom => format!("there is no room {room}"),
+            NotDone::Refused { text, .. } | NotDone::Unknown(text) => format!("{room}: {text}"),
+        };
+        Refusal { reason: self.reason(), text }
+    }
+
+    fn reason(&self) -> Reason {
+        match self {
+            NotDone::NoRoom | NotDone::Refused { condition: Condition::ItemNotFound, .. } => Reason::Absent,
+            NotDone::Refused { condition: Condition::Conflict, .. } => Reason::Exists,
+            NotDone::Refused {
+                condition:
+                    Condition::BadRequest
+                    | Condition::JidMalformed
+                    | Condition::NotAcceptable
+                    | Condition::NotAllowed
+                    | Condition::PolicyViolation,
+                ..
+            } => Reason::Invalid,
+            NotDone::Refused { .. } | NotDone::Unknown(_) => Reason::Unavailable,
+        }
+    }
+
+    /// Whether a home of an older version answers like this to a request that it does not know.
+    pub fn may_come_from_an_older_home(&self) -> bool {
+        matches!(self, NotDone::Refused { condition: Condition::ServiceUnavailable | Condition::Forbidden, .. })
+    }
+}
+
+/// Sends a request to the home of a room. Returns its response once that is committed.
+pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
+    let answer =
+        exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| RequestKind::Room(room.clone(), stanza)).await?;
+    let unread = || {
+        NotDone::Unknown(
+            "the room's home sent no valid response; check whether the room exists with `conclave room show`".to_owned(),
+        )
+    };
+    match Stanza::from_text(&answer) {
+        Ok(Stanza::Iq(answer)) => match refusal(&answer.payloads, room) {
+            None => Ok(answer.payloads.into_iter().next()),
+            Some(refusal) => Err(refusal),
+        },
+        _ => Err(unread()),
+    }
+}
+
+/// Sends an invitation to an account, in the name of the room. Returns whether the account has a session that gets it.
+pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: Element) -> Result<bool, NotDone> {
+    let to = Jid::from(to.clone());
+    let head = Head { to: Some(to.clone()), ..Head::default() };
+    let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads: vec![invitation] });
+    let account = to.to_bare();
+    // The response is empty if a session accepted the invitation.
+    Ok(exchange(hub, room, &account, stanza, |stanza| RequestKind::User(to, stanza)).await?.is_empty())
+}
+
+/// Sends a request from `sender` to the shard of `of`, and returns the raw response.
+async fn exchange(
+    hub: &Arc<Hub>,
+    sender: &BareJid,
+    of: &BareJid,
+    stanza: Stanza,
+    ask: impl FnOnce(Stanza) -> RequestKind,
+) -> Result<Vec<u8>, NotDone> {
+    let unknown = |cause: &dyn std::fmt::Display| NotDone::Unknown(cause.to_string());
+    // Operators can type characters that XML forbids. A client that received one would close its stream.
+    let to = Jid::from(of.clone());
+    let from = sender.with_resource("administration").map_err(|cause| unknown(&cause))?;
+    let text = stanza.to_text(&from, stanza.head().to.as_ref().unwrap_or(&to));
+    let stanza = Stanza::from_text(&text).map_err(|_| NotDone::Refused {
+        condition: Condition::BadRequest,
+        text: "the text contains a character that XML does not allow, such as a control character".to_owned(),
+    })?;
+    ask_as(hub, sender, hub.shard_of(of), ask(stanza)).await.map_err(|cause| unknown(&cause))
+}
+
+fn refusal(payloads: &[Element], room: &BareJid) -> Option<NotDone> {
+    let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT))?;
+    let condition = StanzaError::condition_of(error);
+    // `item-not-found` from the service means a missing room; from the room, it means a missing occupant.
+    if condition == Condition::ItemNotFound && error.attribute("by") == Some(room.domain()) {
+        return Some(NotDone::NoRoom);
+    }
+    let text = error.child("text", ns::STANZA_ERRORS).map(Element::text);
+    Some(NotDone::Refused { condition, text: text.unwrap_or_else(|| condition.as_str().to_owned()) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_home_is_taken_at_its_word() {
+        let said = |by: &str, content: &str| {
+            let error = format!("<iq type='error' id='1'><error type='cancel'{by}>{content}</error></iq>");
+            refusal(Stanza::from_text(error.as_bytes()).unwrap().payloads(), &BareJid::parse("r@c").unwrap())
+        };
+        let stanzas = "xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'";
+        let absent = format!("<item-not-found {stanzas}/><text {stanzas}>nobody</text>");
+        assert_eq!(said(" by='c'", &absent), Some(NotDone::NoRoom));
+        let nobody = NotDone::Refused { condition: Condition::ItemNotFound, text: "nobody".to_owned() };
+        assert_eq!(said("", &absent), Some(nobody));
+        assert_eq!(refusal(&[], &BareJid::parse("r@c").unwrap()), None);
+    }
+}

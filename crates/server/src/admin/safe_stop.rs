@@ -1,0 +1,201 @@
+//! Whether a node can be stopped safely, and how to drain it as soon as it can.
+//!
+//! The group leaders know whether they keep a quorum without the node. Meta lets only one node drain at a time.
+
+use std::sync::atomic::Ordering;
+
+use conclave_cluster::meta::{MetaRefusal, MetaRequest};
+use conclave_node::Node;
+use conclave_node::membership::MetaError;
+
+use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
+use super::of_node::cluster_status_now;
+use super::{AdminResponse, Refusal};
+
+/// How many entries the other replicas may lag. They catch up on that many almost at once.
+const LAG_MAX: u64 = 100;
+
+/// The first feature level whose nodes know `DrainWhenSafe`. The request writes no new record format.
+const SINCE_LEVEL: u32 = 3;
+
+pub(super) async fn can_stop(number: u32, node: &Node) -> AdminResponse {
+    AdminResponse::CanStop { reasons: cluster_status_now(node).await.against_stopping(number) }
+}
+
+pub(super) fn linger(seconds: u32, node: &Node) -> AdminResponse {
+    node.linger_seconds.store(seconds, Ordering::Relaxed);
+    AdminResponse::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
+}
+
+pub(super) async fn drain(number: u32, node: &Node) -> AdminResponse {
+    let status = cluster_status_now(node).await;
+    let is_us = node.cluster.me().borrow().node == number;
+    let line = status.nodes.iter().find(|line| line.node == number);
+    let is_over = line.is_some_and(|line| matches!(line.stands, NodeStands::Drained | NodeStands::Down));
+    let is_done = is_over || is_us && node.streams_ended.initialized();
+    if is_done {
+        return AdminResponse::Drains { waits: Vec::new(), is_done };
+    }
+    let reasons = status.worth_waiting_for(number);
+    let knows = node.cluster.meta().borrow().all_speak(SINCE_LEVEL);
+    let request = match (knows, reasons.is_empty()) {
+        (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
+        (false, true) => MetaRequest::Drain { node: number },
+        (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
+    };
+    match node.cluster.ask(request).await {
+        Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done },
+        Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {
+            let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
+            AdminResponse::Drains { waits, is_done }
+        }
+        // Without a quorum this node serves nothing, so stopping it is safe. The others may be shutting down as well.
+        Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
+            AdminResponse::Drains { waits: Vec::new(), is_done: true }
+        }
+        // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
+        Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
+        Err(error) => Refusal::unavailable(error.to_string()).into(),
+    }
+}
+
+impl ClusterStatus {
+    /// Why a node cannot be stopped safely. Empty if it can.
+    pub fn against_stopping(&self, node: u32) -> Vec<String> {
+        self.reasons_to_stay(node, |left, voters| left * 2 > voters)
+    }
+
+    /// Why a node should wait before it is drained. Two replicas always need each other for a quorum, so the best moment is when
+    /// the other one has caught up.
+    pub(super) fn worth_waiting_for(&self, node: u32) -> Vec<String> {
+        self.reasons_to_stay(node, |left, voters| left * 2 > voters || voters <= 2 && left + 1 == voters)
+    }
+
+    /// `is_enough` gets the number of up-to-date voters that would be left, and the number of all voters.
+    fn reasons_to_stay(&self, node: u32, is_enough: fn(usize, usize) -> bool) -> Vec<String> {
+        let Some(line) = self.nodes.iter().find(|line| line.node == node) else {
+            return vec![format!("there is no node {node}")];
+        };
+        if matches!(line.stands, NodeStands::Down | NodeStands::Invited) {
+            return Vec::new();
+        }
+        let away = self.nodes.iter().filter(|line| line.node != node).filter_map(|line| {
+            let why = match line.stands {
+                NodeStands::Invited | NodeStands::Serving => return None,
+                NodeStands::Silent => "is not responding",
+                NodeStands::Draining => "is being drained",
+                NodeStands::Drained => "is drained",
+                NodeStands::Leaving => "is being removed",
+                NodeStands::Down => "is down",
+            };
+            Some(format!("node {} {why}", line.node))
+        });
+        let mut reasons: Vec<String> = away.collect();
+        let mut find = |is_harmed: &dyn Fn(&GroupLine) -> bool, text: &str| {
+            let groups = self.groups.iter().filter(|group| group.voters.contains(&node) && is_harmed(group));
+            let groups: Vec<Option<u16>> = groups.map(|group| group.shard).collect();
+            if !groups.is_empty() {
+                reasons.push(format!("{} {text}", named(&groups)));
+            }
+        };
+        find(&|group| !group.is_led(), "without a reachable leader");
+        find(&|group| !group.learners.is_empty(), "with replicas still being added");
+        let lacks = |group: &GroupLine| group.is_led() && !is_enough(self.left_without(node, group), group.voters.len());
+        find(&lacks, "would have no quorum of up-to-date replicas");
+        reasons
+    }
+
+    /// Whether there is nothing to wait for: the cluster has no fault, or only that of having two nodes.
+    pub fn is_settled(&self) -> bool {
+        let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
+        let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);
+        self.health != ClusterHealth::Unavailable && self.faults().len() <= usize::from(two_serve)
+    }
+
+    /// How many serving, up-to-date voters a group would have without `node`.
+    fn left_without(&self, node: u32, group: &GroupLine) -> usize {
+        let is_behind = |voter: u32| group.behind.iter().any(|behind| behind.node == voter && behind.entries > LAG_MAX);
+        let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.stands == NodeStands::Serving);
+        group.voters.iter().filter(|voter| **voter != node && serves(**voter) && !is_behind(**voter)).count()
+    }
+
+    /// Whether meta has a leader.
+    fn is_meta_led(&self) -> bool {
+        self.groups.iter().any(|group| group.shard.is_none() && group.is_led())
+    }
+
+    /// The largest lag of a node in any group, in entries.
+    pub fn lag_of(&self, node: u32) -> u64 {
+        let behind = self.groups.iter().flat_map(|group| &group.behind).filter(|behind| behind.node == node);
+        behind.map(|behind| behind.entries).max().unwrap_or(0)
+    }
+
+    /// Whether a node is serving and its replicas are up to date.
+    pub fn has_caught_up(&self, node: u32) -> bool {
+        let serves = self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
+        serves && self.are_leaders_heard() && self.lag_of(node) <= LAG_MAX
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::cluster::{Behind, NodeLine};
+    use super::*;
+
+    fn status(stands: [NodeStands; 3], behind: &[(u32, u64)]) -> ClusterStatus {
+        let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands));
+        let group = |shard| GroupLine {
+            shard,
+            leader: Some(1),
+            preferred: None,
+            voters: vec![1, 2, 3],
+            learners: Vec::new(),
+            committed: Some(200),
+            applied: Some(200),
+            behind: behind.iter().map(|&(node, entries)| Behind { node, entries }).collect(),
+        };
+        ClusterStatus::new("c".to_owned(), 1, 3, nodes.collect(), vec![group(None), group(Some(0)), group(Some(1))])
+    }
+
+    #[test]
+    fn a_node_can_go_while_the_others_have_everything() {
+        use NodeStands::{Down, Drained, Serving};
+        let all = [Serving; 3];
+        assert!(status(all, &[(2, 100)]).against_stopping(1).is_empty());
+        let late = "meta and shards 0-1 would have no quorum of up-to-date replicas";
+        assert_eq!(status(all, &[(2, 101)]).against_stopping(1), [late]);
+        assert!(status(all, &[(2, 101)]).against_stopping(2).is_empty(), "the one that lacks something can go");
+        assert_eq!(status([Serving, Serving, Drained], &[]).against_stopping(1), ["node 3 is drained", late]);
+        assert!(status([Serving, Serving, Down], &[]).against_stopping(3).is_empty(), "it has gone already");
+        assert_eq!(status(all, &[]).against_stopping(4), ["there is no node 4"]);
+    }
+
+    #[test]
+    fn of_two_nodes_one_goes_when_the_other_has_everything() {
+        let mut two = status([NodeStands::Serving; 3], &[]);
+        two.nodes.pop();
+        two.groups.iter_mut().for_each(|group| group.voters = vec![1, 2]);
+        assert_eq!(two.against_stopping(1).len(), 1, "the shards need both");
+        assert!(two.worth_waiting_for(1).is_empty());
+        two.groups[1].behind = vec![Behind { node: 2, entries: 101 }];
+        assert_eq!(two.worth_waiting_for(1), ["shard 0 would have no quorum of up-to-date replicas"]);
+    }
+
+    #[test]
+    fn two_of_three_are_not_all_that_there_are() {
+        let mut status = status([NodeStands::Serving, NodeStands::Serving, NodeStands::Drained], &[]);
+        assert!(!status.is_settled(), "{:?}", status.reasons);
+        status.nodes.pop();
+        (status.health, status.reasons) = (ClusterHealth::Degraded, vec!["one more failure".to_owned()]);
+        assert!(status.is_settled());
+    }
+
+    #[test]
+    fn nobody_goes_while_a_group_has_no_leader_or_is_being_moved() {
+        let mut status = status([NodeStands::Serving; 3], &[]);
+        status.groups[1].leader = None;
+        status.groups[2].learners = vec![4];
+        let expected = ["shard 0 without a reachable leader", "shard 1 with replicas still being added"];
+        assert_eq!(status.against_stopping(2), expected);
+    }
+}

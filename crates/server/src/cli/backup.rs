@@ -1,0 +1,106 @@
+//! `conclave backup`.
+
+mod check;
+mod create;
+mod output;
+mod restore;
+mod salvage;
+
+use std::fs::File;
+use std::io::{self, BufReader, Read, Write};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+
+use crate::admin::call::AskError;
+use crate::cli::args::WhichNode;
+
+const HELP: &str = "A backup contains the password keys of all accounts, so consider encrypting it:
+
+  conclave backup create - | age -r KEY > FILE
+  age -d -i IDENTITY FILE | conclave backup restore - --dir DIR
+
+A backup contains accounts, settings, and rooms with their affiliations and history, but no sessions. A restored cluster gets a \
+new name and a new CA, so nodes of the old cluster cannot join it.";
+
+#[derive(Args, Debug)]
+#[command(after_help = HELP)]
+pub struct Backup {
+    #[command(subcommand)]
+    pub command: BackupCommand,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum BackupCommand {
+    /// Back up the whole cluster while it runs, from any node. The backup contains everything acknowledged before it started
+    Create {
+        /// The output file, created readable only by its owner; - for standard output
+        file: PathBuf,
+        #[command(flatten)]
+        node: WhichNode,
+    },
+    /// Verify that a backup is intact, and show what it contains
+    Check {
+        /// The backup file; - for standard input
+        file: PathBuf,
+    },
+    /// Restore a backup into an empty directory, which becomes the first node of a new cluster
+    Restore {
+        /// The backup file; - for standard input
+        file: PathBuf,
+        /// The address at which other nodes will connect to this one, such as 10.0.0.1:7400; not needed for a single node
+        #[arg(long, value_name = "HOST:PORT")]
+        peer: Option<String>,
+        #[command(flatten)]
+        node: WhichNode,
+    },
+    /// Create a backup from the data directories of stopped nodes, after a majority of the nodes is permanently lost
+    Salvage {
+        /// Confirm that the most recent messages may be lost
+        #[arg(long, required = true)]
+        accept_loss: bool,
+        /// Continue although none of the directories contains these shards, such as 3,7
+        #[arg(long, value_name = "SHARDS", value_delimiter = ',')]
+        without_shards: Vec<u16>,
+        /// The output file; - for standard output
+        file: PathBuf,
+        /// The data directories of the nodes
+        #[arg(required = true, value_name = "DIR")]
+        dirs: Vec<PathBuf>,
+    },
+}
+
+pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), AskError> {
+    match &asked.command {
+        BackupCommand::Create { file, node } => create::create(file, node, out),
+        BackupCommand::Check { file } => check::check(file, out),
+        BackupCommand::Restore { file, peer, node } => {
+            restore::restore(file, peer.clone(), &node.directory().map_err(AskError::Settings)?, out)
+        }
+        BackupCommand::Salvage { accept_loss: _, without_shards, file, dirs } => {
+            salvage::salvage(file, dirs, without_shards, out)
+        }
+    }
+}
+
+/// Whether the name stands for standard input or output.
+fn is_standard(file: &Path) -> bool {
+    file.as_os_str() == "-"
+}
+
+fn open(file: &Path) -> Result<Box<dyn Read>, AskError> {
+    if is_standard(file) {
+        return Ok(Box::new(io::stdin().lock()));
+    }
+    let opened = File::open(file).map_err(|cause| refused(format!("cannot open {}: {cause}", file.display())))?;
+    Ok(Box::new(BufReader::new(opened)))
+}
+
+/// The name of a file, for people.
+fn name_of(file: &Path) -> String {
+    if is_standard(file) { "standard input".to_owned() } else { file.display().to_string() }
+}
+
+fn refused(text: String) -> AskError {
+    AskError::Refused(text)
+}

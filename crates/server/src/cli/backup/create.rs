@@ -1,0 +1,64 @@
+//! `conclave backup create`: the node sends the backup, and it is checked while it is stored.
+
+use std::cell::Cell;
+use std::io::{self, Read, Write};
+use std::path::Path;
+
+use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
+
+use super::check::{complain_of, summary};
+use super::output::Output;
+use super::{is_standard, refused};
+use crate::admin::backup::{KEPT, SILENCE_MAX};
+use crate::admin::call::{AskError, connect};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::WhichNode;
+
+pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let mut output = Output::open(file)?;
+    let mut client = connect(node)?;
+    let AdminResponse::BackupFollows = client.obtain(&AdminRequest::Backup)? else { return Err(AskError::strange()) };
+    let mut stream = client.into_stream();
+    let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
+    stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
+    let (head, contents) = copy(&mut stream, &mut output)?;
+    output.keep()?;
+    complain_of(&contents);
+    // The node notes the time of the backup, and closes the connection. The backup is good in any case.
+    let told = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());
+    let _ = told.and_then(|()| stream.read(&mut [0]));
+    if is_standard(file) {
+        return Ok(());
+    }
+    writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(AskError::Output)
+}
+
+fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Contents), AskError> {
+    let unwritten = Cell::new(None);
+    let copied = BackupReader::open(Copying { from, to: &mut *output, unwritten: &unwritten })
+        .and_then(|(head, mut reader)| Ok((head, Contents::read(&mut reader)?)));
+    match (copied, unwritten.take()) {
+        (_, Some(cause)) => Err(output.failed(&cause)),
+        (Err(error), None) => Err(refused(format!("no backup was created: the data from the node {error}"))),
+        (Ok(copied), None) => Ok(copied),
+    }
+}
+
+/// Passes on all that it reads.
+struct Copying<'a, R, W> {
+    from: R,
+    to: W,
+    /// Why a write has failed.
+    unwritten: &'a Cell<Option<io::Error>>,
+}
+
+impl<R: Read, W: Write> Read for Copying<'_, R, W> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.from.read(buffer)?;
+        self.to.write_all(&buffer[..read]).map_err(|cause| {
+            self.unwritten.set(Some(cause));
+            io::Error::other("cannot write the backup")
+        })?;
+        Ok(read)
+    }
+}

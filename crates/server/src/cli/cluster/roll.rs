@@ -1,0 +1,174 @@
+//! `conclave cluster roll`: restarts or upgrades all nodes, one after the other.
+
+use std::io::Write;
+use std::net::Ipv6Addr;
+use std::process::Command;
+
+use clap::Args;
+
+use super::drain::{after_drain, await_drained, drain_when_safe, status};
+use super::say;
+use super::wait::until;
+use crate::admin::call::AskError;
+use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use crate::cli::args::WhichNode;
+
+pub(super) const HELP: &str = "\
+COMMAND runs in a shell on this machine, once for each node. In it, {node} is replaced with the node number, {address} with the \
+node's peer address, and {host} with the host of that address. COMMAND must install the new version, if there is one, and \
+restart the node. Examples:
+
+  conclave cluster roll --run 'ssh {host} systemctl restart conclave'
+  conclave cluster roll --to 0.6.0 --run 'scp conclave_0.6.0-1_amd64.deb {host}: && \
+ssh {host} \"apt-get install -y ./conclave_0.6.0-1_amd64.deb && systemctl restart conclave\"'
+
+The roll stops at the first failure. If you run it again, it starts with the node that it left drained or stopped. With \
+--to, it skips nodes that already run that version.";
+
+#[derive(Args, Debug)]
+pub struct ClusterRoll {
+    /// The command that restarts a node
+    #[arg(long, value_name = "COMMAND")]
+    pub run: String,
+    /// The version that each node must run afterwards
+    #[arg(long, value_name = "VERSION")]
+    pub to: Option<String>,
+    /// The timeout for each node to restart and catch up, in seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    pub timeout: u64,
+}
+
+pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let before = status(which)?;
+    let mut left = in_turn(&before);
+    let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.stands == NodeStands::Serving;
+    for node in left.extract_if(.., |node| runs_it(node)) {
+        say(out, &format!("node {} already runs {}", node.node, node.version))?;
+    }
+    // A bad address fails the roll before any node is drained.
+    left.iter().try_for_each(|node| filled_in(&asked.run, node).map(drop))?;
+    while let Some(node) = left.first() {
+        if let Err(error) = restart(node, asked, which, out) {
+            let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
+            return Err(AskError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
+        }
+        left.remove(0);
+    }
+    let after = status(which)?;
+    say(out, "all nodes are done")?;
+    match after.next_feature_level() {
+        Some(level) => say(out, &format!("all nodes support feature level {level}; enable it with `conclave cluster upgrade`")),
+        None => Ok(()),
+    }
+}
+
+/// All members of the cluster, in restart order. Nodes that an earlier attempt left drained or stopped come first, because the
+/// others wait for them. The meta leader comes last, so that meta moves only once.
+fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
+    let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
+    let belongs = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
+    let mut nodes: Vec<NodeLine> = status.nodes.iter().filter(belongs).cloned().collect();
+    nodes.sort_by_key(|node| (node.stands == NodeStands::Serving, Some(node.node) == leader, node.node));
+    nodes
+}
+
+fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+    let number = node.node;
+    let command = filled_in(&asked.run, node)?;
+    // A node that was drained or stopped by an earlier attempt is no reason to wait.
+    let others_serve = |status: &ClusterStatus| {
+        let down = status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down);
+        down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
+    };
+    if node.stands == NodeStands::Serving {
+        until(asked.timeout, which, out, others_serve)?;
+        drain_when_safe(number, Some(asked.timeout), which, out)?;
+        await_drained(number, which)?;
+        // Harm that no waiting avoids, as with two nodes, does not stop a roll.
+        after_drain(number, true, asked.timeout, which, out)?;
+    }
+    say(out, &format!("node {number} is drained; running: {command}"))?;
+    let ended = Command::new("/bin/sh").arg("-c").arg(&command).status();
+    let ended = ended.map_err(|cause| AskError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
+    if !ended.success() {
+        return Err(AskError::NotNow(format!(
+            "the command for node {number} failed ({ended}); the node accepts no clients until a restart or `conclave cluster \
+             undrain {number}`"
+        )));
+    }
+    let is_back = |status: &ClusterStatus| {
+        let line = status.nodes.iter().find(|line| line.node == number).ok_or_else(|| format!("there is no node {number}"))?;
+        if line.incarnation <= node.incarnation {
+            return Err(format!("node {number} has not restarted yet"));
+        }
+        match &asked.to {
+            Some(version) if *version != line.version => Err(format!("node {number} runs {}, not {version}", line.version)),
+            _ if status.has_caught_up(number) => Ok(()),
+            _ => Err(format!("node {number} is catching up")),
+        }
+    };
+    let status = until(asked.timeout, which, out, is_back)?;
+    let version = status.nodes.iter().find(|line| line.node == number).map_or("", |line| &line.version);
+    say(out, &format!("node {number} runs {version} and has caught up"))
+}
+
+/// Fills in the node's number and address. Both go through a shell, and the address comes from the settings of another machine.
+fn filled_in(command: &str, node: &NodeLine) -> Result<String, AskError> {
+    let command = command.replace("{node}", &node.node.to_string());
+    match plain_host(&node.peer) {
+        Some(host) => Ok(command.replace("{host}", host).replace("{address}", &node.peer)),
+        None if !command.contains("{host}") && !command.contains("{address}") => Ok(command),
+        None => Err(AskError::NotNow(format!(
+            "the peer address of node {} is not a valid HOST:PORT: {:?}; correct its `peer_advertise`, and restart it by hand",
+            node.node, node.peer
+        ))),
+    }
+}
+
+/// The host of an address. `None` if a shell could read the address as code, or a program could read it as an option.
+fn plain_host(address: &str) -> Option<&str> {
+    let (host, port) = address.rsplit_once(':')?;
+    let is_name = host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter));
+    let name = Some(host).filter(|host| is_name && !host.is_empty() && !host.starts_with('-'));
+    let ip = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).filter(|ip| ip.parse::<Ipv6Addr>().is_ok());
+    name.or(ip).filter(|_| port.parse::<u16>().is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::cluster::GroupLine;
+
+    #[test]
+    fn what_an_earlier_attempt_left_comes_first_and_the_leader_of_meta_last() {
+        use NodeStands::{Down, Drained, Invited, Serving};
+        let stands = [Serving, Serving, Drained, Down, Invited];
+        let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands)).collect();
+        let meta = GroupLine {
+            shard: None,
+            leader: Some(1),
+            preferred: None,
+            voters: vec![1, 2, 3],
+            learners: Vec::new(),
+            committed: None,
+            applied: None,
+            behind: Vec::new(),
+        };
+        let status = ClusterStatus::new("c".to_owned(), 1, 3, nodes, vec![meta]);
+        assert_eq!(in_turn(&status).iter().map(|node| node.node).collect::<Vec<_>>(), [3, 4, 2, 1]);
+    }
+
+    #[test]
+    fn a_command_gets_the_node_s_name_and_no_more() {
+        let node = |peer: &str| NodeLine { peer: peer.to_owned(), ..NodeLine::for_tests(2, NodeStands::Serving) };
+        let filled =
+            |peer: &str| filled_in("ssh {host} restart {node} # {address}", &node(peer)).map_err(|error| error.to_string());
+        assert_eq!(filled("db2.example.org:7400").unwrap(), "ssh db2.example.org restart 2 # db2.example.org:7400");
+        assert_eq!(filled("[::1]:7400").unwrap(), "ssh ::1 restart 2 # [::1]:7400");
+        for peer in ["$(reboot):1", "-v:1", "[-v]:1", "db2:1;true", "db2:$(true)", "db2:1\n", "[a-z]:1", "[[::1]]:1", ":1", "-v"]
+        {
+            assert!(filled(peer).unwrap_err().contains("not a valid HOST:PORT"), "{peer}");
+        }
+        assert_eq!(filled_in("restart {node}", &node("-v:1")).unwrap(), "restart 2");
+    }
+}

@@ -1,0 +1,166 @@
+//! The state of a cluster as a table, for the terminal.
+
+use std::fmt::Write as _;
+
+use super::figures;
+use crate::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, ranges, utc};
+use crate::cli::terminal::{self, escaped};
+
+/// The columns of a terminal that is as wide as most.
+const WIDTH: usize = 120;
+
+/// The whole text. With three nodes, every line fits a terminal of 120 columns.
+pub fn of(status: &ClusterStatus) -> String {
+    let mut text = format!("{}\n", health(status));
+    let mut line = |words: &str| {
+        // Writing to a string does not fail.
+        let _ = writeln!(text, "{words}");
+    };
+    status.reasons.iter().for_each(|reason| line(&wrapped(reason)));
+    let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
+    line(&format!("cluster {}, {shards} shards, feature level {}", escaped(&status.cluster), status.feature_level));
+    line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
+    if status.nodes.len() > 1 {
+        line(&stopping(status));
+    }
+    if !status.warnings.is_empty() {
+        line("\nwarnings:");
+        status.warnings.iter().for_each(|warning| line(&wrapped(warning)));
+    }
+    text.push('\n');
+    text += &aligned(
+        ["NODE", "STATE", "VERSION", "UP", "CLIENTS", "ROOMS", "DISK FREE", "CERTIFICATE", "LEADS"],
+        status.nodes.iter().map(|node| node_row(node, status)),
+    );
+    text.push('\n');
+    let addresses = |node: &NodeLine| [node.node.to_string(), figures::listening(&node.clients_at), node.peer.clone()];
+    text += &aligned(["NODE", "CLIENTS AT", "OTHER NODES AT"], status.nodes.iter().map(addresses));
+    text.push('\n');
+    text += &aligned(["SHARDS", "LEADER", "REPLICAS", "BEHIND"], group_rows(status));
+    if !status.failovers.is_empty() {
+        text += "\nrecent failovers (`conclave cluster events` shows more):\n";
+        text.extend(status.failovers.iter().map(|event| terminal::line(&format!("  {}  {}", utc(event.time_ms), event.text))));
+    }
+    text
+}
+
+/// A sentence below a headline, in lines that fit the terminal.
+pub(super) fn wrapped(sentence: &str) -> String {
+    let (mut text, mut width) = (" ".to_owned(), 1);
+    for word in escaped(sentence).split(' ') {
+        let length = word.chars().count() + 1;
+        if width + length > WIDTH {
+            text.push_str("\n   ");
+            width = 3;
+        }
+        text.push(' ');
+        text.push_str(word);
+        width += length;
+    }
+    text
+}
+
+fn health(status: &ClusterStatus) -> &'static str {
+    match status.health {
+        ClusterHealth::Healthy => "healthy",
+        ClusterHealth::Degraded if !status.alarms().is_empty() => "degraded: an alarm needs attention",
+        ClusterHealth::Degraded => "degraded: everything works, but one more failure may interrupt it",
+        ClusterHealth::Unavailable => "unavailable: some rooms or accounts are not served",
+    }
+}
+
+fn backup(status: &ClusterStatus) -> String {
+    status.last_backup.map_or_else(|| "none".to_owned(), |seconds| utc(seconds * 1000))
+}
+
+fn stopping(status: &ClusterStatus) -> String {
+    match &status.may_stop[..] {
+        [] => "no node can be stopped safely now; `conclave cluster can-stop NODE` shows why".to_owned(),
+        [node] => format!("only node {node} can be stopped now"),
+        [most @ .., last] => {
+            let most: Vec<String> = most.iter().map(u32::to_string).collect();
+            format!("one node can be stopped now: {} or {last}", most.join(", "))
+        }
+    }
+}
+
+fn node_row(node: &NodeLine, status: &ClusterStatus) -> [String; 9] {
+    let stands = match node.stands {
+        NodeStands::Invited => "invited",
+        NodeStands::Serving => "serving",
+        NodeStands::Silent => "SILENT",
+        NodeStands::Draining => "draining",
+        NodeStands::Drained => "drained",
+        NodeStands::Leaving => "leaving",
+        NodeStands::Down => "DOWN",
+    };
+    let version = if node.incarnation > 0 { &node.version } else { "-" };
+    let [up, clients, rooms, disk, certificate] = figures::cells(node, status.time);
+    [node.node.to_string(), stands.to_owned(), version.to_owned(), up, clients, rooms, disk, certificate, leads(node, status)]
+}
+
+/// The shards themselves stand in the table of groups.
+fn leads(node: &NodeLine, status: &ClusterStatus) -> String {
+    let leads: Vec<&GroupLine> = status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
+    let meta = leads.iter().any(|group| group.shard.is_none()).then(|| "meta".to_owned());
+    let shards = match leads.iter().filter(|group| group.shard.is_some()).count() {
+        0 => None,
+        1 => Some("1 shard".to_owned()),
+        many => Some(format!("{many} shards")),
+    };
+    let leads: Vec<String> = meta.into_iter().chain(shards).collect();
+    if leads.is_empty() { "-".to_owned() } else { leads.join(", ") }
+}
+
+/// Groups with equal values share a line; meta has its own.
+fn group_rows(status: &ClusterStatus) -> impl Iterator<Item = [String; 4]> {
+    let mut rows: Vec<(Vec<Option<u16>>, [String; 3])> = Vec::new();
+    for group in &status.groups {
+        let said = [leader(group), replicas(group), behind(group, status)];
+        match rows.iter_mut().find(|(shards, other)| *other == said && !shards.contains(&None)) {
+            Some((shards, _)) if group.shard.is_some() => shards.push(group.shard),
+            _ => rows.push((vec![group.shard], said)),
+        }
+    }
+    rows.into_iter().map(|(shards, [leader, replicas, behind])| [which(&shards), leader, replicas, behind])
+}
+
+fn which(shards: &[Option<u16>]) -> String {
+    let numbers: Vec<u16> = shards.iter().copied().flatten().collect();
+    if numbers.is_empty() { "meta".to_owned() } else { ranges(&numbers) }
+}
+
+fn leader(group: &GroupLine) -> String {
+    group.leader.filter(|_| group.is_led()).map_or_else(|| "NONE".to_owned(), |node| node.to_string())
+}
+
+fn replicas(group: &GroupLine) -> String {
+    let voters = group.voters.iter().map(u32::to_string);
+    let learners = group.learners.iter().map(|node| format!("({node})"));
+    voters.chain(learners).collect::<Vec<_>>().join(" ")
+}
+
+/// The lag of an unreachable node changes with every message, so the table says only that it is unreachable.
+fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
+    if group.committed.is_none() {
+        return "unknown".to_owned();
+    }
+    let is_away = |node: u32| status.nodes.iter().any(|line| line.node == node && line.is_away());
+    let away = group.voters.iter().filter(|node| is_away(**node)).map(|node| format!("node {node} is unreachable"));
+    let late = group.behind.iter().filter(|behind| !is_away(behind.node));
+    let late = late.map(|behind| format!("node {} by {}", behind.node, behind.entries));
+    let all: Vec<String> = away.chain(late).collect();
+    if all.is_empty() { "none".to_owned() } else { all.join(", ") }
+}
+
+pub(super) fn aligned<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows: Vec<[String; N]> =
+        std::iter::once(head.map(str::to_owned)).chain(rows.map(|row| row.map(|cell| escaped(&cell)))).collect();
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: [usize; N] = std::array::from_fn(width);
+    let line = |row: &[String; N]| {
+        let cells: Vec<String> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
+        format!("{}\n", cells.join("  ").trim_end())
+    };
+    rows.iter().map(line).collect()
+}

@@ -1,0 +1,256 @@
+mod waiting;
+
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use clap::Parser;
+use expect_test::expect;
+
+use super::*;
+use crate::admin::cluster::{Behind, ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, PendingResponse};
+use crate::admin::events::NodeEvent;
+use crate::admin::{Target, scripted_node};
+use crate::cli::args::{Arguments, Command};
+
+/// A cluster that records its requests. Before the third upgrade the last node gets the new version.
+#[derive(Default)]
+struct Asked(Mutex<Vec<String>>);
+
+impl Target for Asked {
+    fn node(&self) -> &conclave_node::Node {
+        unreachable!("only membership requests are sent")
+    }
+
+    fn membership(&self) -> &dyn Membership {
+        self
+    }
+}
+
+impl Membership for Asked {
+    fn status(&self) -> PendingResponse<'_, ClusterStatus> {
+        Box::pin(async { Ok(three()) })
+    }
+
+    fn invite(&self, peer: String) -> PendingResponse<'_, String> {
+        self.0.lock().unwrap().push(format!("invite {peer}"));
+        Box::pin(async { Ok("TOKEN".to_owned()) })
+    }
+
+    fn drain(&self, node: u32) -> PendingResponse<'_, ()> {
+        self.0.lock().unwrap().push(format!("drain {node}"));
+        Box::pin(async { Ok(()) })
+    }
+
+    fn remove(&self, node: u32) -> PendingResponse<'_, ()> {
+        Box::pin(async move { Err(format!("node {node} still has replicas; drain it first")) })
+    }
+
+    fn upgrade(&self) -> PendingResponse<'_, Upgraded> {
+        let mut asked = self.0.lock().unwrap();
+        asked.push("upgrade".to_owned());
+        let outcome = match asked.iter().filter(|what| *what == "upgrade").count() {
+            1 => Ok(Upgraded { from: 1, to: 1 }),
+            2 => Err("node 3 does not speak feature level 2".to_owned()),
+            _ => Ok(Upgraded { from: 1, to: 2 }),
+        };
+        Box::pin(async { outcome })
+    }
+}
+
+/// When the status is told, in seconds since 1970.
+const NOW: u64 = 1_793_239_200;
+
+fn three() -> ClusterStatus {
+    let node = |node: u32, stands: NodeStands, incarnation| {
+        let version = if incarnation == 0 { "" } else { "0.1.0" }.to_owned();
+        let feature_level = if incarnation == 0 { 0 } else { 1 };
+        let figures = (stands == NodeStands::Serving).then_some(NodeFigures {
+            began_ms: (NOW - 300_000) * 1000,
+            sessions: 1204,
+            rooms: 311,
+            disk_free: Some(41_000_000_000),
+            disk_size: Some(50_000_000_000),
+            disk_reserve: 0,
+            certificate_end: Some(NOW + 80 * 24 * 3600),
+            installed: None,
+            alarms: Default::default(),
+        });
+        NodeLine { version, feature_level, incarnation, figures, ..NodeLine::for_tests(node, stands) }
+    };
+    let group = |shard: Option<u16>, leader, behind: &[Behind]| GroupLine {
+        shard,
+        leader,
+        preferred: None,
+        voters: vec![1, 2, 3],
+        learners: Vec::new(),
+        committed: leader.map(|_| 4711),
+        applied: leader.map(|_| 4711),
+        behind: behind.to_vec(),
+    };
+    let mut groups = vec![group(None, Some(1), &[])];
+    groups.extend((0..5).map(|shard| group(Some(shard), Some(1 + u32::from(shard) % 2), &[])));
+    groups.push(group(Some(5), None, &[]));
+    groups.push(group(Some(6), Some(2), &[Behind { node: 3, entries: 12 }]));
+    groups.push(GroupLine { learners: vec![4], ..group(Some(7), Some(2), &[]) });
+    let nodes =
+        [(1, NodeStands::Serving, 4), (2, NodeStands::Draining, 1), (3, NodeStands::Down, 12), (4, NodeStands::Invited, 0)];
+    let nodes = nodes.map(|(number, stands, life)| node(number, stands, life)).to_vec();
+    let mut status = ClusterStatus::new("c0ffee".to_owned(), 1, 1, nodes, groups);
+    status.look_ahead(NOW, Some(NOW - 27 * 3600));
+    let text = "shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s".to_owned();
+    let event = "failover".to_owned();
+    status.failovers = vec![NodeEvent { time_ms: (NOW - 60) * 1000, node: 1, event, about: Some(3), life: None, text }];
+    status
+}
+
+/// Runs the words as typed after `conclave cluster`. Returns the output, or the reason why it failed.
+fn typed(words: &str, dir: &Path) -> String {
+    let line = words.replace("DIR", dir.to_str().unwrap());
+    let arguments = ["conclave", "cluster"].into_iter().chain(line.split(' '));
+    let Command::Cluster(cluster) = Arguments::try_parse_from(arguments).unwrap().command else { panic!("{words}") };
+    let mut out = Vec::new();
+    let done = run(&cluster, &mut out);
+    let not = done.err().map_or_else(String::new, |error| format!("not done: {error}\n"));
+    let said = String::from_utf8(out).unwrap() + &not;
+    said.replace(dir.to_str().unwrap(), "DIR")
+}
+
+#[test]
+fn a_cluster_is_seen_at_a_glance() {
+    expect![[r#"
+        unavailable: some rooms or accounts are not served
+          shard 5 has no reachable leader; check that a majority of the replicas is running
+          node 3 is down: restart it
+          the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If their disks are lost,
+            recover the data of the other nodes with `conclave backup salvage`
+        cluster c0ffee, 8 shards, feature level 1
+        reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: 2026-10-27 23:00:00 UTC
+        no node can be stopped safely now; `conclave cluster can-stop NODE` shows why
+
+        warnings:
+          the last backup is 27 hours old; check that the backup job still runs
+
+        NODE  STATE     VERSION  UP        CLIENTS  ROOMS  DISK FREE     CERTIFICATE    LEADS
+        1     serving   0.1.0    3 d 11 h  1204     311    41 GB (82 %)  to 2027-01-17  meta, 3 shards
+        2     draining  0.1.0    unknown   -        -      -             -              4 shards
+        3     DOWN      0.1.0    -         -        -      -             -              -
+        4     invited   -        -         -        -      -             -              -
+
+        NODE  CLIENTS AT     OTHER NODES AT
+        1     10.0.0.1:5222  10.0.0.1:7400
+        2     10.0.0.2:5222  10.0.0.2:7400
+        3     10.0.0.3:5222  10.0.0.3:7400
+        4     10.0.0.4:5222  10.0.0.4:7400
+
+        SHARDS   LEADER  REPLICAS   BEHIND
+        meta     1       1 2 3      node 3 is unreachable
+        0, 2, 4  1       1 2 3      node 3 is unreachable
+        1, 3, 6  2       1 2 3      node 3 is unreachable
+        5        NONE    1 2 3      unknown
+        7        2       1 2 3 (4)  node 3 is unreachable
+
+        recent failovers (`conclave cluster events` shows more):
+          2026-10-29 01:59:00 UTC  shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s
+    "#]]
+    .assert_eq(&table::of(&three()));
+    let alone = NodeLine { feature_level: 2, ..NodeLine::for_tests(1, NodeStands::Serving) };
+    let group = |shard| GroupLine {
+        shard,
+        leader: Some(1),
+        preferred: None,
+        voters: vec![1],
+        learners: Vec::new(),
+        committed: Some(1),
+        applied: Some(1),
+        behind: Vec::new(),
+    };
+    let groups = [None].into_iter().chain((0..16).map(Some)).map(group).collect();
+    expect![[r#"
+        healthy
+        cluster c0ffee, 16 shards, feature level 1
+        reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: none
+
+        warnings:
+          all nodes support feature level 2; enable it with `conclave cluster upgrade` (this cannot be undone)
+
+        NODE  STATE    VERSION  UP       CLIENTS  ROOMS  DISK FREE  CERTIFICATE  LEADS
+        1     serving  0.1.0    unknown  -        -      -          -            meta, 16 shards
+
+        NODE  CLIENTS AT     OTHER NODES AT
+        1     10.0.0.1:5222  10.0.0.1:7400
+
+        SHARDS  LEADER  REPLICAS  BEHIND
+        meta    1       1         none
+        0-15    1       1         none
+    "#]]
+    .assert_eq(&{
+        let mut status = ClusterStatus::new("c0ffee".to_owned(), 1, 1, vec![alone], groups);
+        status.look_ahead(NOW, None);
+        table::of(&status)
+    });
+    assert!(table::of(&three()).lines().all(|line| line.len() <= 120));
+}
+
+#[test]
+fn a_running_node_is_asked() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut said = typed("status --dir DIR", dir.path());
+    let asked = Arc::new(Asked::default());
+    let node = asked.clone();
+    scripted_node::serve(dir.path(), move |ask| {
+        let node = node.clone();
+        Box::pin(async move { ask.answer(node.as_ref()).await })
+    });
+    for words in ["invite 10.0.0.4:7400", "drain 2", "remove 2", "upgrade", "upgrade", "upgrade"] {
+        said += &typed(&format!("{words} --dir DIR"), dir.path());
+    }
+    // The exit status tells the same, for scripts.
+    let fails = "not done: some rooms or accounts are unavailable; see the status for the reasons\n";
+    assert_eq!(typed("status --dir DIR", dir.path()), table::of(&three()) + fails);
+    let json = typed("status --json --dir DIR", dir.path());
+    assert_eq!(serde_json::from_str::<ClusterStatus>(json.strip_suffix(fails).unwrap()).unwrap(), three());
+    expect![[r#"
+        not done: no node is running here: nothing is listening on DIR/admin.sock. Start one with `conclave serve`, or pass the data directory of a running node with --dir
+        TOKEN
+        node 2 is draining; it is done when `conclave cluster status` shows `drained`
+        not done: node 2 still has replicas; drain it first
+        the feature level is already 1, and no node supports a higher one
+        not done: node 3 does not speak feature level 2
+        the feature level is 2 now; it was 1
+    "#]].assert_eq(&said);
+    assert_eq!(*asked.0.lock().unwrap(), ["invite 10.0.0.4:7400", "drain 2", "upgrade", "upgrade", "upgrade"]);
+}
+
+#[test]
+fn a_directory_becomes_one_node_and_no_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let nowhere = typed("init --peer nowhere --dir DIR", dir.path());
+    assert!(nowhere.contains("not done: \"nowhere\" is not a valid peer address"), "{nowhere}");
+    let said = typed("init --shards 4 --peer 10.0.0.1:7400 --dir DIR", dir.path());
+    assert!(said.contains("the first node of a new cluster"), "{said}");
+    let again = typed("init --dir DIR", dir.path());
+    assert!(again.contains("not done: DIR already belongs to a node"), "{again}");
+    let no_token = typed("join hello --dir DIR", dir.path());
+    assert!(no_token.contains("not done: invalid join token"), "{no_token}");
+}
+
+#[test]
+fn a_token_comes_from_the_command_line_or_a_file() {
+    for words in ["join", "join TOKEN --token-file F", "init --shards 0", "drain x", "invite", "upgrade 2"] {
+        let arguments = ["conclave", "cluster"].into_iter().chain(words.split(' '));
+        assert!(Arguments::try_parse_from(arguments).is_err(), "{words}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_the_messages_about_damage_name_exists() {
+    let dir = tempfile::tempdir().unwrap();
+    let running = crate::run::Running::start(crate::run::tests::settings(dir.path(), &[])).await.unwrap();
+    let path = dir.path().to_owned();
+    let refused = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();
+    assert!(refused.contains("another process"), "{refused}");
+    running.stop().await;
+    let path = dir.path().to_owned();
+    let said = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();
+    assert_eq!(said, "No corruption found; nothing was changed.\n");
+}

@@ -1,0 +1,44 @@
+//! Messages to people on standard error, beside the log.
+
+use std::fmt::Display;
+use std::io::{self, Write};
+
+use crate::cli::terminal;
+
+/// Writes a message. A failure is ignored, because there is no other place to report it.
+pub(crate) fn complain(what: &dyn Display) {
+    let _ = write_line(&mut io::stderr(), what);
+}
+
+/// Writes the line in one call. The nodes of `conclave dev` share standard error, and another process could write between the
+/// parts of a line. Some messages have several lines, so a message that quotes a user escapes the quote itself.
+fn write_line(to: &mut impl Write, what: &dyn Display) -> io::Result<()> {
+    let text: String = format!("conclave: {what}").split('\n').map(terminal::line).collect();
+    to.write_all(text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Records each write separately.
+    struct Writes(Vec<Vec<u8>>);
+
+    impl Write for Writes {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0.push(bytes.to_vec());
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_line_is_one_write() {
+        let mut writes = Writes(Vec::new());
+        write_line(&mut writes, &format_args!("node {} has ended ({})", 2, "signal: 9")).unwrap();
+        assert_eq!(writes.0, [b"conclave: node 2 has ended (signal: 9)\n"]);
+    }
+}

@@ -1,0 +1,50 @@
+//! `conclave room idle`: lists and destroys unused rooms.
+
+use std::io::Write;
+
+use conclave_xmpp::Timestamp;
+
+use crate::admin::call::{AskError, connect};
+use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
+use crate::admin::rooms::IdleRoomLine;
+use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{listing, terminal};
+
+/// `garden@conference.example.org: last used on 2026-01-31`
+pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    listing::print(&rooms(days, node)?, form, "no room has been idle that long", |line| {
+        let time = Timestamp(line.used.saturating_mul(1000)).to_string();
+        format!("{}: last used on {}", line.room, time.split('T').next().unwrap_or_default())
+    })
+}
+
+/// Prints each room as soon as it is destroyed, so that the output is accurate even if a later one fails.
+pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl Write) -> Result<String, AskError> {
+    let rooms = rooms(days, node)?;
+    let mut client = connect(node)?;
+    let mut destroyed = Vec::new();
+    for IdleRoomLine { room, .. } in rooms {
+        let ask = AdminRequest::RoomDestroy(RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) });
+        match client.ask(&ask).map_err(AskError::Client)? {
+            AdminResponse::RoomDestroyed { room } => {
+                if !form.json {
+                    writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(AskError::Output)?;
+                }
+                destroyed.push(room);
+            }
+            // A user has joined or destroyed the room since it was listed.
+            AdminResponse::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
+            AdminResponse::Refused { text, .. } => return Err(AskError::Refused(text)),
+            _ => return Err(AskError::strange()),
+        }
+    }
+    if form.json || destroyed.is_empty() {
+        return listing::print(&destroyed, form, "no room has been idle that long", String::clone);
+    }
+    Ok(String::new())
+}
+
+fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, AskError> {
+    listing::all(node, |after| AdminRequest::RoomIdle(RoomIdle { days, after }))
+}

@@ -1,0 +1,72 @@
+//! What `conclave room` lists.
+
+use super::of_room;
+use crate::admin::call::{AskError, connect};
+use crate::admin::cluster::utc;
+use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
+use crate::admin::operations::occupants::RoomOccupants;
+use crate::admin::operations::rooms::{RoomList, RoomShow};
+use crate::admin::rooms::{AffiliationLine, ModerationLine, OccupantLine, OptionLine, RoomRow};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::listing;
+
+/// `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`
+pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after }))?;
+    listing::print(&rooms, form, "there are no rooms", |line| format!("{}: {}", line.room, of_room(line)))
+}
+
+/// `membersonly=0  Only members may enter`
+pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let AdminResponse::Options { options } = connect(node)?.obtain(&AdminRequest::RoomOptions(request))? else {
+        return Err(AskError::strange());
+    };
+    listing::print(&options, form, "the room has no options", |OptionLine { name, label, values, choices }| {
+        let choices = if choices.is_empty() { String::new() } else { format!(": {}", choices.join(", ")) };
+        let set = if values.is_empty() { vec![String::new()] } else { values.clone() };
+        let set: Vec<String> = set.iter().map(|value| format!("{name}={value}")).collect();
+        format!("{}  ({label}{choices})", set.join(" "))
+    })
+}
+
+/// `romeo@example.org: owner, with the nick Romeo (founder)`
+pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let all: Vec<AffiliationLine> =
+        listing::all(node, |after| AdminRequest::RoomAffiliations(RoomAffiliations { after, ..request.clone() }))?;
+    listing::print(&all, form, "this room has no affiliations", |line| {
+        let nick = line.nick.as_ref().map_or_else(String::new, |nick| format!(", with the nick {nick}"));
+        let reason = line.reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
+        format!("{}: {}{}{nick}{reason}", line.jid, line.affiliation, until(line.until))
+    })
+}
+
+/// `Romeo: romeo@example.org, moderator, owner`
+pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let all: Vec<OccupantLine> =
+        listing::all(node, |after| AdminRequest::RoomOccupants(RoomOccupants { after, ..request.clone() }))?;
+    listing::print(&all, form, "this room has no occupants", |line| {
+        let rank = if line.affiliation == "none" { String::new() } else { format!(", {}", line.affiliation) };
+        format!("{}: {}, {}{}{rank}", line.nick, line.jid, line.role, until(line.until))
+    })
+}
+
+/// `2026-10-29 02:00:00 UTC  romeo@example.org: tybalt@example.org is outcast until 2026-10-29 04:00:00 UTC now (brawling)`
+pub(super) fn moderations(request: &RoomModerations, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+    let all: Vec<ModerationLine> =
+        listing::all(node, |after| AdminRequest::RoomModerations(RoomModerations { after, ..request.clone() }))?;
+    listing::print(&all, form, "the moderation log of this room is empty", |line| {
+        let given = match (&line.role, &line.affiliation) {
+            (Some(role), _) if role == "none" => "was kicked".to_owned(),
+            (Some(given), _) | (None, Some(given)) => format!("is {given}{} now", until(line.until)),
+            (None, None) => "has changed".to_owned(),
+        };
+        let nick = line.nick.as_ref().map_or_else(String::new, |nick| format!(", {nick},"));
+        let reason = line.reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
+        format!("{}  {}: {}{nick} {given}{reason}", utc(line.time.saturating_mul(1000)), line.by, line.jid)
+    })
+}
+
+fn until(seconds: Option<u64>) -> String {
+    seconds.map_or_else(String::new, |seconds| format!(" until {}", utc(seconds.saturating_mul(1000))))
+}

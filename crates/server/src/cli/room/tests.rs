@@ -1,0 +1,193 @@
+use std::path::Path;
+
+use clap::Parser;
+use conclave_cluster::delivery::answer::FoundRoom;
+use conclave_cluster::delivery::request::Search;
+use conclave_muc::change::Destruction;
+use conclave_muc::service_request::ServiceRequest;
+use conclave_xmpp::{BareJid, Element};
+use expect_test::expect;
+
+use super::*;
+use crate::admin::addresses::Domains;
+use crate::admin::cluster::PendingResponse;
+use crate::admin::room_actions::NotDone;
+use crate::admin::rooms::Rooms;
+use crate::admin::{Target, scripted_node};
+use crate::cli::args::{Arguments, Command};
+
+/// A node with this many rooms. Only the first two have something special.
+struct House(usize);
+
+fn room(number: usize) -> RoomRow {
+    let (persistent, detached) = (number == 0, u64::from(number == 1));
+    let traits = if number == 0 { vec!["members-only".to_owned(), "password".to_owned()] } else { Vec::new() };
+    RoomRow { room: format!("r{number:04}@conference.localhost"), occupants: number as u64 + 1, detached, persistent, traits }
+}
+
+impl Target for House {
+    fn node(&self) -> &conclave_node::Node {
+        unreachable!("only room requests are sent")
+    }
+
+    fn rooms(&self) -> &dyn Rooms {
+        self
+    }
+}
+
+impl Rooms for House {
+    fn domains(&self) -> Domains {
+        Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("conference.localhost").unwrap() }
+    }
+
+    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>> {
+        Box::pin(async { Ok((0..self.0).rev().map(room).collect()) })
+    }
+
+    fn show(&self, asked: BareJid) -> PendingResponse<'_, RoomShown> {
+        let exists = (0..self.0).map(room).find(|line| line.room == asked.as_str());
+        let (home, epoch) = if asked.as_str().starts_with("lost") { (None, None) } else { (Some(2), Some(17)) };
+        Box::pin(async move {
+            Ok(RoomShown { room: asked.to_string(), shard: 3, home, epoch, exists, home_answered: home.is_some() })
+        })
+    }
+
+    /// Refuses with the request in its text, so that the test can see it.
+    fn act(&self, asked: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>> {
+        let exists = (0..self.0).map(room).any(|line| line.room == asked.as_str());
+        Box::pin(async move {
+            match request {
+                _ if !exists => Ok(Err(NotDone::NoRoom)),
+                ServiceRequest::Destroy { end, idle_days: None } if end == Destruction::default() => Ok(Ok(None)),
+                request => Err(format!("{asked} is asked to {request:?}")),
+            }
+        })
+    }
+
+    fn search(&self, _: Search) -> PendingResponse<'_, Vec<FoundRoom>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn invite(&self, _: BareJid, _: BareJid, _: Element) -> PendingResponse<'_, bool> {
+        Box::pin(async { Ok(false) })
+    }
+}
+
+/// Runs the words as typed after `conclave room`. Returns the output, or the reason why it failed.
+fn typed(words: &str, dir: &Path) -> String {
+    let line = words.replace("DIR", dir.to_str().unwrap());
+    let arguments = ["conclave", "room"].into_iter().chain(line.split(' '));
+    let Command::Room(room) = Arguments::try_parse_from(arguments).unwrap().command else { panic!("{words}") };
+    let mut out = Vec::new();
+    let said = match run(&room, &mut out) {
+        Ok(()) => String::from_utf8(out).unwrap(),
+        Err(error) => format!("not done: {error}\n"),
+    };
+    said.replace(dir.to_str().unwrap(), "DIR")
+}
+
+#[test]
+fn rooms_are_listed_and_shown() {
+    let dir = tempfile::tempdir().unwrap();
+    // They do not fit into one answer.
+    let count = 6000;
+    scripted_node::serve(dir.path(), move |ask| Box::pin(async move { ask.answer(&House(count)).await }));
+    let listed = typed("list --dir DIR", dir.path());
+    let json: Vec<RoomRow> = serde_json::from_str(&typed("list --json --dir DIR", dir.path())).unwrap();
+    assert_eq!(json, (0..count).map(room).collect::<Vec<_>>());
+    let mut said: String = listed.lines().take(3).map(|line| format!("{line}\n")).collect();
+    for words in [
+        "show r0000 --dir DIR",
+        "show r0001@conference.localhost --json --dir DIR",
+        "show --dir DIR nowhere",
+        "show lost --dir DIR",
+        "show garden@localhost --dir DIR",
+        "show garden@conference.localhost/nick --dir DIR",
+        "show conference.localhost --dir DIR",
+        "destroy r0001 --dir DIR",
+        "destroy nowhere --dir DIR",
+        "destroy r0001 --reason flood --alternate r0002 --dir DIR",
+        "destroy r0001 --alternate meadow@rooms.example --dir DIR",
+        "destroy r0001 --alternate r0002/nick --dir DIR",
+        "destroy garden@localhost --dir DIR",
+        "create r0001 roomname=a=b presencebroadcast=visitor presencebroadcast=none --owner Ann --affiliate b=x@h=admin --dir DIR",
+        "set r0001 roomname= --dir DIR",
+        "affiliate r0001 example.org outcast --reason spam --dir DIR",
+        "affiliate r0001 ann outcast --for 2h --dir DIR",
+        "role r0001 Ann visitor --for 7d --dir DIR",
+        "audit r0001 --dir DIR",
+        "kick r0001 Ann --dir DIR",
+        "kick nowhere Ann --dir DIR",
+        "say r0001 hello --id 7 --dir DIR",
+        "invite r0001 ann@elsewhere --dir DIR",
+        "idle 30 --dir DIR",
+    ] {
+        said += &format!("- {words}\n{}", typed(words, dir.path()));
+    }
+    expect![[r#"
+        r0000@conference.localhost: 1 occupant; persistent, members-only, password
+        r0001@conference.localhost: 2 occupants, 1 of them detached; temporary
+        r0002@conference.localhost: 3 occupants; temporary
+        - show r0000 --dir DIR
+        r0000@conference.localhost: 1 occupant; persistent, members-only, password
+        home: node 2 (shard 3, epoch 17)
+        - show r0001@conference.localhost --json --dir DIR
+        {
+          "room": "r0001@conference.localhost",
+          "shard": 3,
+          "home": 2,
+          "epoch": 17,
+          "exists": {
+            "room": "r0001@conference.localhost",
+            "occupants": 2,
+            "detached": 1,
+            "persistent": false,
+            "traits": []
+          },
+          "home_answered": true
+        }
+        - show --dir DIR nowhere
+        not done: there is no room nowhere@conference.localhost; its home would be node 2 (shard 3, epoch 17)
+        - show lost --dir DIR
+        not done: cannot tell whether lost@conference.localhost exists: its home is not responding; home: none right now (shard 3)
+        - show garden@localhost --dir DIR
+        not done: garden@localhost is not a room of this server, whose room domain is conference.localhost
+        - show garden@conference.localhost/nick --dir DIR
+        not done: "garden@conference.localhost/nick" is not a valid room address: "garden@conference.localhost/nick" is not a JID: it must not have a resource
+        - show conference.localhost --dir DIR
+        not done: there is no room conference.localhost@conference.localhost; its home would be node 2 (shard 3, epoch 17)
+        - destroy r0001 --dir DIR
+        r0001@conference.localhost destroyed
+        - destroy nowhere --dir DIR
+        not done: there is no room nowhere@conference.localhost
+        - destroy r0001 --reason flood --alternate r0002 --dir DIR
+        not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(r0002@conference.localhost), password: None, reason: Some("flood"), tombstone_until: None }, idle_days: None }
+        - destroy r0001 --alternate meadow@rooms.example --dir DIR
+        not done: r0001@conference.localhost is asked to Destroy { end: Destruction { alternate: Some(meadow@rooms.example), password: None, reason: None, tombstone_until: None }, idle_days: None }
+        - destroy r0001 --alternate r0002/nick --dir DIR
+        not done: "r0002/nick" is not a valid room address: "r0002/nick@conference.localhost" is not a JID: it must not have a resource
+        - destroy garden@localhost --dir DIR
+        not done: garden@localhost is not a room of this server, whose room domain is conference.localhost
+        - create r0001 roomname=a=b presencebroadcast=visitor presencebroadcast=none --owner Ann --affiliate b=x@h=admin --dir DIR
+        not done: r0001@conference.localhost is asked to Create { options: {"presencebroadcast": ["visitor", "none"], "roomname": ["a=b"]}, affiliations: [(b=x@h, "admin"), (ann@localhost, "owner")] }
+        - set r0001 roomname= --dir DIR
+        not done: r0001@conference.localhost is asked to Configure({"roomname": [""]})
+        - affiliate r0001 example.org outcast --reason spam --dir DIR
+        not done: r0001@conference.localhost is asked to Affiliate { jid: example.org, affiliation: "outcast", reason: Some("spam"), seconds: None }
+        - affiliate r0001 ann outcast --for 2h --dir DIR
+        not done: r0001@conference.localhost is asked to Affiliate { jid: ann@localhost, affiliation: "outcast", reason: None, seconds: Some(7200) }
+        - role r0001 Ann visitor --for 7d --dir DIR
+        not done: r0001@conference.localhost is asked to GiveRole { nick: "Ann", role: "visitor", reason: None, seconds: Some(604800) }
+        - audit r0001 --dir DIR
+        not done: r0001@conference.localhost is asked to ListModerations
+        - kick r0001 Ann --dir DIR
+        not done: r0001@conference.localhost is asked to Kick { nick: "Ann", reason: None }
+        - kick nowhere Ann --dir DIR
+        not done: there is no room nowhere@conference.localhost
+        - say r0001 hello --id 7 --dir DIR
+        not done: r0001@conference.localhost is asked to Say { body: "hello", id: Some("7") }
+        - invite r0001 ann@elsewhere --dir DIR
+        not done: ann@elsewhere is not an account of this server, whose domain is localhost
+        - idle 30 --dir DIR
+    "#]].assert_eq(&said);
+}

@@ -1,0 +1,96 @@
+//! `conclave token`: creates, lists and deletes the tokens of the HTTP API.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+use conclave_xmpp::Timestamp;
+use serde::Serialize;
+
+use crate::admin::call::{AskError, connect};
+use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenLine, now};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::{AsJson, WhichNode};
+use crate::cli::{listing, terminal};
+
+/// A token as JSON.
+#[derive(Serialize)]
+struct Listed<'a> {
+    #[serde(flatten)]
+    line: &'a TokenLine,
+    has_run_out: bool,
+}
+
+#[derive(Args, Debug)]
+pub struct TokenArgs {
+    #[command(subcommand)]
+    pub command: TokenCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum TokenCommand {
+    /// Create a token and print it; it cannot be shown again
+    Add(TokenAdd),
+    /// List the tokens, without their secrets
+    List(AsJson),
+    /// Delete a token, which revokes it on all nodes
+    Del(TokenDel),
+}
+
+pub fn run(asked: &TokenArgs, out: &mut impl Write) -> Result<(), AskError> {
+    let mut client = connect(&asked.node)?;
+    let text = match &asked.command {
+        TokenCommand::Add(request) => {
+            let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
+            let ask = AdminRequest::TokenAdd(TokenAdd { may, ..request.clone() });
+            let AdminResponse::TokenMade { token } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+            // Nothing else is printed, so that scripts can take the output as it is.
+            token + "\n"
+        }
+        TokenCommand::List(form) => {
+            let AdminResponse::Tokens { tokens } = client.obtain(&AdminRequest::TokenList)? else {
+                return Err(AskError::strange());
+            };
+            if form.json { json(&tokens, now())? } else { for_people(&tokens, now()) }
+        }
+        TokenCommand::Del(request) => {
+            let ask = AdminRequest::TokenDel(request.clone());
+            let AdminResponse::TokenDeleted { name } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+            terminal::line(&format!("{name} deleted"))
+        }
+    };
+    out.write_all(text.as_bytes()).map_err(AskError::Output)
+}
+
+fn json(tokens: &[TokenLine], now: u64) -> Result<String, AskError> {
+    let listed: Vec<Listed<'_>> = tokens.iter().map(|line| Listed { line, has_run_out: now >= line.until }).collect();
+    listing::json(&listed)
+}
+
+/// `billing: rooms, accounts; expires on 2027-03-23`
+fn for_people(tokens: &[TokenLine], now: u64) -> String {
+    let line = |line: &TokenLine| {
+        let end = Timestamp(line.until.saturating_mul(1000)).to_string();
+        let day = end.split('T').next().unwrap_or_default();
+        let holds = if now >= line.until { "expired on" } else { "expires on" };
+        terminal::line(&format!("{}: {}; {holds} {day}", line.name, line.may.join(", ")))
+    };
+    tokens.iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tokens_that_have_run_out_are_marked() {
+        let token = |name: &str, until| TokenLine { name: name.to_owned(), may: vec!["rooms".to_owned()], until };
+        let tokens = [token("new", 1_800_000_000), token("old", 1_700_000_000)];
+        let said = for_people(&tokens, 1_700_000_000);
+        assert_eq!(said, "new: rooms; expires on 2027-01-15\nold: rooms; expired on 2023-11-14\n");
+        let said: serde_json::Value = serde_json::from_str(&json(&tokens, 1_700_000_000).unwrap()).unwrap();
+        assert_eq!(said[0]["has_run_out"], false);
+        assert_eq!(said[1], serde_json::json!({"name": "old", "may": ["rooms"], "until": 1_700_000_000, "has_run_out": true}));
+    }
+}

@@ -1,0 +1,193 @@
+//! `conclave demo` starts three nodes and three clients that chat. It kills the home of their room, and prints what the clients
+//! noticed.
+
+mod client;
+mod ledger;
+mod speaker;
+#[cfg(test)]
+mod tests;
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::admin::client::{AdminClient, ClientError};
+use crate::admin::operations::rooms::RoomShow;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::Dev;
+use crate::dev::{DevError, Nodes};
+use crate::run::Signals;
+use client::ClientFailure;
+use ledger::{DemoLog, DemoVerdict};
+use speaker::DemoSpeaker;
+
+/// The accounts and nicks of the speakers. Speaker N is on node N. `conclave dev` has these accounts.
+const SPEAKERS: [(&str, &str); 3] = [("user", "Romeo"), ("user2", "Juliet"), ("user3", "Mercutio")];
+
+const ROOM: &str = "demo";
+
+/// How long the clients chat before the home is killed, and after that.
+const BEFORE: Duration = Duration::from_secs(3);
+const BEHIND: Duration = Duration::from_secs(6);
+
+/// The timeout for quick steps: joining the room, reconnecting, receiving the last message.
+const SOON: Duration = Duration::from_secs(10);
+
+/// How often the demo polls the ledger.
+const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
+/// Why the demo has ended early.
+#[derive(Debug, thiserror::Error)]
+pub enum DemoError {
+    #[error("{0}")]
+    Nodes(DevError),
+    #[error("cannot create a temporary directory for the nodes: {0}; set TMPDIR to use another location")]
+    Directory(std::io::Error),
+    #[error("{0} cannot chat: {1}")]
+    Client(&'static str, ClientFailure),
+    /// The request for the room's home failed.
+    #[error("{0}")]
+    Ask(ClientError),
+    /// A signal ended the demo, or a part of it did something unexpected.
+    #[error("{0}")]
+    Unexpected(String),
+    /// A step of a client timed out.
+    #[error("{0}")]
+    Late(String),
+    /// The verdict, printed before, names the guarantee.
+    #[error("Conclave violated its guarantees; please report this as a bug")]
+    Broken,
+}
+
+/// Runs the demo. Returns an error if a guarantee was violated.
+pub async fn run() -> Result<(), DemoError> {
+    let signals = Signals::new().map_err(|cause| DemoError::Nodes(DevError::Process(cause)))?;
+    let dir = tempfile::tempdir().map_err(DemoError::Directory)?;
+    // The nodes and clients end when they are dropped, and the directory is deleted after them.
+    tokio::select! {
+        signal = signals.wait() => Err(DemoError::Unexpected(format!("{signal} received; demo stopped"))),
+        shown = show(dir.path()) => shown,
+    }
+}
+
+async fn show(dir: &Path) -> Result<(), DemoError> {
+    say("starting three nodes on this machine; this takes a few seconds");
+    let dev = Dev { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, quiet: true };
+    let mut nodes = Nodes::start(&dev).await.map_err(DemoError::Nodes)?;
+    let doors =
+        nodes.lines().iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));
+    let doors = doors.collect::<Result<Vec<SocketAddr>, DemoError>>()?;
+    let ledger = Arc::new(Mutex::new(DemoLog::default()));
+    let (talk, talking) = watch::channel(false);
+    let mut speakers = start_speakers(&doors, &ledger, &talking).await?;
+    // The speakers wait until all are in the room, because those outside would miss messages.
+    talk.send_replace(true);
+    say("Romeo, Juliet and Mercutio join one room, each on a different node, and send 20 messages per second in total");
+    sleep(BEFORE).await;
+    let home = home(dir).await?;
+    kill(&nodes, home)?;
+    let (killed, victim) = (Instant::now(), SPEAKERS[home - 1].1);
+    say(&format!("killed node {home}, the home of the room, with kill -9; {victim} loses the connection"));
+    nodes.ended().await;
+    let back = await_return(&ledger, victim, killed).await?;
+    say(&format!("{victim} rejoined through another node after {} ms", back.as_millis()));
+    sleep(BEHIND).await;
+    talk.send_replace(false);
+    await_silence(&ledger).await;
+    while let Some(ended) = speakers.try_join_next() {
+        ended
+            .map_err(|cause| DemoError::Unexpected(cause.to_string()))?
+            .map_err(|(nick, failure)| DemoError::Client(nick, failure))?;
+    }
+    let verdict = locked(&ledger).verdict();
+    drop(speakers);
+    nodes.end().await.map_err(DemoError::Nodes)?;
+    tell(&verdict)
+}
+
+/// The result of a speaker's task, if it ends. An error has the speaker's nick.
+type Ended = Result<(), (&'static str, ClientFailure)>;
+
+/// The speakers enter one after the other, because the first one creates the room.
+async fn start_speakers(
+    doors: &[SocketAddr],
+    ledger: &Arc<Mutex<DemoLog>>,
+    talking: &watch::Receiver<bool>,
+) -> Result<JoinSet<Ended>, DemoError> {
+    let mut speakers = JoinSet::new();
+    for (number, (account, nick)) in SPEAKERS.into_iter().enumerate() {
+        let mut doors = doors.to_vec();
+        doors.rotate_left(number);
+        let speaker = DemoSpeaker { account, nick, number, doors, room: ROOM, ledger: ledger.clone(), talking: talking.clone() };
+        let client = timeout(SOON, speaker.begin())
+            .await
+            .map_err(|_| DemoError::Late(format!("timed out waiting for {nick} to join the room")))?;
+        let client = client.map_err(|failure| DemoError::Client(nick, failure))?;
+        speakers.spawn(async move { speaker.chat(client).await.map_err(|failure| (nick, failure)) });
+    }
+    Ok(speakers)
+}
+
+/// The node number of the room's home, as `conclave room show` reports it.
+async fn home(dir: &Path) -> Result<usize, DemoError> {
+    let first: PathBuf = dir.join("node1");
+    let asked = tokio::task::spawn_blocking(move || {
+        AdminClient::connect(&first)
+            .and_then(|mut client| client.ask(&AdminRequest::RoomShow(RoomShow { room: ROOM.to_owned() })))
+    });
+    let answer = asked.await.map_err(|cause| DemoError::Unexpected(cause.to_string()))?.map_err(DemoError::Ask)?;
+    match answer {
+        AdminResponse::Room(shown) => match shown.home {
+            Some(home @ 1..=3) => Ok(home as usize),
+            _ => Err(DemoError::Unexpected("the room has no home".to_owned())),
+        },
+        AdminResponse::Refused { text, .. } => Err(DemoError::Unexpected(text)),
+        other => Err(DemoError::Unexpected(format!("unexpected response from node 1: {other:?}"))),
+    }
+}
+
+fn kill(nodes: &Nodes, node: usize) -> Result<(), DemoError> {
+    let line = nodes.lines().iter().find(|line| line.node == node);
+    let pid = line.and_then(|line| Pid::from_raw(i32::try_from(line.pid).ok()?));
+    let pid = pid.ok_or_else(|| DemoError::Unexpected(format!("node {node} has no process")))?;
+    kill_process(pid, Signal::KILL).map_err(|cause| DemoError::Nodes(DevError::Process(cause.into())))
+}
+
+/// Waits until the client whose connection broke is in the room again. Returns how long that took.
+async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instant) -> Result<Duration, DemoError> {
+    while since.elapsed() < SOON {
+        if let Some(back) = locked(ledger).entered_behind(nick, since) {
+            return Ok(back);
+        }
+        sleep(LOOK_AGAIN).await;
+    }
+    Err(DemoError::Late(format!("timed out waiting for {nick} to rejoin the room")))
+}
+
+/// Waits until the speakers have received all messages, but no longer than [`SOON`].
+async fn await_silence(ledger: &Mutex<DemoLog>) {
+    let start = Instant::now();
+    while start.elapsed() < SOON && !locked(ledger).verdict().lost.is_empty() {
+        sleep(LOOK_AGAIN).await;
+    }
+}
+
+fn tell(verdict: &DemoVerdict) -> Result<(), DemoError> {
+    say(&verdict.to_string());
+    if verdict.holds() { Ok(()) } else { Err(DemoError::Broken) }
+}
+
+/// Ignores errors: a reader that closes our output does not want the rest.
+fn say(text: &str) {
+    let _ = std::io::Write::write_all(&mut std::io::stdout(), format!("{text}\n").as_bytes());
+}
+
+fn locked(ledger: &Mutex<DemoLog>) -> std::sync::MutexGuard<'_, DemoLog> {
+    ledger.lock().unwrap_or_else(PoisonError::into_inner)
+}

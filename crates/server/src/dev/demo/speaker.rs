@@ -1,0 +1,149 @@
+//! A client that chats. It sends messages, records all that it receives, and reconnects through another node when its
+//! connection breaks.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use conclave_xmpp::{Element, ns};
+use tokio::sync::watch;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+
+use super::client::{ClientFailure, DemoClient};
+use super::ledger::DemoLog;
+use super::locked;
+
+/// The time between two messages, from whichever speaker.
+const EVERY: Duration = Duration::from_millis(50);
+
+/// How many speakers take turns.
+const SPEAKERS: u32 = 3;
+
+/// How long a speaker waits after a failed attempt.
+const AGAIN: Duration = Duration::from_millis(50);
+
+/// How long a login may take before the speaker tries the next node. There is no such limit for entering the room: the node will
+/// answer, and the others would see it if the speaker left then.
+const LOG_IN_MAX: Duration = Duration::from_secs(3);
+
+/// The status code in an occupant's own presence (XEP-0045 §7.2.2).
+const SELF: &str = "110";
+
+pub struct DemoSpeaker {
+    /// The account's name.
+    pub account: &'static str,
+    pub nick: &'static str,
+    /// The speaker's position in the order of turns, from 0.
+    pub number: usize,
+    /// The addresses of the nodes. The speaker begins with the first.
+    pub doors: Vec<SocketAddr>,
+    pub room: &'static str,
+    /// Records what all speakers say and hear.
+    pub ledger: Arc<Mutex<DemoLog>>,
+    /// Whether the speakers should send messages.
+    pub talking: watch::Receiver<bool>,
+}
+
+impl DemoSpeaker {
+    /// Enters the room for the first time. The speaker with the number 0 also unlocks it.
+    pub async fn begin(&self) -> Result<DemoClient, ClientFailure> {
+        let Some(door) = self.doors.first() else { return Err(ClientFailure::Closed) };
+        let mut client = self.enter(*door).await?;
+        if self.number == 0 {
+            // An empty form unlocks the room with its default configuration (XEP-0045 §10.1.2).
+            let form = Element::new("x", ns::DATA).with("type", "submit");
+            let query = Element::new("query", ns::MUC_OWNER).with_child(form);
+            let iq = Element::new("iq", ns::CLIENT).with("type", "set").with("id", "open").with("to", &self.address());
+            client.send(&iq.with_child(query)).await?;
+            while client.next().await?.name() != "iq" {}
+        }
+        Ok(client)
+    }
+
+    /// Chats until the task is aborted.
+    pub async fn chat(self, mut client: DemoClient) -> Result<(), ClientFailure> {
+        let mut doors = self.doors.iter().cycle().skip(1);
+        loop {
+            // The speaker tries another node after every end of a connection.
+            let _broken = self.talk(&mut client).await;
+            client = loop {
+                let Some(door) = doors.next() else { return Err(ClientFailure::Closed) };
+                match self.enter(*door).await {
+                    Ok(client) => break client,
+                    Err(_) => sleep(AGAIN).await,
+                }
+            };
+        }
+    }
+
+    async fn talk(&self, client: &mut DemoClient) -> Result<(), ClientFailure> {
+        // The speakers' turns are spread evenly over time.
+        sleep(EVERY * self.number as u32).await;
+        let mut turns = interval(EVERY * SPEAKERS);
+        turns.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        loop {
+            tokio::select! {
+                _ = turns.tick() => if *self.talking.borrow() {
+                    let id = locked(&self.ledger).say(self.nick);
+                    client.send(&self.message(&id)).await?;
+                },
+                stanza = client.next() => self.hear(&stanza?),
+            }
+        }
+    }
+
+    async fn enter(&self, door: SocketAddr) -> Result<DemoClient, ClientFailure> {
+        let late = |_| ClientFailure::Refused(format!("login timed out after {} s", LOG_IN_MAX.as_secs()));
+        let mut client = timeout(LOG_IN_MAX, DemoClient::log_in(door, self.account)).await.map_err(late)??;
+        loop {
+            let nothing = Element::new("history", ns::MUC).with("maxstanzas", "0");
+            let x = Element::new("x", ns::MUC).with_child(nothing);
+            let to = format!("{}/{}", self.address(), self.nick);
+            client.send(&Element::new("presence", ns::CLIENT).with("to", &to).with_child(x)).await?;
+            loop {
+                let stanza = client.next().await?;
+                let refused = stanza.attribute("type") == Some("error");
+                if stanza.name() == "presence" && refused {
+                    sleep(AGAIN).await;
+                    break;
+                }
+                let is_self = statuses(&stanza).any(|code| code == SELF);
+                self.hear(&stanza);
+                if stanza.name() == "presence" && is_self {
+                    locked(&self.ledger).enter(self.nick, Instant::now());
+                    return Ok(client);
+                }
+            }
+        }
+    }
+
+    fn hear(&self, stanza: &Element) {
+        let from = stanza.attribute("from").and_then(|from| from.split_once('/')).map(|(_, nick)| nick);
+        let mut ledger = locked(&self.ledger);
+        match (stanza.name(), stanza.attribute("type"), stanza.attribute("id")) {
+            ("message", Some("groupchat"), Some(id)) if stanza.child("body", ns::CLIENT).is_some() => {
+                ledger.hear(self.nick, id, Instant::now());
+            }
+            ("message", Some("error"), Some(id)) => ledger.refuse(id),
+            ("presence", Some("unavailable"), _) => ledger.see_leave(self.nick, from.unwrap_or_default()),
+            _ => {}
+        }
+    }
+
+    fn message(&self, id: &str) -> Element {
+        let body = Element::new("body", ns::CLIENT).with_text(id);
+        Element::new("message", ns::CLIENT).with("type", "groupchat").with("id", id).with("to", &self.address()).with_child(body)
+    }
+
+    fn address(&self) -> String {
+        format!("{}@conference.localhost", self.room)
+    }
+}
+
+fn statuses(presence: &Element) -> impl Iterator<Item = &str> {
+    let x = presence.child("x", ns::MUC_USER);
+    x.into_iter()
+        .flat_map(Element::children)
+        .filter(|child| child.name() == "status")
+        .filter_map(|status| status.attribute("code"))
+}

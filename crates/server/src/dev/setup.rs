@@ -1,0 +1,138 @@
+//! Creates the accounts of a new cluster, and waits until the cluster is fully available.
+
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::members::NodeLayout;
+use super::{ACCOUNTS, DevError, PASSWORD};
+use crate::admin::client::AdminClient;
+use crate::admin::cluster::ClusterStatus;
+use crate::admin::operations::accounts::{UserList, UserPassword};
+use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
+use crate::cli::args::Dev;
+
+/// The timeout for a cluster to become fully available.
+pub(super) const COMPLETE_MAX: Duration = Duration::from_secs(30);
+
+/// How often the cluster is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The timeout for `/readyz`.
+const READINESS_MAX: Duration = Duration::from_secs(2);
+
+/// How many replicas a shard has, given enough nodes.
+const REPLICAS: usize = 3;
+
+/// Runs blocking calls to nodes on a separate thread.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done,
+        Err(panicked) => std::panic::resume_unwind(panicked.into_panic()),
+    }
+}
+
+/// Creates the accounts that do not exist yet, through the first node.
+pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &Dev) -> Result<(), DevError> {
+    let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(()) };
+    let usual = ACCOUNTS.iter().map(|name| ((*name).to_owned(), PASSWORD.to_owned()));
+    let accounts: Vec<(String, String)> = usual.chain(dev.users.iter().cloned()).collect();
+    let until = Instant::now() + COMPLETE_MAX;
+    blocking(move || accounts.into_iter().try_for_each(|(name, password)| add(&dir, &name, &password, until))).await
+}
+
+/// Creates an account. Retries while there is no leader: a new cluster may not have elected one yet, or lose it on a busy machine.
+fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
+    loop {
+        match ask(dir, &AdminRequest::UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }))? {
+            AdminResponse::Done { .. } | AdminResponse::Refused { reason: Reason::Exists, .. } => return Ok(()),
+            AdminResponse::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => {
+                std::thread::sleep(POLL_INTERVAL)
+            }
+            AdminResponse::Refused { text, .. } => return Err(DevError::Account(text)),
+            other => return Err(DevError::Account(format!("unexpected response {other:?}"))),
+        }
+    }
+}
+
+/// Waits until every node is ready and knows the accounts, and every shard has a leader and its replicas.
+pub(super) async fn complete(places: &[NodeLayout], statuses: &[NodeStatus]) -> Result<(), DevError> {
+    let nodes: Vec<(NodeLayout, Option<SocketAddr>)> =
+        places.iter().zip(statuses).map(|(place, status)| (place.clone(), status.addresses.http.first().copied())).collect();
+    blocking(move || {
+        let start = Instant::now();
+        loop {
+            let Some(missing) = missing(&nodes)? else { return Ok(()) };
+            if start.elapsed() > COMPLETE_MAX {
+                return Err(DevError::Incomplete(missing));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    })
+    .await
+}
+
+/// Describes the first condition that does not hold yet.
+fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>, DevError> {
+    let Some((first, _)) = nodes.first() else { return Ok(None) };
+    let accounts = accounts(&first.dir)?;
+    for (place, http) in nodes {
+        if let Some(reason) = http.and_then(|http| readiness(http).err()) {
+            return Ok(Some(format!("node {} is not ready: {reason}", place.number)));
+        }
+        if self::accounts(&place.dir)? != accounts {
+            return Ok(Some(format!("node {} has not replicated all accounts", place.number)));
+        }
+    }
+    if nodes.len() == 1 {
+        // A single node that is ready has no replicas to wait for.
+        return Ok(None);
+    }
+    match ask(&first.dir, &AdminRequest::ClusterStatus)? {
+        AdminResponse::Cluster(status) => Ok(lacking(&status, nodes.len())),
+        AdminResponse::Refused { text, .. } => Ok(Some(text)),
+        other => Ok(Some(format!("unexpected response from node 1: {other:?}"))),
+    }
+}
+
+/// Describes the first Raft group that lacks a leader or a replica.
+fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
+    let replicas = nodes.min(REPLICAS);
+    let group = status.groups.iter().find(|group| group.leader.is_none() || group.voters.len() != replicas)?;
+    let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
+    Some(match group.leader {
+        None => format!("{name} has no leader"),
+        Some(_) => format!("{name} has {} replicas, not {replicas}", group.voters.len()),
+    })
+}
+
+/// The first page of the account list, which is enough to compare nodes.
+fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
+    match ask(dir, &AdminRequest::UserList(UserList { after: None }))? {
+        AdminResponse::Accounts { accounts, .. } => Ok(accounts),
+        other => Err(DevError::Account(format!("unexpected response {other:?}"))),
+    }
+}
+
+fn ask(dir: &Path, ask: &AdminRequest) -> Result<AdminResponse, DevError> {
+    AdminClient::connect(dir).and_then(|mut client| client.ask(ask)).map_err(DevError::Admin)
+}
+
+/// Fails with the body of `/readyz` unless that is "ok". The status code is not enough: it is 200 even while a few shards have
+/// no home.
+fn readiness(http: SocketAddr) -> Result<(), String> {
+    let said = exchange(http).map_err(|cause| cause.to_string())?;
+    let (head, words) = said.split_once("\r\n\r\n").unwrap_or(("", &said));
+    let all_is_well = head.starts_with("HTTP/1.1 200 ") && words.trim() == "ok";
+    if all_is_well { Ok(()) } else { Err(words.trim().to_owned()) }
+}
+
+fn exchange(http: SocketAddr) -> io::Result<String> {
+    let mut stream = TcpStream::connect_timeout(&http, READINESS_MAX)?;
+    stream.set_read_timeout(Some(READINESS_MAX))?;
+    stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n")?;
+    let mut said = String::new();
+    stream.take(64 * 1024).read_to_string(&mut said)?;
+    Ok(said)
+}

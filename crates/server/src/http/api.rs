@@ -1,0 +1,129 @@
+//! The HTTP API: what the commands do, for programs with a token.
+//!
+//! Each call becomes a request of the administration socket. Loopback addresses are served without TLS.
+
+mod bearer;
+mod body;
+pub(crate) mod calls;
+mod openapi;
+mod percent;
+mod problem;
+pub(crate) mod reply;
+mod routes;
+pub(crate) mod schema;
+mod service;
+#[cfg(test)]
+mod tests;
+mod validate;
+pub(crate) mod work;
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use conclave_node::Node;
+use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
+use conclave_streams::tls::Tls;
+use hyper::Request;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, info, warn};
+
+use super::listener::accept;
+use service::Api;
+
+/// The connection limits: in total, and per address so that one client cannot use them all. Further connections are closed. A
+/// client needs only a few.
+const CONNECTIONS_MAX: usize = 256;
+const CONNECTIONS_PER_ADDRESS_MAX: usize = 64;
+
+/// The timeout for the TLS handshake and for the request headers. It also closes idle connections.
+const HEAD_MAX: Duration = Duration::from_secs(15);
+
+/// The maximum lifetime of a connection. It frees the slot of a client that never reads; other clients reconnect.
+const CONNECTION_MAX: Duration = Duration::from_secs(300);
+
+/// The time that a closing connection has for its last response. It is longer than the timeout of a cluster request.
+const LAST_ANSWER_MAX: Duration = Duration::from_secs(30);
+
+/// The size limit of a request's head. Two of the longest addresses fit, even if all their characters are percent-encoded.
+const HEAD_BYTES_MAX: usize = 32 * 1024;
+
+/// The maximum number of headers in a request. Proxies add some.
+const HEADERS_MAX: usize = 64;
+
+/// Serves the API on this socket until the node shuts down.
+pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>) {
+    let Ok(address) = listener.local_addr() else { return };
+    let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
+    // The settings refuse such an address already. Without TLS, tokens would cross the network in plain text.
+    if !address.ip().is_loopback() && tls.is_none() {
+        return warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
+    }
+    info!("HTTP API on {}://{address}{}", if tls.is_some() { "https" } else { "http" }, routes::BASE);
+    let api = Api { node: node.clone(), work: Arc::new(Semaphore::new(service::WORK_MAX)) };
+    let (router, shutdown) = (routes::router(api), node.ended.clone());
+    let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
+    tokio::spawn(accept(listener, slots, node.ended.clone(), "the HTTP API", move |stream, slot| {
+        // New connections get the newest certificate.
+        secure(stream, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), Arc::new(slot), shutdown.clone())
+    }));
+}
+
+async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ConnectionSlot>, shutdown: CancellationToken) {
+    let Some(tls) = tls else { return converse(stream, router, &slot, &shutdown).await };
+    // This acceptor does not require the XMPP ALPN protocol.
+    match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
+        Ok(Ok(stream)) => converse(stream, router, &slot, &shutdown).await,
+        Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),
+        Err(_) => debug!("TLS handshake with an HTTP API client timed out"),
+    }
+}
+
+/// Serves one connection. `axum::serve` has none of these limits, so hyper drives the router.
+async fn converse(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send,
+    router: Router,
+    slot: &Arc<ConnectionSlot>,
+    shutdown: &CancellationToken,
+) {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(|request: Request<Incoming>| async {
+        let mut request = request.map(Body::new);
+        // The router would take an empty segment for a parameter.
+        if request.uri().path().contains("//") {
+            return Ok(routes::unknown_path(request).await);
+        }
+        request.extensions_mut().insert(slot.clone());
+        router.call(request).await
+    });
+    let mut http = http1::Builder::new();
+    http.half_close(true).max_buf_size(HEAD_BYTES_MAX).max_headers(HEADERS_MAX);
+    http.timer(TokioTimer::new()).header_read_timeout(HEAD_MAX);
+    let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
+    let ended = tokio::select! {
+        ended = connection.as_mut() => Some(ended),
+        () = sleep(CONNECTION_MAX) => None,
+        () = shutdown.cancelled() => None,
+    };
+    let ended = match ended {
+        Some(ended) => Ok(ended),
+        None => {
+            connection.as_mut().graceful_shutdown();
+            timeout(LAST_ANSWER_MAX, connection).await
+        }
+    };
+    if let Ok(Err(cause)) = ended {
+        debug!("HTTP API connection failed: {cause}");
+    }
+}

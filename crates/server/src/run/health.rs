@@ -1,0 +1,75 @@
+//! A node's metrics and health checks, for monitoring.
+
+mod overview;
+mod readiness;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::meta::NodeEntry;
+use conclave_node::membership::Cluster;
+use conclave_node::shards::shard_task::Replicas;
+use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
+use conclave_raft::{Group, Leader};
+
+pub use readiness::{Health, StartStage};
+
+/// How long a shard may have no home before this node counts as not ready. A home that moves or dies is replaced sooner.
+pub const PAUSE_MAX: Duration = Duration::from_secs(3);
+
+/// Makes the metrics sample the figures of the shards and of the log at each scrape.
+pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
+    let (of_shards, replicas) = (cluster.clone(), replicas.clone());
+    metrics.register_shards(Box::new(move || {
+        let (figures, shards) = (replicas.figures(), of_shards.meta().borrow().shards());
+        let shards = (0..shards).map(|shard| shard_figures(&of_shards, shard, figures.get(&shard)));
+        std::iter::once(meta_figures(&of_shards)).chain(shards).collect()
+    }));
+    metrics.register_cluster(cluster.meta().borrow().cluster());
+    let meta = cluster.meta();
+    metrics.register_backup(move || meta.borrow().last_backup());
+    let (level, possible) = (cluster.meta(), cluster.meta());
+    metrics.register_feature_levels(
+        move || Some(level.borrow().feature_level().into()),
+        move || possible.borrow().nodes().values().map(NodeEntry::speaks).filter(|level| *level != 0).min().map(u64::from),
+    );
+    let raft = cluster.raft().clone();
+    metrics.register_log(Box::new(move || raft.log_stats()));
+}
+
+/// The figures of the meta group. It has no home, so `is_home` means that this node leads it.
+fn meta_figures(cluster: &Cluster) -> ShardFigures {
+    let status = cluster.meta_group().map(|group| group.status());
+    let leader = status.as_ref().and_then(|status| u32::try_from(status.leader?.0).ok());
+    ShardFigures {
+        shard: None,
+        leader,
+        is_home: cluster.meta_group().is_some_and(|group| leads(&group)),
+        applied: status.as_ref().and_then(|status| status.applied),
+        committed: status.and_then(|status| status.committed),
+        ..ShardFigures::default()
+    }
+}
+
+/// A leader without a quorum commits nothing, so it does not count as the leader.
+fn leads(group: &Group) -> bool {
+    matches!(group.leader().now(), Leader::Us(_))
+}
+
+fn shard_figures(
+    cluster: &Cluster,
+    shard: u16,
+    figures: Option<&conclave_node::shards::shard_task::ReplicaFigures>,
+) -> ShardFigures {
+    let status = cluster.group(shard).map(|group| group.status());
+    ShardFigures {
+        shard: Some(shard),
+        leader: status.as_ref().and_then(|status| u32::try_from(status.leader?.0).ok()),
+        is_home: figures.is_some_and(|figures| figures.serves) && cluster.group(shard).is_some_and(|group| leads(&group)),
+        epoch: figures.map(|figures| figures.epoch).filter(|epoch| *epoch != 0),
+        applied: figures.map(|figures| figures.applied),
+        committed: status.and_then(|status| status.committed),
+        rooms: figures.map_or(0, |figures| figures.rooms as u64),
+        occupants: figures.map_or(0, |figures| figures.occupants as u64),
+    }
+}

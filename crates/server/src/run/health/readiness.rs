@@ -1,0 +1,168 @@
+//! Liveness and readiness of a node. Both can be queried from the moment it starts.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use conclave_config::Settings;
+use conclave_node::Node;
+use conclave_node::telemetry::metrics::Metrics;
+use conclave_raft::Leader;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::{PAUSE_MAX, overview};
+use crate::admin::node_states::{self, StandingService};
+use crate::http::{Answers, Board, Looking};
+
+/// How many entries a replica may lag and still count as caught up.
+const LAG_MAX: u64 = 100;
+
+/// How long the readiness check waits for every group to have a leader; only leaders know how far a replica lags. The timeout
+/// keeps a group without a majority from blocking readiness.
+const LEADERS_MAX: Duration = Duration::from_secs(10);
+
+/// The pause before the leaders are asked again.
+const LOOK_AGAIN: Duration = Duration::from_millis(200);
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum StartStage {
+    /// The node opens its files and its listeners.
+    #[default]
+    Opens,
+    /// The node is healthy, but waits for what the text describes.
+    Waits(String),
+    /// The node accepts clients.
+    Serves,
+}
+
+/// The health of a node. It can be queried while the node is still starting.
+#[derive(Default)]
+pub struct Health {
+    stage: watch::Sender<StartStage>,
+    node: OnceLock<Weak<Node>>,
+    /// The gRPC service that reports this node's state to its peers.
+    pub standing: StandingService,
+    /// Whether this node's replicas have caught up at least once since it started.
+    has_caught_up: AtomicBool,
+}
+
+impl Health {
+    pub fn stage(&self) -> watch::Receiver<StartStage> {
+        self.stage.subscribe()
+    }
+
+    pub fn waits(&self, why: String) {
+        self.stage.send_replace(StartStage::Waits(why));
+    }
+
+    /// What the node waits for before it accepts clients; `None` once it serves.
+    pub fn waits_for(&self) -> Option<String> {
+        match &*self.stage.borrow() {
+            StartStage::Opens => Some("for its data files to open".to_owned()),
+            StartStage::Waits(why) => Some(why.clone()),
+            StartStage::Serves => None,
+        }
+    }
+
+    /// Records that the node accepts clients from now on.
+    pub fn serves(&self, node: &Arc<Node>) {
+        // Cannot fail: this is the only call of `set`, and it runs once.
+        let _ = self.node.set(Arc::downgrade(node));
+        self.stage.send_replace(StartStage::Serves);
+    }
+
+    /// Polls until this node's replicas have caught up with their leaders, then sets `has_caught_up`.
+    pub async fn follow_replicas(self: Arc<Self>, node: Arc<Node>) {
+        self.standing.know(&node);
+        let (began, raft) = (Instant::now(), node.cluster.raft());
+        loop {
+            let led = node_states::gather(raft).await.groups;
+            let me = node.cluster.me().borrow().node;
+            let is_behind = led.values().flat_map(|group| &group.behind).any(|lag| lag.node == me && lag.entries > LAG_MAX);
+            let are_led = raft.stored_groups().iter().all(|group| led.contains_key(&group.0));
+            if !is_behind && (are_led || began.elapsed() > LEADERS_MAX) {
+                return self.has_caught_up.store(true, Ordering::Relaxed);
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+    }
+
+    /// The callbacks with which the HTTP listener answers requests.
+    pub fn answers(self: &Arc<Self>, metrics: Arc<Metrics>, settings: Arc<Settings>) -> Answers {
+        let (alive, ready, seen) = (self.clone(), self.clone(), self.clone());
+        let look = move || -> Looking {
+            let (health, settings) = (seen.clone(), settings.clone());
+            Box::pin(async move { overview::of(&health, &settings).await })
+        };
+        Answers {
+            metrics,
+            healthy: Box::new(move || alive.is_alive()),
+            ready: Box::new(move || ready.is_ready()),
+            board: Board::new(Box::new(look)),
+        }
+    }
+
+    /// A node that waits for others counts as alive, because after a restart it would only wait again.
+    fn is_alive(&self) -> Result<String, String> {
+        let failure = self.node.get().and_then(Weak::upgrade).and_then(|node| node.cluster.failure());
+        failure.map_or_else(|| Ok("ok".to_owned()), Err)
+    }
+
+    fn is_ready(&self) -> Result<String, String> {
+        match &*self.stage.borrow() {
+            StartStage::Opens => return Err("this node is opening its data files".to_owned()),
+            StartStage::Waits(why) => return Err(format!("this node waits {why}")),
+            StartStage::Serves => {}
+        }
+        let Some(node) = self.node.get().and_then(Weak::upgrade).filter(|node| !node.shutdown.is_cancelled()) else {
+            return Err("this node is shutting down or drained".to_owned());
+        };
+        let me = node.cluster.me().borrow().node;
+        if node.cluster.meta().borrow().nodes().get(&me).is_some_and(|entry| entry.draining) {
+            return Err("this node is being drained".to_owned());
+        }
+        if !self.has_caught_up.load(Ordering::Relaxed) {
+            return Err("the replicas on this node are catching up".to_owned());
+        }
+        let shards = node.cluster.meta().borrow().shards();
+        let homeless: BTreeSet<u16> = node
+            .hub
+            .homeless_for(PAUSE_MAX)
+            .into_iter()
+            .chain((0..shards).filter(|shard| is_home_in_vain(&node, *shard)))
+            .collect();
+        judge(&homeless, shards)
+    }
+}
+
+/// Whether this node is the shard's home but has lost its quorum, and so commits nothing. It stays the home until another node is
+/// elected, which needs a quorum too.
+fn is_home_in_vain(node: &Node, shard: u16) -> bool {
+    let leads = || node.cluster.group(shard).is_some_and(|group| matches!(group.leader().now(), Leader::Us(_)));
+    node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
+}
+
+/// The node is ready unless most shards have no known home, which means that it is on the minority side of a network partition. A
+/// few such shards are no reason to send clients elsewhere: they are unavailable on every node.
+fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
+    let Some(first) = homeless.first() else { return Ok("ok".to_owned()) };
+    let missing = format!("{} of {shards} shards have no known home, including shard {first}", homeless.len());
+    if homeless.len() * 2 > usize::from(shards) { Err(missing) } else { Ok(format!("ok, but {missing}")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_that_misses_most_homes_is_not_ready() {
+        let missing = |number: u16| judge(&(0..number).collect(), 16);
+        assert_eq!(missing(0).as_deref(), Ok("ok"));
+        assert_eq!(missing(1).as_deref(), Ok("ok, but 1 of 16 shards have no known home, including shard 0"));
+        assert!(missing(8).is_ok());
+        assert_eq!(missing(9).unwrap_err(), "9 of 16 shards have no known home, including shard 0");
+        assert!(judge(&[0].into(), 1).is_err());
+    }
+}

@@ -1,0 +1,261 @@
+//! The program under test, and clients for its nodes. `conclave_testkit` starts the processes.
+
+#![allow(dead_code)] // each test binary uses a part
+
+use std::io::{ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use conclave_client::login;
+use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::{AdminRequest, AdminResponse, NodeStatus};
+use conclave_testkit::{Dev, Program, Serving, net};
+use conclave_xmpp::{FullJid, Jid};
+
+pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
+
+/// The timeout for what a client waits for.
+pub const LIMIT: Duration = Duration::from_secs(20);
+
+/// A `conclave dev`, with the addresses of its first node. Dropping this stops the nodes in order.
+pub struct Running {
+    pub dev: Dev,
+    pub c2s: SocketAddr,
+    pub c2s_tls: SocketAddr,
+    pub websocket: String,
+    /// The process id of the first node, not of `dev`.
+    pub pid: u32,
+}
+
+impl Running {
+    pub fn start() -> Running {
+        Running::start_with(&[])
+    }
+
+    /// Starts a server with settings from the environment.
+    pub fn start_with(settings: &[(&str, &str)]) -> Running {
+        Running::start_in(tempfile::tempdir().unwrap(), 1, settings)
+    }
+
+    /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
+    /// node.
+    pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> Running {
+        let dev = CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], settings);
+        let websocket = dev.nodes()[0]["websocket"].as_str().unwrap().to_owned();
+        Running { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }
+    }
+
+    pub fn dir(&self) -> &Path {
+        self.dev.dir.path()
+    }
+
+    /// Resident memory of the node in KiB.
+    pub fn resident(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid)).unwrap();
+        let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
+        line.split_whitespace().nth(1).unwrap().parse().unwrap()
+    }
+
+    /// The metrics of the first node, as Prometheus reads them.
+    pub fn metrics(&self) -> String {
+        let answer = net::get(self.dev.address(0, "http"), "/metrics", None);
+        answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+    }
+
+    /// A client that has a connection and no stream.
+    pub fn connect(&self) -> Client {
+        Client::connect(self.c2s)
+    }
+
+    /// A client that has opened its stream.
+    pub fn open(&self) -> Client {
+        Client::after(self.c2s, 1, "user", "unbound")
+    }
+
+    /// A client that is logged in.
+    pub fn log_in(&self, user: &str) -> Client {
+        Client::after(self.c2s, 3, user, "unbound")
+    }
+
+    /// A client that is bound, as `user@localhost/resource`.
+    pub fn bind(&self, user: &str, resource: &str) -> Client {
+        Client::after(self.c2s, 4, user, resource)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.dev.terminate();
+    }
+}
+
+/// What a [`Serving`] node can do only with the crates of the program, which the test kit does not use.
+pub trait Reach {
+    fn status(&self) -> NodeStatus;
+
+    /// A client that is bound, as `user@localhost/resource`.
+    fn bind(&self, user: &str, resource: &str) -> Client {
+        Client::after(self.status().addresses.c2s[0], 4, user, resource)
+    }
+}
+
+impl Reach for Serving {
+    fn status(&self) -> NodeStatus {
+        match AdminClient::connect(&self.dir).unwrap().ask(&AdminRequest::Status).unwrap() {
+            AdminResponse::Status(status) => status,
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+pub static HEADER: LazyLock<String> = LazyLock::new(|| login::header(&Jid::parse("localhost").unwrap()));
+
+/// A client that sends and reads plain bytes.
+pub struct Client {
+    pub tcp: TcpStream,
+    received: String,
+}
+
+impl Client {
+    fn connect(c2s: SocketAddr) -> Client {
+        let tcp = TcpStream::connect(c2s).unwrap();
+        tcp.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
+        Client { tcp, received: String::new() }
+    }
+
+    /// A client that has taken the first `steps` of a login. After 4 it is bound, as `user@localhost/resource`.
+    pub fn after(c2s: SocketAddr, steps: usize, user: &str, resource: &str) -> Client {
+        let jid = FullJid::parse(&format!("{user}@localhost/{resource}")).unwrap();
+        let mut client = Client::connect(c2s);
+        for step in &login::steps(&jid, "password")[..steps] {
+            client.send(&step.say);
+            client.until(step.mark);
+        }
+        client
+    }
+
+    pub fn send(&mut self, text: &str) {
+        self.send_bytes(text.as_bytes());
+    }
+
+    /// Ignores errors, because a server that refuses a client may close while the client writes.
+    pub fn send_bytes(&mut self, bytes: &[u8]) {
+        let _ = self.tcp.write_all(bytes);
+    }
+
+    /// Reads until `what` has come. Returns everything up to its end.
+    #[track_caller]
+    pub fn until(&mut self, what: &str) -> String {
+        let start = Instant::now();
+        loop {
+            if let Some(at) = self.received.find(what) {
+                let rest = self.received.split_off(at + what.len());
+                return std::mem::replace(&mut self.received, rest);
+            }
+            assert!(self.read() && start.elapsed() < LIMIT, "\"{what}\" did not come, but: {}", self.received);
+        }
+    }
+
+    /// Reads to the end of the connection.
+    #[track_caller]
+    pub fn rest(&mut self) -> String {
+        let start = Instant::now();
+        while self.read() {
+            assert!(start.elapsed() < LIMIT, "the connection stays open, after: {}", self.received);
+        }
+        std::mem::take(&mut self.received)
+    }
+
+    /// Reads at most this many bytes. Returns how many came.
+    pub fn sip(&mut self, bytes: usize) -> usize {
+        self.tcp.read(&mut vec![0; bytes]).unwrap_or(0)
+    }
+
+    /// Reads once. Returns whether the connection is still open.
+    fn read(&mut self) -> bool {
+        let mut buffer = [0; 65536];
+        match self.tcp.read(&mut buffer) {
+            Ok(0) => false,
+            Ok(n) => {
+                self.received.push_str(&String::from_utf8_lossy(&buffer[..n]));
+                true
+            }
+            Err(error) => matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted),
+        }
+    }
+
+    /// Enters a room and waits until it is in.
+    pub fn enter(&mut self, room: &str, nick: &str) {
+        self.send(&format!(
+            "<presence to='{room}@conference.localhost/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        ));
+        self.until("<subject");
+    }
+
+    /// Opens a room that it has just created.
+    pub fn open_room(&mut self, room: &str) {
+        self.send(&format!(
+            "<iq type='set' id='o' to='{room}@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\
+             <x xmlns='jabber:x:data' type='submit'/></query></iq>"
+        ));
+        self.until("type='result'/>");
+    }
+
+    /// Sends a message to a room, and waits until it comes back.
+    #[track_caller]
+    pub fn say(&mut self, room: &str, text: &str) {
+        self.send(&format!("<message type='groupchat' to='{room}@conference.localhost'><body>{text}</body></message>"));
+        self.until(&format!("<body>{text}</body>"));
+    }
+
+    /// Up to a thousand messages of a room's archive: their ids, and their texts.
+    pub fn archive(&mut self, room: &str) -> Vec<(String, String)> {
+        self.send(&format!(
+            "<iq type='set' id='m' to='{room}@conference.localhost'><query xmlns='urn:xmpp:mam:2' queryid='q'>\
+             <set xmlns='http://jabber.org/protocol/rsm'><max>1000</max></set></query></iq>"
+        ));
+        let said = self.until("</fin></iq>");
+        let between = |text: &str, from: &str, to: &str| Some(text.split_once(from)?.1.split_once(to)?.0.to_owned());
+        let results = said.split("<result ").skip(1);
+        results
+            .map(|result| (between(result, " id='", "'").unwrap(), between(result, "<body>", "</body>").unwrap_or_default()))
+            .collect()
+    }
+
+    /// Has a moderator retract a message.
+    pub fn retract(&mut self, room: &str, id: &str) {
+        self.send(&format!(
+            "<iq type='set' id='r' to='{room}@conference.localhost'><moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'>\
+             <retract xmlns='urn:xmpp:message-retract:1'/></moderate></iq>"
+        ));
+        self.until("type='result'/>");
+    }
+}
+
+/// Two clients that chat, and that would notice trouble.
+pub struct Bystanders {
+    one: Client,
+    other: Client,
+    said: u32,
+}
+
+impl Bystanders {
+    pub fn of(server: &Running) -> Bystanders {
+        let mut one = server.bind("user2", "bystander");
+        one.enter("bench", "One");
+        one.open_room("bench");
+        let mut other = server.bind("user3", "bystander");
+        other.enter("bench", "Other");
+        Bystanders { one, other, said: 0 }
+    }
+
+    #[track_caller]
+    pub fn still_chat(&mut self) {
+        self.said += 1;
+        let text = format!("word {}", self.said);
+        self.one.say("bench", &text);
+        self.other.until(&format!("<body>{text}</body>"));
+    }
+}

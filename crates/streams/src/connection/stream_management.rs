@@ -1,0 +1,237 @@
+//! Stream management (XEP-0198) on one connection: acknowledging, parking and resuming.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_node::sessions::outbound::Outflow;
+use conclave_node::sessions::resumption::parking::{Parked, Ticket, Unclaimed};
+use conclave_node::sessions::session::OpenSession;
+use conclave_node::sessions::session::ack_counter::AckCounter;
+use conclave_node::sessions::session::handle::EndCause;
+use conclave_xmpp::management::{self, Miscount};
+use conclave_xmpp::stream::{Action, Managing, count_too_high};
+use conclave_xmpp::stream_error::StreamError;
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+
+use super::backpressure::Ahead;
+use super::refusals::session_ended;
+use super::transfer::read;
+use super::{Connection, Woken};
+
+/// How long the answer to `<r/>` waits for stanzas that are still being committed. XEP-0198 §4 allows a delay, but requires an
+/// answer.
+const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
+
+/// How long a resumption waits until the client's earlier stanzas can be acknowledged. Edges time out sooner, so reaching this
+/// timeout means that no standby is reachable.
+const CONFIRMING_MAX: Duration = Duration::from_secs(6);
+
+/// After another node has fetched the session snapshot, a resumption on this node waits this long, so that the other node can
+/// finish moving the session.
+const MOVING_MAX: Duration = Duration::from_secs(1);
+
+pub(super) struct Managed {
+    pub acks: Arc<AckCounter>,
+    /// `None` if the session cannot be resumed.
+    pub ticket: Option<Ticket>,
+    pub ahead: Ahead,
+    /// How many stanzas the client had sent before its last `<r/>`; `None` once all of them are acknowledged.
+    owed: Option<u64>,
+    /// How many `<r/>` requests are unanswered, and the deadline for answering them.
+    requests: Option<(usize, Instant)>,
+    /// Whether the session has moved here from another node, and its client has sent nothing since.
+    is_unproven: bool,
+}
+
+impl Managed {
+    fn new(acks: Arc<AckCounter>, ticket: Option<Ticket>) -> Box<Managed> {
+        Box::new(Managed { acks, ticket, ahead: Ahead::default(), owed: None, requests: None, is_unproven: false })
+    }
+
+    /// Records an `<r/>` from the client. `held` is the number of earlier stanzas that are held back, and so not counted yet.
+    pub fn request(&mut self, held: u64) {
+        self.owed = Some(self.acks.begun() + held);
+        self.requests.get_or_insert_with(|| (0, Instant::now() + ACKNOWLEDGING_MAX)).0 += 1;
+    }
+}
+
+/// Waits until an acknowledgement is due, or another connection wants the session. Cancel-safe.
+pub(super) async fn woken(managed: Option<&mut Managed>) -> Woken {
+    let Some(Managed { acks, ticket, owed, requests, .. }) = managed else { return pending().await };
+    let is_due = async {
+        match (*owed, *requests) {
+            (Some(owed), Some((_, until))) => drop(timeout_at(until, acks.reaches(owed)).await),
+            (Some(owed), None) => acks.reaches(owed).await,
+            (None, _) => pending().await,
+        }
+    };
+    tokio::select! {
+        () = is_claimed(ticket.as_mut()) => Woken::Claimed,
+        () = is_due => Woken::Acknowledgement,
+    }
+}
+
+pub(super) async fn is_claimed(ticket: Option<&mut Ticket>) {
+    match ticket {
+        Some(ticket) => ticket.is_claimed().await,
+        None => pending().await,
+    }
+}
+
+impl Connection {
+    pub(super) async fn manage(&mut self, step: Managing) -> Result<(), StreamError> {
+        match (step, &mut self.session, &mut self.managed) {
+            (Managing::Enable { seconds }, Some(session), _) => {
+                // Stanzas from before `<enable/>` must be answered first. They are not counted, so a resuming client would not
+                // resend them.
+                session.requests.all_answered().await;
+                let acks = Arc::<AckCounter>::default();
+                session.outflow.begin_counting(session.requests.handle().outbound());
+                let (token, ticket) = Box::pin(self.terms.parking.issue(session, seconds, acks.clone())).await.unzip();
+                let enabled = management::enabled(token.as_deref().zip(ticket.as_ref().map(|ticket| ticket.seconds)));
+                self.managed = Some(Managed::new(acks, ticket));
+                self.answer(|stream, out| stream.enabled(enabled, out));
+            }
+            (Managing::Request, _, Some(managed)) => managed.request(0),
+            // Only a count that is too high is an error. A decreasing count does no harm, and xmpp.js sends such counts.
+            (Managing::Acknowledged(has), Some(session), Some(managed)) => {
+                if let Err(Miscount::High(sent)) = session.handle().outbound().with(|backlog| backlog.acknowledge(has)) {
+                    return Err(count_too_high(has, sent));
+                }
+                session.outflow.answered();
+                managed.ahead.note_acknowledgement();
+                session.handle().touch_lightly();
+            }
+            (Managing::Resume { token, has }, ..) => return Box::pin(self.resume(&token, has)).await,
+            // Unreachable: the stream machine emits these steps only after binding, and acknowledgements only after `<enable/>`.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Queues an `<a/>` after the waiting stanzas. So a client that receives it already has the answers to all stanzas that it
+    /// covers.
+    pub(super) fn acknowledge(&mut self) {
+        let (Some(session), Some(managed)) = (&mut self.session, &mut self.managed) else { return };
+        let handled = managed.acks.acknowledged();
+        managed.owed.take_if(|owed| *owed <= handled);
+        let answer = self.stream.framing().element(management::acknowledgement(handled).to_string().into_bytes());
+        let requests = managed.requests.take().map_or(1, |(requests, _)| requests);
+        session.outflow.push(session.requests.handle().outbound(), answer.repeat(requests).into());
+    }
+
+    /// Ends stream management with a final `<a/>`, so that the client does not resend handled stanzas in its next session.
+    pub(super) fn acknowledge_last(&mut self) {
+        let last = self.managed.take().map(|managed| management::acknowledgement(managed.acks.handled()));
+        if let Some(last) = last {
+            self.actions.push_front(Action::Send(last.to_string().into_bytes()));
+        }
+    }
+
+    /// Parks the session if its client can resume it. Returns whether it did.
+    pub(super) fn park(&mut self) -> bool {
+        // A stopping node still parks a session that is in its journal, because it migrates that session to a target node.
+        let can_wait =
+            |session: &mut OpenSession| session.is_heard() || (session.handle().is_kept() && !session.handle().is_ended());
+        if !self.actions.contains(&Action::Closing)
+            && let Some(ticket) = self.managed.take().and_then(|managed| managed.ticket)
+            && let Some(mut session) = self.session.take_if(can_wait)
+        {
+            session.outflow = Outflow::default();
+            Box::new(Parked { ticket, session, meter: self.meter.clone() }).park();
+            return true;
+        }
+        false
+    }
+
+    async fn resume(&mut self, token: &str, has: u32) -> Result<(), StreamError> {
+        let Some(account) = &self.account else { return Ok(()) };
+        let (io, stream, actions) = (&mut self.io, &mut self.stream, &mut self.actions);
+        // Keeps reading, to notice a disconnect. The stream machine buffers whatever the client sends meanwhile.
+        let is_gone = async { while read(io, stream, actions).await.is_ok_and(|read| read > 0) && actions.is_empty() {} };
+        let claimed = tokio::select! {
+            biased;
+            claimed = self.terms.parking.claim(account, token, has) => claimed,
+            () = is_gone => Err(Unclaimed::NotNow),
+        };
+        let parked = match claimed {
+            Ok(parked) => parked,
+            Err(Unclaimed::Gone(handled)) => {
+                self.answer(|stream, out| stream.resumed(token, Err(handled), out));
+                return Ok(());
+            }
+            Err(Unclaimed::NotNow) => return self.cut(),
+            Err(Unclaimed::TooHigh(sent)) => return Err(count_too_high(has, sent)),
+        };
+        // The client resends every stanza beyond the count in `<resumed/>`. So the resumption waits below until all stanzas that
+        // were already begun can be acknowledged.
+        let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
+        if self.is_deleted(account, &handle) {
+            // The account was deleted while no node had the session.
+            handle.end(EndCause::AccountDeleted);
+            drop(parked.end());
+            return Err(session_ended(handle).await);
+        }
+        let begun = acks.begun();
+        let settled = async {
+            acks.reaches(begun).await;
+            while let Some(until) = handle.outbound().given().map(|at| at + MOVING_MAX).filter(|until| *until > Instant::now()) {
+                sleep_until(until).await;
+            }
+        };
+        let is_settled = tokio::select! {
+            settled = timeout(CONFIRMING_MAX, settled) => settled.is_ok(),
+            _ = handle.ended() => false,
+        };
+        if !is_settled || !parked.session.is_heard() {
+            parked.park();
+            return self.cut();
+        }
+        // Whether the session has just moved here. Its former node may have written more stanzas than this one knows of, so a
+        // count that is too high is not the client's fault.
+        let has_come = !handle.outbound().with(|backlog| backlog.is_proven());
+        let result = match handle.outbound().resume(has, account.domain()) {
+            Ok(()) => {
+                let Parked { ticket, mut session, meter } = *parked;
+                let mut managed = Managed::new(acks, Some(ticket));
+                managed.is_unproven = has_come;
+                if has_come {
+                    session.outflow.push(handle.outbound(), self.stream.framing().element(management::REQUEST.to_vec()).into());
+                }
+                (self.session, self.meter, self.managed) = (Some(session), meter, Some(managed));
+                handle.touch();
+                Ok((handle.session.jid.clone(), begun))
+            }
+            Err(miscount) => {
+                // If more than `has` is already acknowledged, this attempt is stale. The session stays parked for the client's
+                // newer connection.
+                match handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has)) {
+                    true => parked.park(),
+                    false => drop(parked.end()),
+                }
+                match miscount {
+                    Miscount::High(_) if has_come => Err(None),
+                    Miscount::High(sent) => return Err(count_too_high(has, sent)),
+                    Miscount::Low => Err(Some(begun)),
+                }
+            }
+        };
+        self.answer(|stream, out| stream.resumed(token, result, out));
+        Ok(())
+    }
+
+    /// Call when bytes arrive from the client. After a move, they prove that the client has resumed on this node.
+    pub(super) fn note_life(&mut self) {
+        if let (Some(session), Some(managed)) = (&self.session, self.managed.as_mut().filter(|managed| managed.is_unproven)) {
+            managed.is_unproven = false;
+            session.handle().outbound().with(|backlog| backlog.prove());
+        }
+    }
+
+    /// Drops the connection without a stream error, so that the client retries.
+    fn cut(&mut self) -> Result<(), StreamError> {
+        self.actions = [Action::Close].into();
+        Ok(())
+    }
+}

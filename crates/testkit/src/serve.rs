@@ -1,0 +1,93 @@
+//! `conclave serve` for a test. The test takes the part of the service manager.
+
+use std::fs::File;
+use std::os::unix::net::UnixDatagram;
+use std::path::{Path, PathBuf};
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+
+use rustix::process::Signal;
+
+use crate::process::KillOnDrop;
+use crate::wait::START_LIMIT;
+use crate::{Program, poll, send_signal};
+
+/// With these settings, clients on this machine can log in without a certificate.
+pub const WITHOUT_TLS: &str = "domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nplain_without_tls = \"loopback\"\n";
+
+/// A running `conclave serve`. Dropping this kills the process.
+pub struct Serving {
+    process: KillOnDrop,
+    /// The directory with the node's data.
+    pub dir: PathBuf,
+    said: PathBuf,
+    manager: UnixDatagram,
+}
+
+impl Program {
+    /// Returns when the node answers commands.
+    pub fn serve(self, dir: &Path, settings: &str) -> Serving {
+        let node = self.spawn_serve(dir, settings, &[]);
+        node.await_said("listening for clients on ");
+        node
+    }
+
+    /// Returns at once. `settings` is TOML, without the directory of the data, which this function sets.
+    pub fn spawn_serve(self, dir: &Path, settings: &str, environment: &[(&str, &str)]) -> Serving {
+        let (file, notify, said, data) =
+            (dir.join("conclave.toml"), dir.join("notify.sock"), dir.join("stderr"), dir.join("data"));
+        std::fs::write(&file, format!("dir = {data:?}\n{settings}")).unwrap();
+        let _ = std::fs::remove_file(&notify);
+        let manager = UnixDatagram::bind(&notify).unwrap();
+        manager.set_read_timeout(Some(START_LIMIT)).unwrap();
+        let process = self
+            .command(&["serve", "--config"])
+            .arg(file)
+            .env("NOTIFY_SOCKET", notify)
+            .envs(environment.iter().copied())
+            .stdin(Stdio::null())
+            .stderr(File::create(&said).unwrap())
+            .spawn()
+            .unwrap();
+        Serving { process: KillOnDrop(process), dir: data, said, manager }
+    }
+}
+
+impl Serving {
+    /// Waits for the next notification to the service manager that contains `word`.
+    #[track_caller]
+    pub fn await_word(&self, word: &str) -> String {
+        let mut told = [0; 4096];
+        loop {
+            let length = self.manager.recv(&mut told).unwrap_or_else(|error| panic!("no {word}: {error}; {}", self.said()));
+            let told = String::from_utf8(told[..length].to_vec()).unwrap();
+            if told.contains(word) {
+                return told;
+            }
+        }
+    }
+
+    /// The node's log so far.
+    pub fn said(&self) -> String {
+        std::fs::read_to_string(&self.said).unwrap()
+    }
+
+    /// Waits until the log has these words. Returns the rest of their line.
+    #[track_caller]
+    pub fn await_said(&self, words: &str) -> String {
+        poll(START_LIMIT, Duration::from_millis(10), || {
+            let said = self.said();
+            let line = said.split_once(words).filter(|(_, rest)| rest.contains('\n')).and_then(|(_, rest)| rest.lines().next());
+            line.map(str::to_owned).ok_or_else(|| format!("it does not say \"{words}\", but: {said}"))
+        })
+    }
+
+    pub fn signal(&self, signal: Signal) {
+        send_signal(self.process.0.id(), signal);
+    }
+
+    /// Waits until the node has ended.
+    pub fn wait(&mut self) -> ExitStatus {
+        self.process.0.wait().unwrap()
+    }
+}
