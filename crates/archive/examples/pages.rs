@@ -50,14 +50,8 @@ fn fill(archive: &mut Archive, messages: u64) -> std::io::Result<()> {
             _ => 10 + dice.below(1000_u64),
         };
         let body = vec![b'x'; 200 + dice.below(100)];
-        archive.append(&Record {
-            index: number + 1,
-            time_ms: number * 500,
-            owner,
-            id_hash: number,
-            body,
-            ..Record::default()
-        })?;
+        let record = Record { index: number + 1, time_ms: number * 500, owner, id_hash: number, body, ..Record::default() };
+        archive.append(&record)?;
     }
     let took = start.elapsed();
     archive.sync()?;

@@ -1,4 +1,3 @@
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +14,8 @@ pub struct Damage {
 }
 
 /// The payload of this crate's [`io::Error`]s.
-#[derive(Debug)]
+#[derive(Debug, Error)]
+#[error("{damage}")]
 struct Fault {
     damage: Damage,
     /// Whether the failure is permanent, so that a retry would not help.
@@ -66,11 +66,3 @@ impl Fault {
         error.get_ref()?.downcast_ref()
     }
 }
-
-impl fmt::Display for Fault {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.damage.fmt(formatter)
-    }
-}
-
-impl std::error::Error for Fault {}

@@ -109,6 +109,15 @@ pub fn create_dir(dir: &Path) -> io::Result<()> {
     sync_dir(parent)
 }
 
+/// Writes a file atomically, by renaming a synced temporary file. The caller syncs the directory.
+pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let unfinished = crate::names::unfinished(path);
+    let file = File::create(&unfinished)?;
+    file.write(bytes, 0)?;
+    file.sync()?;
+    rename(&unfinished, path)
+}
+
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to).map_err(Damage::failed("rename", from, 0))?;
     #[cfg(test)]

@@ -16,7 +16,7 @@ const STEP_RECORDS_MAX: usize = 100_000;
 /// A shorter hole may not cover a whole block, and then frees no space.
 const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
 
-/// One step towards freeing `bytes`, the oldest records first. Returns whether anything was deleted.
+/// Runs one step of freeing `bytes`, and evicts the oldest records first. Returns whether it deleted anything.
 ///
 /// A closed segment no larger than `bytes` is deleted whole, even if other archives still keep older records of that day.
 pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Result<bool> {
@@ -35,7 +35,7 @@ pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Resu
     }
 }
 
-/// Walks the oldest segments of all archives in time order until it has passed `bytes`, then evicts the records that it passed.
+/// Evicts about `bytes` of records from the start of the archives' oldest segments, in timestamp order.
 fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
     let mut fronts = Vec::new();
     for archive in archives {

@@ -16,8 +16,8 @@ pub struct RecordExtent {
 }
 
 impl ArchiveReader {
-    /// The newest `max` records of an owner that are dated `start_ms` or later. Timestamps must not decrease, except after a
-    /// segment that a wrong clock dated later than `now_ms`.
+    /// The newest `max` records of an owner that are dated `start_ms` or later. The search assumes ascending timestamps, but
+    /// tolerates segments that a wrong clock dated after `now_ms`.
     pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<RecordExtent, Damage> {
         let is_whole = self.missing().is_none();
         let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;

@@ -35,7 +35,7 @@ pub(crate) struct Filler {
 pub(crate) struct Runs {
     /// Each filler, with the number of records that it spans.
     runs: Vec<(Filler, u64)>,
-    /// The record added last. It is in no run, so that the segment keeps its last position.
+    /// The record added last. No filler may span it, because it may define the segment's last position.
     last: Option<(u64, RecordHeader)>,
 }
 
@@ -54,7 +54,7 @@ impl Runs {
         }
     }
 
-    /// The fillers, if they free at least `bytes_min` more than a plain wipe, which keeps one block per record header.
+    /// Returns the fillers if they free at least `bytes_min` more than a plain wipe. That keeps one disk block per record header.
     pub fn worth(self, bytes_min: u64) -> Option<Vec<Filler>> {
         let gain = |(run, count): &(Filler, u64)| (run.end - run.offset).min(count * BLOCK_BYTES).saturating_sub(2 * BLOCK_BYTES);
         let is_worth = self.runs.iter().map(gain).sum::<u64>() >= bytes_min;

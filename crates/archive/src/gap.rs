@@ -12,7 +12,6 @@ use std::sync::Arc;
 use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::{self, File};
-use crate::names;
 use crate::record::{long, word};
 use crate::shared::writing;
 
@@ -36,8 +35,8 @@ impl Archive {
     /// queries that reach into it fail, and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.
     pub fn set_missing(&mut self, upto: Option<u64>) -> io::Result<()> {
         let path = path(&self.dir);
-        match upto {
-            Some(upto) => write(&path, upto)?,
+        match upto.map(u64::to_le_bytes) {
+            Some(index) => disk::replace(&path, &[&crc32fast::hash(&index).to_le_bytes()[..], &index].concat())?,
             None => disk::remove(&path)?,
         }
         disk::sync_dir(&self.dir)?;
@@ -91,13 +90,4 @@ pub fn in_directory(dir: &Path) -> io::Result<Option<u64>> {
 
 fn path(dir: &Path) -> PathBuf {
     dir.join(NAME)
-}
-
-fn write(path: &Path, upto: u64) -> io::Result<()> {
-    let sum = crc32fast::hash(&upto.to_le_bytes());
-    let unfinished = names::unfinished(path);
-    let file = File::create(&unfinished)?;
-    file.write(&[&sum.to_le_bytes()[..], &upto.to_le_bytes()].concat(), 0)?;
-    file.sync()?;
-    disk::rename(&unfinished, path)
 }

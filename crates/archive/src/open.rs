@@ -15,13 +15,6 @@ use crate::shared::{SegmentsSnapshot, SharedArchive, writing};
 use crate::sync_mark::Synced;
 use crate::{Position, names, segment_file};
 
-/// The result of loading the last segment.
-enum Last {
-    Open(Tail, Position),
-    /// The segment was removed, because a crash came before its first record reached the disk.
-    Removed,
-}
-
 impl Archive {
     pub(crate) fn open_with(dir: &Path, segment_bytes_max: u64) -> io::Result<Self> {
         disk::create_dir(dir)?;
@@ -50,7 +43,7 @@ impl Archive {
         let mut firsts = self.expected()?;
         (self.tail, self.last) = (None, self.synced.last);
         while let Some(first) = firsts.pop_last() {
-            if let Last::Open(tail, last) = self.load_last(first)? {
+            if let Some((tail, last)) = self.load_last(first)? {
                 (self.tail, self.last) = (Some(tail), self.last.max(Some(last)));
                 break;
             }
@@ -83,7 +76,8 @@ impl Archive {
     }
 
     /// Loads the last segment as open, even if it was closed before. It then closes at the same record as on all other replicas.
-    fn load_last(&self, first: u64) -> io::Result<Last> {
+    /// Removes it and returns `None` if a crash came before its first record reached the disk.
+    fn load_last(&self, first: u64) -> io::Result<Option<(Tail, Position)>> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         let (synced_bytes, synced_last) = self.synced_of(first);
         let (live, read) = Live::scan(&path, first);
@@ -100,7 +94,7 @@ impl Archive {
             Index::Lost { damage, last: u64::MAX }
         } else if live.is_empty() {
             self.remove(first)?;
-            return Ok(Last::Removed);
+            return Ok(None);
         } else {
             Index::Live(RwLock::new(live))
         };
@@ -110,7 +104,7 @@ impl Archive {
             file.sync()?;
         }
         let segment = Arc::new(ArchiveSegment { first, path, index });
-        Ok(Last::Open(Tail { segment, file, bytes, day }, last))
+        Ok(Some((Tail { segment, file, bytes, day }, last)))
     }
 
     /// How many bytes of this segment are known to have been synced, and the last record within them.

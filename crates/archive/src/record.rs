@@ -43,17 +43,9 @@ pub struct RecordHeader {
 impl RecordHeader {
     /// The caller has checked that the body is not longer than [`BODY_BYTES_MAX`].
     pub fn of(record: &Record) -> Self {
-        Self {
-            wiped: false,
-            length: record.body.len() as u32,
-            body_sum: crc32fast::hash(&record.body),
-            index: record.index,
-            part: record.part,
-            time_ms: record.time_ms,
-            owner: record.owner,
-            id_hash: record.id_hash,
-            kind: record.kind,
-        }
+        let Record { index, part, time_ms, owner, kind, id_hash, ref body } = *record;
+        let (length, body_sum) = (body.len() as u32, crc32fast::hash(body));
+        Self { wiped: false, length, body_sum, index, part, time_ms, owner, id_hash, kind }
     }
 
     pub fn position(&self) -> Position {
@@ -118,15 +110,8 @@ impl RecordHeader {
 
     /// Combines the header and the body into a record. A wiped record gets an empty body.
     pub fn with(self, body: Vec<u8>) -> Record {
-        Record {
-            index: self.index,
-            part: self.part,
-            time_ms: self.time_ms,
-            owner: self.owner,
-            kind: self.kind,
-            id_hash: self.id_hash,
-            body: if self.wiped { Vec::new() } else { body },
-        }
+        let Self { wiped, index, part, time_ms, owner, id_hash, kind, .. } = self;
+        Record { index, part, time_ms, owner, kind, id_hash, body: if wiped { Vec::new() } else { body } }
     }
 }
 

@@ -28,13 +28,10 @@ pub struct ArchiveSegment {
 pub enum Index {
     /// The in-memory index of the open segment.
     Live(RwLock<Live>),
+    /// The index file of a closed segment.
     Stored(Stored),
-    /// The segment is damaged and has no usable index, so its content is unknown.
-    Lost {
-        damage: Damage,
-        /// An upper bound on the log indexes in the segment.
-        last: u64,
-    },
+    /// The segment is damaged and has no usable index, so its content is unknown. `last` is an upper bound on its log indexes.
+    Lost { damage: Damage, last: u64 },
 }
 
 /// The index entries that match a query in one segment, in the query's direction.
@@ -57,15 +54,8 @@ impl ArchiveSegment {
 
     /// `None` if the index is lost.
     pub fn info(&self) -> Option<SegmentInfo> {
-        let summary = self.summary()?;
-        Some(SegmentInfo {
-            name: names::segment_name(self.first),
-            first: summary.first.0,
-            last: summary.last.0,
-            bytes: summary.bytes,
-            closed: !self.is_open(),
-            hash: summary.hash,
-        })
+        let SegmentSummary { first: (first, _), last: (last, _), bytes, hash, .. } = self.summary()?;
+        Some(SegmentInfo { name: names::segment_name(self.first), first, last, bytes, closed: !self.is_open(), hash })
     }
 
     /// A lower bound on the positions in the segment; exact unless the index is lost.

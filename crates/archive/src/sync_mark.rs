@@ -8,10 +8,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::Position;
 use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::record::{long, word};
-use crate::{Position, names};
 
 const NAME: &str = "synced";
 
@@ -69,12 +69,7 @@ impl Synced {
         numbers.iter().chain(&self.segments).for_each(|number| bytes.extend_from_slice(&number.to_le_bytes()));
         let sum = crc32fast::hash(&bytes[4..]);
         bytes[..4].copy_from_slice(&sum.to_le_bytes());
-        let path = Self::path(dir);
-        let unfinished = names::unfinished(&path);
-        let file = File::create(&unfinished)?;
-        file.write(&bytes, 0)?;
-        file.sync()?;
-        disk::rename(&unfinished, &path)?;
+        disk::replace(&Self::path(dir), &bytes)?;
         disk::sync_dir(dir)
     }
 }

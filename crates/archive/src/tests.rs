@@ -10,14 +10,13 @@ use std::{fs, io};
 
 use tempfile::TempDir;
 
+use crate::archive::DAY_MS;
 use crate::{Archive, Damage, Record, RecordPage, RecordQuery, SegmentInfo, names};
 
 /// Some five records.
 const SEGMENT_BYTES: u64 = 600;
 
 /// In memory if there is a place for that: these tests sync a lot.
-use crate::archive::DAY_MS;
-
 fn temp_dir() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
@@ -77,6 +76,13 @@ fn copy_dir(from: &Path) -> TempDir {
         fs::copy(&path, copy.path().join(path.file_name().unwrap())).unwrap();
     }
     copy
+}
+
+/// Flips the lowest bit of a byte.
+fn flip(file: &Path, at: usize) {
+    let mut bytes = fs::read(file).unwrap();
+    bytes[at] ^= 1;
+    fs::write(file, bytes).unwrap();
 }
 
 fn segment_path(dir: &Path, info: &SegmentInfo) -> PathBuf {
@@ -142,8 +148,7 @@ fn a_reader_on_another_thread_sees_all_that_was_appended() {
     let (told, hears) = std::sync::mpsc::channel();
     let thread = std::thread::spawn(move || {
         for count in hears {
-            let page =
-                reader.page(&RecordQuery { owner: 1, backwards: true, max: usize::MAX, ..RecordQuery::default() }).unwrap();
+            let page = reader.page(&RecordQuery { backwards: true, ..all(1) }).unwrap();
             let expected: Vec<_> = records(count).into_iter().filter(|record| record.owner == 1).collect();
             assert_eq!(page.records[..expected.len()], expected);
         }
@@ -163,7 +168,7 @@ fn bad_input_is_refused_with_its_name() {
     let refused = archive.append(&long).unwrap_err();
     assert_eq!(refused.to_string(), "the body of record 900 has 4194305 bytes; the limit is 4194304");
     for name in ["../../etc/passwd", "", "00000000000000000011.seg"] {
-        assert_eq!(archive.read_segment(name, 0, 9).unwrap_err().kind(), io::ErrorKind::NotFound);
+        assert_eq!(archive.reader().read_segment(name, 0, 9).unwrap_err().kind(), io::ErrorKind::NotFound);
         assert_eq!(archive.verify(name).unwrap_err().what, format!("segment {name:?} does not exist"));
     }
     let file = dir.path().join("file");
@@ -182,10 +187,8 @@ fn files_of_a_newer_version_stay_as_they_are() {
     let first = names::first_of(&path).unwrap();
     let mut bytes = fs::read(&path).unwrap();
     bytes[8] = 2;
-    let mut sum = crc32fast::Hasher::new();
-    sum.update(&first.to_le_bytes());
-    sum.update(&bytes[..12]);
-    bytes[12..16].copy_from_slice(&sum.finalize().to_le_bytes());
+    let sum = crc32fast::hash(&[&first.to_le_bytes(), &bytes[..12]].concat());
+    bytes[12..16].copy_from_slice(&sum.to_le_bytes());
     fs::write(&path, &bytes).unwrap();
     let refused = Archive::open(dir.path()).unwrap_err().to_string();
     assert!(

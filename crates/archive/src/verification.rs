@@ -23,11 +23,6 @@ impl Archive {
         self.reader().segments()
     }
 
-    /// See [`ArchiveReader::read_segment`](crate::ArchiveReader::read_segment).
-    pub fn read_segment(&self, name: &str, offset: u64, max: usize) -> io::Result<Vec<u8>> {
-        self.reader().read_segment(name, offset, max)
-    }
-
     /// The next segment in the slow scrub of all segments, which continues after a restart. `None` if there are no segments.
     pub fn next_to_verify(&self) -> Option<String> {
         let view = self.shared.view();

@@ -54,8 +54,8 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of an owner, and frees their space. All of them must have indexes in `within`. Returns how many records
-    /// keep their headers. Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
+    /// Wipes all records of an owner, and frees their space. `within` must cover their log indexes. Returns how many wiped
+    /// records and fillers remain. Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
         let mut wipe = self.begin_wipe(owner, within);
         while !self.wipe_slice(&mut wipe)? {}

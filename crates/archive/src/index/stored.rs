@@ -15,7 +15,6 @@ use super::live::Live;
 use super::{IndexEntry, OwnerEntries, SegmentSummary};
 use crate::damage::Damage;
 use crate::disk::{self, File};
-use crate::names;
 use crate::record::{long, word};
 
 const MAGIC: &[u8; 8] = b"archidx\n";
@@ -43,11 +42,7 @@ impl Stored {
     /// Writes the index of a segment that has closed. The caller syncs the directory.
     pub fn write(path: &Path, live: &Live) -> io::Result<Self> {
         let (stored, bytes) = Self::of(path, live);
-        let unfinished = names::unfinished(path);
-        let file = File::create(&unfinished)?;
-        file.write(&bytes, 0)?;
-        file.sync()?;
-        disk::rename(&unfinished, path)?;
+        disk::replace(path, &bytes)?;
         Ok(stored)
     }
 

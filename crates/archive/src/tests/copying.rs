@@ -29,9 +29,7 @@ fn what_one_node_lost_another_one_has() {
     // Each has lost something else. The third one began in the middle of a segment.
     fs::remove_file(segment_path(one.path(), &segments[1])).unwrap();
     let path = segment_path(other.path(), &segments[0]);
-    let mut bytes = fs::read(&path).unwrap();
-    bytes[100] ^= 1;
-    fs::write(&path, &bytes).unwrap();
+    flip(&path, 100);
     late_archive.set_missing(Some(12)).unwrap();
     assert_eq!(Remains::of([late.path().to_owned()]).unwrap().missing, Some(12));
     let mut remains = Remains::of([&one, &other, &late].map(|dir| dir.path().to_owned())).unwrap();

@@ -26,23 +26,11 @@ fn check(dir: &Path, what: &str) -> Vec<Damage> {
     named
 }
 
-/// Damages one file in each way in turn, and gives the directory and the place.
-fn each_damage(file: &str, original: &Path, check: impl FnMut(&Path, u64, &str)) {
-    damage_every(1, file, original, check);
-}
-
-/// Damages every Nth byte.
+/// Damages a copy of the file at every `step`th byte, in each way. `check` gets the copy's directory and the offset.
 fn damage_every(step: usize, file: &str, original: &Path, mut check: impl FnMut(&Path, u64, &str)) {
     let bytes = fs::read(original.join(file)).unwrap();
-    let dir = copy_dir(original);
     let mut with = |bytes: &[u8], at: usize, what: &str| {
-        for entry in fs::read_dir(dir.path()).unwrap() {
-            fs::remove_file(entry.unwrap().path()).unwrap();
-        }
-        for entry in fs::read_dir(original).unwrap() {
-            let path = entry.unwrap().path();
-            fs::copy(&path, dir.path().join(path.file_name().unwrap())).unwrap();
-        }
+        let dir = copy_dir(original);
         fs::write(dir.path().join(file), bytes).unwrap();
         check(dir.path(), at as u64, what);
     };
@@ -76,7 +64,7 @@ fn each_byte_of_a_closed_segment() {
     let info = archive.segments()[1].clone();
     let others: Vec<_> = archive.segments().into_iter().filter(|other| *other != info).collect();
     let bounds = bounds(&segment_path(dir.path(), &info));
-    each_damage(&info.name, dir.path(), |dir, at, what| {
+    damage_every(1, &info.name, dir.path(), |dir, at, what| {
         let path = segment_path(dir, &info);
         let named = check(dir, what);
         assert!(named.iter().all(|damage| damage.file == path), "{what}: {named:?}");
@@ -101,7 +89,7 @@ fn each_byte_of_the_open_segment() {
     let info = archive.segments().pop().unwrap();
     let last = archive.last();
     let bounds = bounds(&segment_path(dir.path(), &info));
-    each_damage(&info.name, dir.path(), |dir, at, what| {
+    damage_every(1, &info.name, dir.path(), |dir, at, what| {
         let path = segment_path(dir, &info);
         let mut archive = open(dir);
         assert_eq!(archive.last(), last, "{what}");
@@ -128,7 +116,7 @@ fn each_byte_of_an_index_is_made_again() {
     let info = archive.segments()[1].clone();
     let index = Path::new(&info.name).with_extension(names::INDEX);
     let good = fs::read(dir.path().join(&index)).unwrap();
-    each_damage(index.to_str().unwrap(), dir.path(), |dir, _, what| {
+    damage_every(1, index.to_str().unwrap(), dir.path(), |dir, _, what| {
         assert_eq!(check(dir, what), []);
         let mut archive = open(dir);
         archive.verify(&info.name).unwrap();
@@ -139,7 +127,7 @@ fn each_byte_of_an_index_is_made_again() {
 #[test]
 fn each_byte_of_the_mark() {
     let (dir, _archive) = example(COUNT);
-    each_damage("synced", dir.path(), |dir, _, what| {
+    damage_every(1, "synced", dir.path(), |dir, _, what| {
         let named = check(dir, what);
         assert_eq!(named, [Damage::new(&dir.join("synced"), 0, "checksum mismatch in the sync marker")], "{what}");
         let mut archive = open(dir);

@@ -216,7 +216,7 @@ fn forgetting_some_segments_or_all() {
             archive.forget_before(time_ms).unwrap();
             drop(archive);
             // Nothing that was forgotten comes back with the log.
-            goes_on(dir, &records(24)[18..], &self::archive_after(time_ms).1, what);
+            goes_on(dir, &records(24)[18..], &archive_after(time_ms).1, what);
         });
     }
 }
@@ -279,11 +279,7 @@ fn going_on_with_less() {
     let (dir, archive) = example(24);
     let damaged = [archive.segments()[0].clone(), archive.segments().pop().unwrap()];
     drop(archive);
-    for info in &damaged {
-        let mut bytes = fs::read(segment_path(dir.path(), info)).unwrap();
-        bytes[20] ^= 1;
-        fs::write(segment_path(dir.path(), info), bytes).unwrap();
-    }
+    damaged.iter().for_each(|info| flip(&segment_path(dir.path(), info), 20));
     let before = Disk::new(dir.path());
     let mut archive = open(dir.path());
     damaged.iter().for_each(|info| drop(archive.verify(&info.name).unwrap_err()));

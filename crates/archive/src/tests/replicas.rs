@@ -7,7 +7,7 @@ use super::*;
 fn fetch(from: &Archive, info: &SegmentInfo, to: &Path) -> PathBuf {
     let (mut bytes, file) = (Vec::new(), to.join("fetched"));
     loop {
-        let piece = from.read_segment(&info.name, bytes.len() as u64, 100).unwrap();
+        let piece = from.reader().read_segment(&info.name, bytes.len() as u64, 100).unwrap();
         bytes.extend_from_slice(&piece);
         if piece.len() < 100 {
             break;
@@ -81,10 +81,7 @@ fn a_damaged_segment_is_replaced_while_the_log_goes_on() {
         let (whole_dir, mut whole) = example(24);
         let dir = copy_dir(whole_dir.path());
         let info = whole.segments()[at].clone();
-        let path = segment_path(dir.path(), &info);
-        let mut bytes = fs::read(&path).unwrap();
-        bytes[if is_header { 3 } else { 100 }] ^= 1;
-        fs::write(&path, &bytes).unwrap();
+        flip(&segment_path(dir.path(), &info), if is_header { 3 } else { 100 });
         let mut archive = open(dir.path());
         archive.verify(&info.name).unwrap_err();
         // The other replica is ahead when it gives the segment, and behind when it is taken.
