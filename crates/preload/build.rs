@@ -1,4 +1,4 @@
-//! Compiles the two libraries. Where there is no Linux there are none.
+//! Compiles the two C libraries, on Linux only.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! A wall clock that is wrong for one process. Monotonic time stays right, so timers keep their time.
+//! A skewed wall clock for one process. Monotonic time is unchanged, so timers are not affected.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Length of the control file. It has the offset, the drift, the time since when the clock drifts, and the number of wrong times
-/// that were read. Each takes 8 bytes in the machine's order.
+/// The length of the control file: four native-endian 64-bit integers. They are the clock's offset, its drift, the start of the
+/// drift, and the count of skewed reads.
 const BYTES: u64 = 32;
 
-/// Place of the number of wrong times in the control file.
+/// The offset of the count of skewed reads in the control file.
 const READS_AT: u64 = 24;
 
 /// The wall clock of one process.
@@ -45,8 +45,6 @@ impl Clock {
 
     /// How many times the process has read a wrong time since the clock was set.
     pub fn wrong_reads(&self) -> io::Result<u64> {
-        let mut reads = [0; 8];
-        File::open(&self.control)?.read_exact_at(&mut reads, READS_AT)?;
-        Ok(u64::from_ne_bytes(reads))
+        super::word(&File::open(&self.control)?, READS_AT)
     }
 }

@@ -1,23 +1,23 @@
-//! A disk that forgets and fails, for one process. `c/disk.c` says how.
+//! Injects disk faults into one process. `c/disk.c` intercepts the calls.
 //!
 //! Start a process on the disk and kill it. Then [`Disk::lose_power`] takes back everything that the process had not synced.
 
 mod journal;
 mod power;
 
-use std::ffi::CStr;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::word;
 pub use power::Lost;
 
-/// Room for a text in the control file, with its final 0.
+/// The size of a string in the control file, including its NUL terminator.
 const TEXT_BYTES: usize = 512;
 
-/// Places in the control file, which is `struct control` of `c/faults.h`.
+/// Offsets in the control file, which is `struct control` of `c/faults.h`.
 const TOLD_AT: u64 = 0;
 const SLOW_SYNC_AT: u64 = 8;
 const SLOW_FAIL_AT: u64 = 16;
@@ -28,7 +28,7 @@ const LIE_AT: u64 = FAIL_AT + TEXT_BYTES as u64;
 const VOLUME_AT: u64 = LIE_AT + TEXT_BYTES as u64;
 const CONTROL_BYTES: u64 = VOLUME_AT + 16;
 
-/// Orders to the library. The head of `c/disk.c` has their grammar.
+/// The faults to inject. The comment at the top of `c/disk.c` defines their syntax.
 #[derive(Debug, Clone, Default)]
 pub struct Orders {
     /// `call[@part]:nth:ERROR[:once]`
@@ -53,19 +53,13 @@ pub struct LimitedVolume {
 }
 
 impl Orders {
-    /// Calls that fail.
     pub fn fail(order: &str) -> Self {
         Self { fail: Some(order.to_owned()), ..Self::default() }
     }
 
-    /// Syncs that lie.
+    /// Makes syncs report success without persisting anything.
     pub fn lie(order: &str) -> Self {
         Self { lie: Some(order.to_owned()), ..Self::default() }
-    }
-
-    /// Syncs that take this many milliseconds.
-    pub fn slow_sync(ms: u64) -> Self {
-        Self { slow_sync_ms: Some(ms), ..Self::default() }
     }
 }
 
@@ -78,10 +72,6 @@ pub struct Disk {
 
 impl Disk {
     /// `dir` must exist. `journal` must be outside of it, on the same file system.
-    ///
-    /// # Errors
-    ///
-    /// If there is no such directory, or `journal` is inside it.
     pub fn new(dir: &Path, journal: &Path) -> io::Result<Self> {
         let dir = dir.canonicalize()?;
         if journal.starts_with(&dir) {
@@ -91,10 +81,6 @@ impl Disk {
     }
 
     /// Makes `command` run on this disk. Changes that an earlier process did not sync stay unsynced.
-    ///
-    /// # Errors
-    ///
-    /// If the journal or a file beside it cannot be written.
     pub fn preload(&self, command: &mut Command, orders: &Orders) -> io::Result<()> {
         journal::cut_torn_tail(&self.journal)?;
         OpenOptions::new().write(true).create(true).truncate(false).open(self.control())?.set_len(CONTROL_BYTES)?;
@@ -105,11 +91,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Replaces all orders. They hold from now on, also for a process that already runs.
-    ///
-    /// # Errors
-    ///
-    /// If the order is too long, or no command was ever made to run on this disk.
+    /// Replaces all orders at once, even for a running process. Call [`Disk::preload`] first.
     pub fn order(&self, orders: &Orders) -> io::Result<()> {
         let _ = fs::remove_file(self.hit_file());
         let control = OpenOptions::new().read(true).write(true).open(self.control())?;
@@ -126,20 +108,12 @@ impl Disk {
         control.write_all_at(&(word(&control, TOLD_AT)? + 1).to_ne_bytes(), TOLD_AT)
     }
 
-    /// How many syncs were made slow so far.
-    ///
-    /// # Errors
-    ///
-    /// If no command was ever made to run on this disk.
+    /// How many syncs were delayed since the first [`Disk::preload`].
     pub fn slowed(&self) -> io::Result<u64> {
         word(&File::open(self.control())?, SLOWED_AT)
     }
 
-    /// How many calls were made to fail so far.
-    ///
-    /// # Errors
-    ///
-    /// If no command was ever made to run on this disk.
+    /// How many calls were made to fail since the first [`Disk::preload`].
     pub fn failed(&self) -> io::Result<u64> {
         word(&File::open(self.control())?, FAILED_AT)
     }
@@ -149,14 +123,9 @@ impl Disk {
         fs::read_to_string(self.hit_file()).ok().map(|line| line.trim_end().to_owned())
     }
 
-    /// Does to the files what a power failure does. The process must be dead.
+    /// Simulates a power loss. The process must be dead. After an error, the files are unusable.
     ///
-    /// Without a whim, everything that was not synced is lost. A whim is a seed: with one, some unsynced sectors stay, because
-    /// disks write in an order of their own.
-    ///
-    /// # Errors
-    ///
-    /// If a file cannot be restored. Then the files are of no use any more.
+    /// Without `whim`, all unsynced data is lost. With that seed, random unsynced sectors survive, because disks reorder writes.
     pub fn lose_power(&self, whim: Option<u64>) -> io::Result<Lost> {
         let lost = power::lose(&self.dir, &self.aside(), &journal::read(&self.journal)?, whim)?;
         let _ = fs::remove_file(&self.journal);
@@ -165,10 +134,6 @@ impl Disk {
     }
 
     /// Treats everything as synced, and forgets the journal. The process must be dead.
-    ///
-    /// # Errors
-    ///
-    /// If the journal is there and cannot be removed.
     pub fn forgive(&self) -> io::Result<()> {
         let _ = fs::remove_dir_all(self.aside());
         match fs::remove_file(&self.journal) {
@@ -196,18 +161,12 @@ impl Disk {
     }
 }
 
-fn word(file: &File, at: u64) -> io::Result<u64> {
-    let mut word = [0; 8];
-    file.read_exact_at(&mut word, at)?;
-    Ok(u64::from_ne_bytes(word))
-}
-
 fn padded(text: &str) -> io::Result<[u8; TEXT_BYTES]> {
-    let mut bytes = [0; TEXT_BYTES];
-    let fits = bytes.get_mut(..text.len()).filter(|_| text.len() < TEXT_BYTES);
-    fits.ok_or_else(|| io::Error::other(format!("an order is too long: {text}")))?.copy_from_slice(text.as_bytes());
-    Ok(match CStr::from_bytes_until_nul(&bytes) {
-        Ok(read) if read.to_bytes() == text.as_bytes() => bytes,
-        _ => return Err(io::Error::other(format!("an order has a 0 in it: {text:?}"))),
-    })
+    if text.len() >= TEXT_BYTES {
+        return Err(io::Error::other(format!("an order is too long: {text}")));
+    }
+    if text.contains('\0') {
+        return Err(io::Error::other(format!("an order has a 0 in it: {text:?}")));
+    }
+    Ok(std::array::from_fn(|at| text.as_bytes().get(at).copied().unwrap_or(0)))
 }

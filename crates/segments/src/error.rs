@@ -11,18 +11,9 @@ pub enum SegmentError {
     Damaged { file: PathBuf, offset: u64, reason: String },
     /// A newer version of this program wrote the file. It is left unchanged.
     #[error("{} was written by a newer version: {what}", file.display())]
-    Newer {
-        file: PathBuf,
-        /// A description of the unknown format.
-        what: String,
-    },
+    Newer { file: PathBuf, what: String },
     #[error("could not {what} {}: {source}", file.display())]
-    Io {
-        file: PathBuf,
-        /// The verb that completes "could not", such as "write to".
-        what: &'static str,
-        source: io::Error,
-    },
+    Io { file: PathBuf, what: &'static str, source: io::Error },
 }
 
 impl SegmentError {

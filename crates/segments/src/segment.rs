@@ -120,7 +120,8 @@ impl Header {
     pub fn read(file: &[u8], number: u64, storage: &[u8; 16]) -> Result<Self, BadHeader> {
         let bytes = file.first_chunk::<HEADER_BYTES>().ok_or(BadHeader::Damaged("the file is shorter than a header"))?;
         check_version(bytes)?;
-        let header = Self { number: long(bytes, 16), first_frame: long(bytes, 24), size: long(bytes, 32), storage: id(bytes) };
+        let header =
+            Self { number: long(bytes, 16), first_frame: long(bytes, 24), size: long(bytes, 32), storage: field(bytes, 40) };
         if header.storage != *storage {
             return Err(BadHeader::Foreign);
         }
@@ -138,7 +139,7 @@ fn check_version(header: &[u8; HEADER_BYTES]) -> Result<(), BadHeader> {
     if &header[..8] != MAGIC || header[12..16] != header_sum(header).to_le_bytes() {
         return Err(BadHeader::Damaged("checksum mismatch in the header"));
     }
-    match u32::from_le_bytes([header[8], header[9], header[10], header[11]]) {
+    match u32::from_le_bytes(field(header, 8)) {
         VERSION => Ok(()),
         later if later > VERSION => Err(BadHeader::Newer(later)),
         _ => Err(BadHeader::Damaged("unknown format version in the header")),
@@ -216,15 +217,11 @@ fn header_sum(bytes: &[u8; HEADER_BYTES]) -> u32 {
 }
 
 fn long(bytes: &[u8; HEADER_BYTES], at: usize) -> u64 {
-    let mut long = [0; 8];
-    long.copy_from_slice(&bytes[at..at + 8]);
-    u64::from_le_bytes(long)
+    u64::from_le_bytes(field(bytes, at))
 }
 
-fn id(bytes: &[u8; HEADER_BYTES]) -> [u8; 16] {
-    let mut id = [0; 16];
-    id.copy_from_slice(&bytes[40..56]);
-    id
+fn field<const N: usize>(bytes: &[u8; HEADER_BYTES], at: usize) -> [u8; N] {
+    std::array::from_fn(|n| bytes[at + n])
 }
 
 #[cfg(test)]

@@ -56,87 +56,40 @@ fn parse(bytes: &[u8]) -> io::Result<(Vec<DiskRecord>, usize)> {
     let mut replaced = None;
     let mut at = 0;
     while let Some(header) = bytes.get(at..at + HEADER) {
-        let head = Head::read(header)?;
-        let Some(rest) = bytes.get(at + HEADER..at + head.whole()) else { break };
-        let (old, names) = rest.split_at(head.bytes);
-        let (path, other) = names.split_at(head.path);
-        let (path, other) = (name(path)?, name(other)?);
-        let directory = head.flags & DIRECTORY != 0;
-        let [offset, old_size] = [head.offset, head.old_size];
-        let (inode, parent) = (head.inode, head.parent);
-        let event = match head.kind {
-            1 if head.flags & ZEROS != 0 => DiskEvent::Changed { inode, offset, old: vec![0; head.length], old_size },
+        let short = |at: usize| u32::from_ne_bytes(header[at..at + 4].try_into().expect("four bytes"));
+        let long = |at: usize| u64::from_ne_bytes(header[at..at + 8].try_into().expect("eight bytes"));
+        let [magic, kind, flags] = [0, 4, 76].map(short);
+        if magic != MAGIC {
+            return Err(io::Error::other("this is no journal"));
+        }
+        let [inode, parent, other_parent, offset, length, old_size, upto] = [8, 16, 24, 32, 40, 48, 56].map(long);
+        let [old_bytes, path_bytes, other_bytes] = [64, 68, 72].map(|at| short(at) as usize);
+        let length = usize::try_from(length).map_err(io::Error::other)?;
+        let end = at + HEADER + old_bytes + path_bytes + other_bytes;
+        let Some(rest) = bytes.get(at + HEADER..end) else { break };
+        let (old, names) = rest.split_at(old_bytes);
+        let (path, other) = (name(&names[..path_bytes])?, name(&names[path_bytes..])?);
+        let directory = flags & DIRECTORY != 0;
+        let event = match kind {
+            1 if flags & ZEROS != 0 => DiskEvent::Changed { inode, offset, old: vec![0; length], old_size },
             1 => DiskEvent::Changed { inode, offset, old: old.to_vec(), old_size },
-            2 => DiskEvent::Created { inode, parent, path, directory, linked: head.flags & LINKED != 0 },
-            3 if head.flags & REPLACED != 0 => {
+            2 => DiskEvent::Created { inode, parent, path, directory, linked: flags & LINKED != 0 },
+            3 if flags & REPLACED != 0 => {
                 replaced = Some(other).filter(|_| !directory);
-                at += head.whole();
+                at = end;
                 continue;
             }
             3 => DiskEvent::Removed { parent, path, aside: other, directory },
-            4 => DiskEvent::Renamed {
-                inode,
-                parents: [parent, head.other_parent],
-                from: path,
-                to: other,
-                replaced: replaced.take(),
-            },
-            5 => DiskEvent::Synced { inode, upto: head.upto },
+            4 => DiskEvent::Renamed { inode, parents: [parent, other_parent], from: path, to: other, replaced: replaced.take() },
+            5 => DiskEvent::Synced { inode, upto },
             kind => return Err(io::Error::other(format!("the journal has a record of kind {kind} at {at}"))),
         };
         records.push(DiskRecord { at: at as u64, event });
-        at += head.whole();
+        at = end;
     }
     Ok((records, at))
 }
 
 fn name(bytes: &[u8]) -> io::Result<PathBuf> {
     std::str::from_utf8(bytes).map(PathBuf::from).map_err(io::Error::other)
-}
-
-struct Head {
-    kind: u32,
-    inode: u64,
-    parent: u64,
-    other_parent: u64,
-    offset: u64,
-    length: usize,
-    old_size: u64,
-    upto: u64,
-    bytes: usize,
-    path: usize,
-    other: usize,
-    flags: u32,
-}
-
-impl Head {
-    /// `bytes` has the length [`HEADER`].
-    fn read(bytes: &[u8]) -> io::Result<Self> {
-        let short = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
-        let long = |at: usize| u64::from_ne_bytes(bytes[at..at + 8].try_into().expect("eight bytes"));
-        if short(0) != MAGIC {
-            return Err(io::Error::other("this is no journal"));
-        }
-        let [inode, parent, other_parent, offset, length, old_size, upto] = [8, 16, 24, 32, 40, 48, 56].map(long);
-        let [byte_count, path, other] = [64, 68, 72].map(|at| short(at) as usize);
-        let length = usize::try_from(length).map_err(io::Error::other)?;
-        Ok(Self {
-            kind: short(4),
-            inode,
-            parent,
-            other_parent,
-            offset,
-            length,
-            old_size,
-            upto,
-            bytes: byte_count,
-            path,
-            other,
-            flags: short(76),
-        })
-    }
-
-    fn whole(&self) -> usize {
-        HEADER + self.bytes + self.path + self.other
-    }
 }

@@ -1,4 +1,4 @@
-//! What is left on the disk when the power goes.
+//! Simulates a power loss by undoing the unsynced changes in the journal.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -21,7 +21,7 @@ pub struct Lost {
     pub names: usize,
 }
 
-/// Takes back what was not synced. With a whim, which is a seed, some of it stays.
+/// Undoes the unsynced changes. With the seed `whim`, a random part of them survives.
 pub fn lose(dir: &Path, aside: &Path, records: &[DiskRecord], whim: Option<u64>) -> io::Result<Lost> {
     let mut dice = whim.map(Dice::new);
     let synced = synced(records);
@@ -37,7 +37,7 @@ pub fn lose(dir: &Path, aside: &Path, records: &[DiskRecord], whim: Option<u64>)
     }
     let mut names = unsynced_names(records, &synced);
     if let Some(dice) = &mut dice {
-        // File systems keep a journal of names, so the oldest changes of names may stay.
+        // File systems persist directory changes in order, so only the oldest ones can survive.
         names.drain(..dice.below(names.len() + 1));
     }
     lost.names = names.len();
@@ -45,7 +45,7 @@ pub fn lose(dir: &Path, aside: &Path, records: &[DiskRecord], whim: Option<u64>)
     Ok(lost)
 }
 
-/// For each file and directory, the place in the journal up to which it is on the disk.
+/// For each inode, the journal offset up to which its changes are synced.
 fn synced(records: &[DiskRecord]) -> BTreeMap<u64, u64> {
     let mut synced = BTreeMap::new();
     for record in records {
@@ -119,8 +119,7 @@ fn keep_some(synced: &[u8], last: &[u8], dice: &mut Dice) -> Vec<u8> {
     if last.len() < kept.len() && dice.below(2) == 0 {
         kept.truncate(last.len());
     }
-    // So many of eight changed sectors reach the disk, on average. A file that is nearly new is as likely as one that is nearly
-    // old.
+    // The chance, in eighths, that a changed sector reaches the disk. Both extremes are equally likely.
     let share = [0, 1, 4, 7, 8][dice.below(5)];
     for (number, sector) in last.chunks(SECTOR).enumerate() {
         let start = number * SECTOR;
