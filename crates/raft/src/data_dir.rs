@@ -44,8 +44,7 @@ pub(crate) struct Record {
 impl DataDir {
     /// Locks the directory and increments the incarnation. Initialises the directory if it is missing or empty.
     pub fn open(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Self, OpenError> {
-        let io = |what: &'static str| move |source| OpenError::Io { what, path: path.to_owned(), source };
-        directory::make(path).map_err(io("create the directory"))?;
+        directory::make(path).map_err(OpenError::io("create the directory", path))?;
         let lock = lock(path)?;
         let record = match read(path, accept_loss)? {
             Some(record) if record.cluster != cluster || record.node != node => {
@@ -72,8 +71,7 @@ impl DataDir {
 
     /// Creates a directory for a restore. It has no identity file yet, because the cluster and node id are not known.
     pub fn begin(path: &Path) -> Result<Self, OpenError> {
-        let io = |what: &'static str| move |source| OpenError::Io { what, path: path.to_owned(), source };
-        directory::make(path).map_err(io("create the directory"))?;
+        directory::make(path).map_err(OpenError::io("create the directory", path))?;
         let lock = lock(path)?;
         let record = Record { incarnation: 0, ..fresh(path, "", NodeId(0), "")? };
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
@@ -130,11 +128,8 @@ fn fresh(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<
         return Err(OpenError::Damaged { file: path.join(IDENTITY), offset: None, reason, advice: advice(false, accept_loss) });
     }
     let mut storage = [0; 16];
-    getrandom::fill(&mut storage).map_err(|error| OpenError::Io {
-        what: "generate a random id for",
-        path: path.to_owned(),
-        source: io::Error::other(error.to_string()),
-    })?;
+    let filled = getrandom::fill(&mut storage).map_err(|error| io::Error::other(error.to_string()));
+    filled.map_err(OpenError::io("generate a random id for", path))?;
     Ok(Record { cluster: cluster.to_owned(), node, storage, incarnation: 1, complete: false, alone: true })
 }
 
@@ -192,21 +187,15 @@ fn read(dir: &Path, accept_loss: &str) -> Result<Option<Record>, OpenError> {
 /// Replaces the identity file atomically.
 fn write(dir: &Path, record: &Record) -> Result<(), OpenError> {
     let temporary = dir.join("identity.new");
-    let failed = |what, path: &Path| {
-        let path = path.to_owned();
-        move |source| OpenError::Io { what, path, source }
-    };
-    let mut file = File::create(&temporary).map_err(failed("create", &temporary))?;
-    file.write_all(render(record).as_bytes()).map_err(failed("write", &temporary))?;
-    file.sync_all().map_err(failed("sync", &temporary))?;
-    fs::rename(&temporary, dir.join(IDENTITY)).map_err(failed("rename", &temporary))?;
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(failed("sync", dir))
+    let mut file = File::create(&temporary).map_err(OpenError::io("create", &temporary))?;
+    file.write_all(render(record).as_bytes()).map_err(OpenError::io("write", &temporary))?;
+    file.sync_all().map_err(OpenError::io("sync", &temporary))?;
+    fs::rename(&temporary, dir.join(IDENTITY)).map_err(OpenError::io("rename", &temporary))?;
+    File::open(dir).and_then(|dir| dir.sync_all()).map_err(OpenError::io("sync", dir))
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
     use super::*;
 
     #[test]

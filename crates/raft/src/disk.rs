@@ -114,15 +114,10 @@ pub(crate) fn log_settings(sizes: Sizes, data_dir: &DataDir) -> LogSettings {
 
 /// Deletes the files of an interrupted first start. That is safe, because the node had acknowledged nothing yet.
 fn remove_beginnings(data_dir: &DataDir) -> Result<(), OpenError> {
-    for part in [data_dir.log(), data_dir.path.join("state"), data_dir.path.join("state.saves")] {
-        let removed = if part.is_dir() {
-            std::fs::remove_dir_all(&part)
-        } else if part.exists() {
-            std::fs::remove_file(&part)
-        } else {
-            Ok(())
-        };
-        removed.map_err(|source| OpenError::Io { what: "remove the incomplete", path: part, source })?;
+    let parts = [data_dir.log(), data_dir.path.join("state"), data_dir.path.join("state.saves")];
+    for part in parts.iter().filter(|part| part.exists()) {
+        let removed = if part.is_dir() { std::fs::remove_dir_all(part) } else { std::fs::remove_file(part) };
+        removed.map_err(OpenError::io("remove the incomplete", part))?;
     }
     Ok(())
 }
@@ -132,8 +127,7 @@ fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored
     match read_state(dir, log) {
         Ok(opened) => Ok(opened),
         Err(StateError::Damaged { path, reason }) => {
-            let aside =
-                state::set_aside(dir).map_err(|source| OpenError::Io { what: "move aside", path: path.clone(), source })?;
+            let aside = state::set_aside(dir).map_err(OpenError::io("move aside", &path))?;
             tracing::error!(
                 name: "state_set_aside", path = %path.display(), reason, aside = %aside.display(),
                 "the state database is corrupt and was moved aside"
@@ -162,11 +156,10 @@ fn drop_pending(dir: &Path) -> Result<(), OpenError> {
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-            return Err(OpenError::Io { what: "remove leftover backup files in", path: backups, source });
+            Err(OpenError::Io { what: "remove leftover backup files in", path: backups, source })
         }
-        _ => {}
+        _ => state::pending(dir).map(drop).map_err(|error| state_error(dir, error)),
     }
-    state::pending(dir).map(drop).map_err(|error| state_error(dir, error))
 }
 
 /// Replaces a group's stored state with a snapshot.

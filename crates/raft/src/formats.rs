@@ -28,8 +28,6 @@ pub(crate) fn refuse_newer(dir: &Path) -> Result<(), OpenError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
     use std::collections::BTreeMap;
     use std::fs;
     use std::path::PathBuf;
@@ -41,8 +39,8 @@ mod tests {
     use crate::disk::{self, Disk};
     use crate::log::Log;
     use crate::state::{SnapshotFile, StateStore};
-    use crate::transport::tests::authority::Authority;
-    use crate::{NodeId, RaftSettings, Sizes, Timing, accept_loss, inspect};
+    use crate::transport::tests::{authority::Authority, settings};
+    use crate::{NodeId, RaftSettings, Sizes, accept_loss, inspect};
 
     /// Keeps the files small enough to compare byte by byte.
     fn sizes() -> Sizes {
@@ -133,13 +131,8 @@ mod tests {
             let dir = stopped();
             raise(dir.path());
             let before = content(dir.path());
-            let settings = RaftSettings {
-                dir: dir.path().to_owned(),
-                identity: authority.identity("c", NodeId(1)),
-                timing: Timing::default(),
-                sizes: sizes(),
-                accept_loss: "repair".to_owned(),
-            };
+            let defaults = settings(dir.path(), authority.identity("c", NodeId(1)));
+            let settings = RaftSettings { sizes: sizes(), accept_loss: "repair".to_owned(), ..defaults };
             let errors = [
                 Disk::open(&settings).err().map(|error| error.to_string()),
                 inspect(dir.path()).err().map(|error| error.to_string()),

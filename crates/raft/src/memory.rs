@@ -4,9 +4,8 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use prost::Message as _;
-use tokio::sync::oneshot;
 
-use crate::log::Log;
+use crate::log::{Log, sync_signal};
 use crate::transport::{Memory, Remembered};
 use crate::{GroupId, NodeId, wire};
 
@@ -23,13 +22,10 @@ impl Memory for PeerMemory {
 
     fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(async move {
-            let (synced, done) = oneshot::channel();
+            let (done, synced) = sync_signal();
             self.0.room().await;
-            let then = Box::new(move || {
-                let _ = synced.send(());
-            });
-            match self.0.set(PEERS, node.0, encode(&peer), Some(then)) {
-                Ok(()) => drop(done.await),
+            match self.0.set(PEERS, node.0, encode(&peer), done) {
+                Ok(()) => drop(synced.await),
                 // The record is far smaller than a slot's limit, so this happens only if the log is closed.
                 Err(error) => tracing::error!(%node, %error, "could not store a peer's identity"),
             }

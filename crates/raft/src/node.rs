@@ -186,12 +186,7 @@ impl RaftNode {
     /// Waits for a fatal failure and returns the reason; the caller should then exit. Either a group has failed, or a peer has
     /// rejected this node permanently because it was removed or lost data.
     pub async fn failed(&self) -> String {
-        let mut failure = self.0.failure.subscribe();
-        match failure.wait_for(Option::is_some).await.map(|reason| reason.clone()) {
-            Ok(Some(reason)) => reason,
-            // Unreachable, because `self` owns the sender.
-            Ok(None) | Err(_) => std::future::pending().await,
-        }
+        reason(&self.0.failure).await
     }
 
     /// Stops all groups, then closes the connections and the disk. It transfers no leadership: do that first, for each group.
@@ -246,6 +241,19 @@ impl std::fmt::Debug for RaftNode {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("RaftNode").field("id", &self.0.id).finish()
     }
+}
+
+/// Waits until `failure` has a reason, and returns it.
+pub(crate) async fn reason(failure: &watch::Sender<Option<String>>) -> String {
+    // The wait cannot fail, because the sender outlives it.
+    failure.subscribe().wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone()).unwrap_or_default()
+}
+
+/// Runs `work` on a blocking thread. Returns its error or its panic as a string.
+pub(crate) async fn blocking<T: Send + 'static, E: ToString + Send + 'static>(
+    work: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, String> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 /// Locks a mutex and ignores poisoning. Use it only where a panic cannot leave the data inconsistent.

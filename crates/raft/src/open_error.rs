@@ -1,7 +1,7 @@
 //! Why a node does not start.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::{GroupId, NodeId};
 
@@ -63,6 +63,12 @@ pub enum OpenError {
     /// The transport could not start, for example because of an invalid certificate.
     #[error("{0}")]
     Transport(String),
+}
+
+impl OpenError {
+    pub(crate) fn io(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io { what, path: path.to_owned(), source }
+    }
 }
 
 /// Why a group does not start on this node.

@@ -41,6 +41,12 @@ pub enum GroupRefusal {
     Stopped(String),
 }
 
+impl GroupRefusal {
+    pub(crate) fn stopped() -> Self {
+        Self::Stopped("the replica was stopped".to_owned())
+    }
+}
+
 impl From<GroupRefusal> for NotCommitted {
     fn from(refusal: GroupRefusal) -> Self {
         Self::Refused(refusal)

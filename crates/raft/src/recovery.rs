@@ -6,6 +6,7 @@ use std::time::Duration;
 use tonic::Request;
 
 use crate::consensus::{CHUNK_BYTES, DELIVERY_MAX};
+use crate::node::blocking;
 use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Transport;
 use crate::{GroupId, NodeId, wire};
@@ -13,7 +14,7 @@ use crate::{GroupId, NodeId, wire};
 /// The pause after every peer has failed to supply the state.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// Give up after this many consecutive rounds in which no peer runs the group. That leaves starting peers half a minute.
+/// The fetch gives up after this many consecutive rounds in which no peer runs the group. Peers get half a minute to start.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
 /// The error with which a peer answers if it does not run the group.
@@ -82,14 +83,9 @@ pub(crate) async fn fetch_from(
         };
         let (bytes, size) = (reply.bytes, reply.size);
         let before = part.received();
-        let written = tokio::task::spawn_blocking(move || {
-            let received = part.write(offset, &bytes)?;
-            Ok::<_, crate::state::StateError>((part, received))
-        });
-        let (part, received) = written.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        let (part, received) = blocking(move || part.write(offset, &bytes).map(|received| (part, received))).await?;
         if received >= size {
-            let finished = tokio::task::spawn_blocking(move || part.finish()).await;
-            return finished.map_err(|error| error.to_string())?.map_err(|error| error.to_string());
+            return blocking(move || part.finish()).await;
         }
         if received == before && offset == before {
             return Err("the peer sent no data".to_owned());

@@ -34,15 +34,8 @@ impl Restoring {
             let log = Log::create(disk::log_settings(Sizes::default(), &data_dir)).map_err(|error| disk::log_error(error, ""))?;
             Ok((log, StateStore::open(dir).map_err(|error| disk::state_error(dir, error))?))
         };
-        match opened() {
-            Ok((log, state)) => {
-                Ok(Restoring { around: around.to_owned(), data_dir, log, state, groups: BTreeMap::new(), is_finished: false })
-            }
-            Err(error) => {
-                remove(around);
-                Err(error)
-            }
-        }
+        let (log, state) = opened().inspect_err(|_| remove(around))?;
+        Ok(Restoring { around: around.to_owned(), data_dir, log, state, groups: BTreeMap::new(), is_finished: false })
     }
 
     /// Stores the state of a group. The group's log will continue after `index`.
@@ -64,14 +57,10 @@ impl Restoring {
         });
         // The checkpoint's note stays empty until `finish`, because it contains the node id.
         let put = self.state.replace(group.0, index, bytes::Bytes::new(), pairs);
-        match (failed, put) {
-            (Some(error), _) => Err(error),
-            (None, Err(error)) => Err(disk::state_error(&self.data_dir.path, error).into()),
-            (None, Ok(_)) => {
-                self.groups.insert(group, index);
-                Ok(())
-            }
-        }
+        failed.map_or(Ok(()), Err)?;
+        put.map_err(|error| disk::state_error(&self.data_dir.path, error))?;
+        self.groups.insert(group, index);
+        Ok(())
     }
 
     /// Assigns the directory to a node, and syncs everything to disk.
@@ -116,14 +105,12 @@ fn remove(around: &Path) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
     use bytes::Bytes;
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::transport::tests::authority::Authority;
-    use crate::{Leader, RaftNode, RaftSettings, Step, Stopped, Timing};
+    use crate::transport::tests::{authority::Authority, settings};
+    use crate::{Leader, RaftNode, Step, Stopped};
 
     const GROUP: GroupId = GroupId(5);
     const NODE: NodeId = NodeId(9);
@@ -148,13 +135,7 @@ mod tests {
         assert_eq!((stopped.cluster(), stopped.faults().len()), ("new", 0));
         drop(stopped);
         for (start, first) in [(1, 701), (2, 703)] {
-            let settings = RaftSettings {
-                dir: around.join("raft"),
-                identity: Authority::new().identity("new", NODE),
-                timing: Timing::default(),
-                sizes: Sizes::default(),
-                accept_loss: String::new(),
-            };
+            let settings = settings(&around.join("raft"), Authority::new().identity("new", NODE));
             let node = RaftNode::open(settings, TcpListener::bind("127.0.0.1:0").await.unwrap()).await.unwrap();
             assert_eq!(node.incarnation(), start);
             let (group, mut applied) = node.start(GROUP).await.unwrap();

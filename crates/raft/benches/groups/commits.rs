@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Control, Plan};
+use crate::cluster::{Cluster, Plan};
 use crate::latencies::Latencies;
-use crate::median;
+use crate::{median, start_load};
 
 /// How long each run lasts, after one of the same kind that is not counted.
 const RUN: Duration = Duration::from_secs(3);
@@ -61,7 +61,11 @@ fn run(cluster: &Cluster, clients: usize) -> Run {
     }
     let before = cpu_time(cluster);
     let begin = Instant::now();
-    let waiting: Vec<_> = loads.into_iter().filter(|load| load.2 > 0).map(|load| start(cluster, load)).collect();
+    let start = |(node, groups, clients): (u64, Vec<String>, usize)| {
+        let line = format!("load {} {clients} {} {BYTES}", groups.join(","), RUN.as_millis());
+        start_load(cluster, node, line, RUN + Duration::from_secs(30))
+    };
+    let waiting: Vec<_> = loads.into_iter().filter(|load| load.2 > 0).map(start).collect();
     let mut latencies = Latencies::default();
     for thread in waiting {
         latencies.merge(&thread.join().expect("a load ends"));
@@ -74,17 +78,6 @@ fn run(cluster: &Cluster, clients: usize) -> Run {
         p99: latencies.percentile(0.99),
         cpu: cpu.as_micros() as u64 / count,
     }
-}
-
-fn start(cluster: &Cluster, (node, groups, clients): (u64, Vec<String>, usize)) -> std::thread::JoinHandle<Latencies> {
-    let address = cluster.control_addresses()[&node];
-    let line = format!("load {} {clients} {} {BYTES}", groups.join(","), RUN.as_millis());
-    std::thread::spawn(move || {
-        let mut control = Control::connect(address, RUN + Duration::from_secs(30)).expect("the node answers");
-        let answer = control.ask(&line).expect("the load ends");
-        let buckets = answer.rsplit(' ').next().and_then(Latencies::parse);
-        buckets.unwrap_or_else(|| panic!("not a load's answer: {answer}"))
-    })
 }
 
 /// Of all nodes' processes, user and system.

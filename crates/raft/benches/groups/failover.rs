@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Control, Plan, within};
+use crate::cluster::{Cluster, Control, Plan, until};
 
 const GROUPS: u32 = 16;
 
@@ -50,9 +50,7 @@ fn settle(cluster: &Cluster) {
     for group in 1..=GROUPS {
         cluster.leader(group);
         for id in cluster.ids() {
-            within(LIMIT, "every node knows the leader", || {
-                (cluster.ask(id, &format!("lead {group}")) != "nobody").then_some(())
-            });
+            until(LIMIT, "every node knows the leader", || cluster.ask(id, &format!("lead {group}")) != "nobody");
         }
     }
 }
@@ -64,7 +62,7 @@ fn round(cluster: &mut Cluster, end: impl FnOnce(&mut Cluster, u64)) -> (u64, Ve
     let victim = cluster.ids().into_iter().max_by_key(|id| led(*id)).expect("there are nodes");
     let groups: Vec<u32> = (1..=GROUPS).zip(&leaders).filter(|(_, leader)| **leader == victim).map(|(group, _)| group).collect();
     let (done, takeovers) = mpsc::channel();
-    for id in cluster.ids().into_iter().filter(|id| *id != victim) {
+    for id in cluster.others(victim) {
         load(cluster, id, &leaders);
         for group in &groups {
             await_takeover(cluster, id, *group, done.clone());
@@ -72,9 +70,8 @@ fn round(cluster: &mut Cluster, end: impl FnOnce(&mut Cluster, u64)) -> (u64, Ve
     }
     load(cluster, victim, &leaders);
     // The load is under way once something has been committed everywhere.
-    within(LIMIT, "commits in all groups", || {
-        groups.iter().all(|group| cluster.status_number(victim, *group, "committed") > Some(5)).then_some(())
-    });
+    let has_commits = |group: &u32| cluster.status_number(victim, *group, "committed") > Some(5);
+    until(LIMIT, "commits in all groups", || groups.iter().all(has_commits));
     let begin = Instant::now();
     end(cluster, victim);
     let mut times = std::collections::BTreeMap::new();

@@ -12,9 +12,6 @@
 #[path = "../../tests/slow/cluster/mod.rs"]
 mod cluster;
 mod commits;
-#[allow(dead_code)]
-#[path = "../../tests/slow/dice.rs"]
-mod dice;
 mod failover;
 #[allow(dead_code)]
 #[path = "../../tests/replicated_map/latencies.rs"]
@@ -23,6 +20,12 @@ mod latencies;
 #[path = "../../tests/slow/record/mod.rs"]
 mod record;
 mod snapshot;
+
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use cluster::{Cluster, Control};
+use latencies::Latencies;
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
@@ -33,6 +36,15 @@ fn main() {
         Some("snapshot") => snapshot::measure(),
         Some(other) => panic!("unknown measurement {other:?}: failover or snapshot"),
     }
+}
+
+/// Runs a `load` command on a node, in the background.
+fn start_load(cluster: &Cluster, node: u64, line: String, patience: Duration) -> JoinHandle<Latencies> {
+    let address = cluster.control_addresses()[&node];
+    std::thread::spawn(move || {
+        let answer = Control::connect(address, patience).expect("the node answers").ask(&line).expect("the load ends");
+        answer.rsplit(' ').next().and_then(Latencies::parse).unwrap_or_else(|| panic!("not a load's answer: {answer}"))
+    })
 }
 
 /// The middle one; of two, the greater.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Control, Plan, within};
+use crate::cluster::{Cluster, Control, Plan, until};
 use crate::latencies::Latencies;
 
 /// 100 MB in values of 1 KiB.
@@ -20,14 +20,13 @@ pub fn measure() {
     let mut control = Control::connect(cluster.control_addresses()[&1], LIMIT).expect("the node answers");
     assert_eq!(control.ask(&format!("fill 1 state {ENTRIES} 1000")).expect("it is filled"), "ok");
     println!("{ENTRIES} entries of 1000 bytes: {:.1} s", begin.elapsed().as_secs_f64());
-    print("commits without a transfer", &load(&cluster, 2000).join().expect("a load"));
-    let before = load(&cluster, 20_000);
+    let load = |millis: u64| crate::start_load(&cluster, 1, format!("load 1 4 {millis} 300"), LIMIT);
+    print("commits without a transfer", &load(2000).join().expect("a load"));
+    let before = load(20_000);
     let begin = Instant::now();
     assert_eq!(cluster.ask(2, "start 1"), "ok");
     assert_eq!(cluster.ask(1, "learner 1 2"), "ok");
-    within(LIMIT, "the learner catches up", || {
-        (cluster.status_number(2, 1, "applied") >= cluster.status_number(1, 1, "committed")).then_some(())
-    });
+    until(LIMIT, "the learner catches up", || cluster.status_number(2, 1, "applied") >= cluster.status_number(1, 1, "committed"));
     println!("the learner has everything after {:.1} s", begin.elapsed().as_secs_f64());
     print("commits during 20 s with the transfer in them", &before.join().expect("a load"));
 }
@@ -35,13 +34,4 @@ pub fn measure() {
 fn print(what: &str, latencies: &Latencies) {
     let at = |share: f64| latencies.percentile(share) as f64 / 1000.0;
     println!("{what}: {} commits, p50 {:.2} ms, p99 {:.2} ms, longest {:.2} ms", latencies.count(), at(0.5), at(0.99), at(1.0));
-}
-
-fn load(cluster: &Cluster, millis: u64) -> std::thread::JoinHandle<Latencies> {
-    let address = cluster.control_addresses()[&1];
-    std::thread::spawn(move || {
-        let mut control = Control::connect(address, LIMIT).expect("the node answers");
-        let answer = control.ask(&format!("load 1 4 {millis} 300")).expect("the load ends");
-        answer.rsplit(' ').next().and_then(Latencies::parse).unwrap_or_else(|| panic!("not a load's answer: {answer}"))
-    })
 }

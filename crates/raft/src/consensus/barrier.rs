@@ -44,10 +44,9 @@ impl Barrier {
 
     /// Waits for a round that began after this call. Returns the read index, up to which this replica has applied the log.
     pub async fn pass(&self) -> Result<u64, GroupRefusal> {
-        let stopped = || GroupRefusal::Stopped("the replica was stopped".to_owned());
         let (asked, outcome) = oneshot::channel();
-        self.0.send(asked).await.map_err(|_| stopped())?;
-        outcome.await.map_err(|_| stopped())?
+        self.0.send(asked).await.map_err(|_| GroupRefusal::stopped())?;
+        outcome.await.map_err(|_| GroupRefusal::stopped())?
     }
 }
 

@@ -16,15 +16,14 @@ use super::pulse;
 use super::replica::Replica;
 use super::snapshot::Snapshot;
 use super::state_export;
-use super::types::{SnapshotMeta, Types, Vote};
+use super::types::{RaftSnapshot, SnapshotMeta, Vote};
 use crate::GroupId;
 use crate::log::Log;
+use crate::node::blocking;
 use crate::recovery::NOT_HERE;
 use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Caller;
 use crate::wire;
-
-type SnapshotOf = openraft::alias::SnapshotOf<Types, Snapshot>;
 
 /// The replicas that run on this node.
 #[derive(Clone, Default)]
@@ -76,8 +75,8 @@ fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     }
 }
 
-/// Whether the replica may vote, because no lease binds it. If so, it grants no lease until it hears from a leader again.
-/// `released` overrides a lease: the leader is dead, or is transferring its leadership.
+/// Whether the replica may vote: either no lease binds it, or it is `released` because the leader is dead or is transferring its
+/// leadership. A replica that may vote grants no new lease until it hears from a leader again.
 fn is_free_to_vote(replica: &Replica, released: bool) -> bool {
     let (vote, mut leases) = (replica.vote(), replica.leases());
     let is_free = released || !(replica.may_have_granted_lease() || leases.binds(vote, Instant::now()));
@@ -152,7 +151,7 @@ impl wire::raft_server::Raft for Service {
         let request = request.into_inner();
         claims(request.from.as_ref(), &caller)?;
         let refusal = match self.replicas.get(GroupId(request.group)) {
-            None => "this node does not run the group".to_owned(),
+            None => NOT_HERE.to_owned(),
             Some(replica) => {
                 if replica.heard_leader() == Some(caller.node) {
                     replica.leases().withdraw();
@@ -225,12 +224,8 @@ impl Service {
     /// Withholds the vote without asking openraft. The reply has this replica's vote and last log id; the candidate retries.
     fn not_granted(&self, replica: &Replica) -> wire::VoteReply {
         let last = replica.last().max(replica.forgotten_last).as_ref().map(codec::write_log_id);
-        wire::VoteReply {
-            vote: Some(codec::write_vote(&replica.vote())),
-            last,
-            synced: self.log.synced_but_notes(),
-            ..Default::default()
-        }
+        let vote = Some(codec::write_vote(&replica.vote()));
+        wire::VoteReply { vote, last, synced: self.log.synced_but_notes(), ..Default::default() }
     }
 
     /// Stores one chunk of a leader's snapshot. After the last chunk, installs the snapshot.
@@ -248,11 +243,8 @@ impl Service {
             *slot = Some((chunk.name.clone(), begun));
         }
         let Some((name, mut incoming)) = slot.take() else { return Err("the snapshot transfer is no longer active".to_owned()) };
-        let (incoming, received) = blocking(move || {
-            let received = incoming.write(chunk.offset, &chunk.bytes)?;
-            Ok::<_, crate::state::StateError>((incoming, received))
-        })
-        .await?;
+        let (incoming, received) =
+            blocking(move || incoming.write(chunk.offset, &chunk.bytes).map(|received| (incoming, received))).await?;
         if received < chunk.size {
             *slot = Some((name, incoming));
             return Ok(wire::SnapshotReply { received, ..Default::default() });
@@ -268,14 +260,6 @@ impl Service {
 
 async fn install(replica: &Replica, vote: Vote, file: SnapshotFile) -> Result<Vote, String> {
     let meta: SnapshotMeta = codec::decode_applied(file.note.clone()).map_err(|error| error.to_string())?;
-    let snapshot = SnapshotOf { meta, snapshot: Snapshot::Received(file) };
+    let snapshot = RaftSnapshot { meta, snapshot: Snapshot::Received(file) };
     replica.raft.install_full_snapshot(vote, snapshot).await.map(|response| response.vote).map_err(|fatal| fatal.to_string())
-}
-
-async fn blocking<T, E>(work: impl FnOnce() -> Result<T, E> + Send + 'static) -> Result<T, String>
-where
-    T: Send + 'static,
-    E: std::fmt::Display + Send + 'static,
-{
-    tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

@@ -236,8 +236,6 @@ pub(crate) fn read_transfer(request: &wire::TransferRequest) -> Result<TransferL
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
     use proptest::prelude::*;
 
     use super::*;

@@ -1,7 +1,5 @@
 //! Tests of idle groups, which run no timer.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;

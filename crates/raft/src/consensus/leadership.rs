@@ -93,9 +93,9 @@ pub(super) fn tell_if_unconfirmed(replica: &Replica) {
     }
 }
 
-/// This node counts as leader while the followers that confirmed it refuse to vote for others, less a margin for clock drift.
+/// This node counts as leader while a majority is bound not to vote for another node.
 ///
-/// A follower refuses for the longest election timeout. The leader measures that time from when it sent its request.
+/// A follower is bound for the longest election timeout. The leader counts from its request, less a margin for clock drift.
 fn view(replica: &Replica) -> View {
     let us = replica.node;
     let (vote, is_alone) = {

@@ -17,7 +17,7 @@ pub(crate) struct Leases {
     timing: Timing,
     heard: Option<Heard>,
     got: BTreeMap<NodeId, Got>,
-    /// The leader's vote for which a majority has granted leases, and when the leader requested them.
+    /// The leader's vote and the send time of the latest pulse that a majority has answered with leases.
     supported: Option<(Vote, Instant)>,
     /// When a heartbeat was last answered locally instead of being sent. openraft mistakes that for a real acknowledgement.
     excused: Option<Instant>,
@@ -69,7 +69,7 @@ impl Leases {
         }
     }
 
-    /// Grants a lease in reply to a pulse, but only soon after the last lease or append: later, the follower may have voted.
+    /// Grants a lease in reply to a pulse. Refuses if the leader has been silent for so long that this replica may have voted.
     /// Returns whether `committed` is new to the core, or `None` if no lease is granted.
     pub fn grant(&mut self, vote: Vote, committed: Option<LogId>, now: Instant) -> Option<bool> {
         let lease = self.timing.lease();

@@ -7,11 +7,10 @@ use std::ops::{Bound, RangeBounds};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
-use tokio::sync::oneshot;
 
 use super::codec;
 use super::types::{Entry, LogId, Payload, Proposal, Types, Vote};
-use crate::log::Log;
+use crate::log::{Log, sync_signal};
 use crate::{GroupId, InspectedEntry};
 
 /// The slot of a group that holds its vote.
@@ -20,8 +19,8 @@ const VOTE: u64 = 1;
 /// The reserved group that keeps each forgotten group's vote in a slot. A replica that rejoins must not vote twice in a term.
 const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 
-/// The reserved group that keeps the last log ids of forgotten groups. A replica that rejoins empty must not vote for a candidate
-/// that lacks entries which it once acknowledged: a node that missed its removal still counts its vote.
+/// The reserved group that keeps the last log ids of forgotten groups. A removed replica may rejoin empty while an outdated node
+/// still counts it as a voter. It must then refuse candidates that lack entries which it once acknowledged.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 
 /// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
@@ -51,14 +50,9 @@ impl GroupLog {
         if let Some(last) = self.last()?.max(self.forgotten_last()?) {
             self.set(FORGOTTEN_LAST, u64::from(self.group), codec::encode_log_id(&last)).await;
         }
-        let (synced, done) = oneshot::channel();
-        self.log.forget(
-            self.group,
-            Some(Box::new(move || {
-                let _ = synced.send(());
-            })),
-        );
-        let _ = done.await;
+        let (done, synced) = sync_signal();
+        self.log.forget(self.group, done);
+        let _ = synced.await;
         Ok(())
     }
 
@@ -77,12 +71,9 @@ impl GroupLog {
 
     /// Drops the entries from this index on, and waits for the sync: the next append or snapshot installation may rely on it.
     async fn truncate(&self, from: u64) -> io::Result<()> {
-        let (synced, done) = oneshot::channel();
-        let then = Box::new(move || {
-            let _ = synced.send(());
-        });
-        self.log.truncate(self.group, from, Some(then)).map_err(io::Error::other)?;
-        done.await.map_err(|_| io::Error::other("the log has been closed"))
+        let (done, synced) = sync_signal();
+        self.log.truncate(self.group, from, done).map_err(io::Error::other)?;
+        synced.await.map_err(|_| io::Error::other("the log has been closed"))
     }
 
     /// Waits until everything that was written before is on disk.
@@ -114,12 +105,9 @@ impl GroupLog {
 
     /// Writes a slot, and waits until it is on disk. False when the log has been closed.
     async fn set(&self, group: u32, slot: u64, value: Bytes) -> bool {
-        let (synced, done) = oneshot::channel();
+        let (done, synced) = sync_signal();
         self.log.room().await;
-        let then = Box::new(move || {
-            let _ = synced.send(());
-        });
-        self.log.set(group, slot, value, Some(then)).is_ok() && done.await.is_ok()
+        self.log.set(group, slot, value, done).is_ok() && synced.await.is_ok()
     }
 
     /// The log id of the last purged entry.
@@ -131,10 +119,6 @@ impl GroupLog {
     fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         let entries = self.log.read(self.group, from..to, bytes_max).map_err(io::Error::other)?;
         entries.into_iter().map(|(_, bytes)| codec::decode_entry(bytes).map_err(Into::into)).collect()
-    }
-
-    fn vote(&self) -> io::Result<Option<Vote>> {
-        Ok(self.log.slot(self.group, VOTE).map(codec::decode_vote).transpose()?)
     }
 }
 
@@ -208,7 +192,7 @@ impl RaftLogReader<Types> for GroupLog {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        self.vote()
+        Ok(self.log.slot(self.group, VOTE).map(codec::decode_vote).transpose()?)
     }
 }
 

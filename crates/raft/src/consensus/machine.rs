@@ -18,11 +18,9 @@ use super::log_store::GroupLog;
 use super::progress::Progress;
 use super::retention::Retention;
 use super::snapshot::{LastOutgoing, Outgoing, Snapshot};
-use super::types::{LogId, Payload, SnapshotMeta, StoredMembership, Types};
+use super::types::{LogId, Payload, RaftSnapshot, SnapshotMeta, StoredMembership, Types};
 use crate::state::{SnapshotFile, StateStore};
 use crate::steps::{AnswerSender, KeyChange, Pair, Step};
-
-type RaftSnapshot = openraft::alias::SnapshotOf<Types, Snapshot>;
 
 pub(crate) struct Machine {
     pub group: u32,

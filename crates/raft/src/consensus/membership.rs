@@ -42,9 +42,7 @@ pub(crate) async fn promote(replica: &Arc<Replica>, node: NodeId) -> Result<(), 
         return Ok(());
     }
     if !nodes.contains(&node) {
-        return Err(
-            GroupRefusal::Membership(format!("node {node} is not a learner of this group: add it as a learner first")).into()
-        );
+        return Err(refused(format!("node {node} is not a learner of this group: add it as a learner first")));
     }
     caught_up(replica, node).await?;
     change(replica, Change::AddVoterIds(BTreeSet::from([node.0])), true).await
@@ -56,17 +54,13 @@ pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) ->
     let _alone = begin(replica).await?;
     let (mut voters, nodes) = members(replica);
     if !voters.contains(&old) {
-        return Err(GroupRefusal::Membership(format!("node {old} is not a voter of this group")).into());
+        return Err(refused(format!("node {old} is not a voter of this group")));
     }
     if voters.contains(&new) {
-        return Err(
-            GroupRefusal::Membership(format!("node {new} is already a voter of this group: remove node {old} instead")).into()
-        );
+        return Err(refused(format!("node {new} is already a voter of this group: remove node {old} instead")));
     }
     if !nodes.contains(&new) {
-        return Err(
-            GroupRefusal::Membership(format!("node {new} is not a learner of this group: add it as a learner first")).into()
-        );
+        return Err(refused(format!("node {new} is not a learner of this group: add it as a learner first")));
     }
     caught_up(replica, new).await?;
     voters.remove(&old);
@@ -81,7 +75,7 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
     let (voters, nodes) = members(replica);
     if voters.contains(&node) {
         if voters.len() == 1 {
-            return Err(GroupRefusal::Membership(format!("node {node} is the last voter of this group")).into());
+            return Err(refused(format!("node {node} is the last voter of this group")));
         }
         change(replica, Change::RemoveVoters(BTreeSet::from([node.0])), false).await
     } else if nodes.contains(&node) {
@@ -91,21 +85,24 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), N
     }
 }
 
-/// Allows one change at a time, and none on top of a previous leader's unfinished change: the caller has seen the old and new
-/// voters as one set, so its request might leave the final voters without a majority.
+fn refused(why: impl Into<String>) -> NotCommitted {
+    GroupRefusal::Membership(why.into()).into()
+}
+
+/// Takes the lock for one change. If a previous leader left a joint configuration, completes that and refuses the request: the
+/// caller saw old and new voters as one set, so its change could leave the final voters without a majority.
 async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitted> {
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
         let why = "a previous leader's unfinished membership change was completed first: check the group's members and retry";
-        return Err(GroupRefusal::Membership(why.to_owned()).into());
+        return Err(refused(why));
     }
     Ok(alone)
 }
 
 /// Returns the voters, and all members including learners.
 fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
-    let metrics = replica.raft.server_metrics();
-    let metrics = metrics.borrow_watched();
+    let metrics = replica.server.borrow_watched();
     let voters = metrics.membership_config.voter_ids().map(NodeId).collect();
     let nodes = metrics.membership_config.nodes().map(|(node, _)| NodeId(*node)).collect();
     (voters, nodes)
@@ -139,7 +136,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
                 }
             }
             if metrics.changed().await.is_err() {
-                return Err(GroupRefusal::Stopped("the replica was stopped".to_owned()));
+                return Err(GroupRefusal::stopped());
             }
         }
     })
@@ -150,7 +147,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
             let behind = lag(&replica.raft.metrics().borrow_watched());
             let why =
                 format!("node {node} is {behind} entries behind and is not catching up: check that it is running and reachable");
-            Err(GroupRefusal::Membership(why).into())
+            Err(refused(why))
         }
     }
 }
@@ -193,7 +190,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     // A node elected during its own removal still leads briefly after the removal commits. A membership change at that point
     // would make openraft stop the core.
     if !members(replica).1.contains(&replica.node) {
-        return Err(GroupRefusal::Membership("this node is no longer a member: retry with the next leader".to_owned()).into());
+        return Err(refused("this node is no longer a member: retry with the next leader"));
     }
     pulse::wake(replica).await;
     let still = [
@@ -217,8 +214,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
 
 /// The voters of the final configuration, if the latest membership known to this node is a joint one.
 fn voters_in_the_end(replica: &Replica) -> Option<BTreeSet<u64>> {
-    let metrics = replica.raft.server_metrics();
-    let metrics = metrics.borrow_watched();
+    let metrics = replica.server.borrow_watched();
     let both = metrics.membership_config.get_joint_config();
     if both.len() > 1 { both.last().cloned() } else { None }
 }

@@ -19,7 +19,7 @@ use super::codec;
 use super::leases::Leases;
 use super::peer_stream::Streams;
 use super::snapshot::Snapshot;
-use super::types::{Types, Vote};
+use super::types::{RaftSnapshot, Types, Vote};
 use crate::NodeId;
 use crate::node::held;
 use crate::state::SnapshotFile;
@@ -27,14 +27,11 @@ use crate::transport::{Channel, Transport};
 use crate::wire;
 use crate::wire::raft_client::RaftClient;
 
-type SnapshotOf = openraft::alias::SnapshotOf<Types, Snapshot>;
-
 /// The size of a snapshot chunk, well below the gRPC message limit.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// The timeout after which entries and snapshot chunks are sent again. It matters only when a group hangs on a live peer: a
-/// silent peer loses its connection within seconds, which fails our calls. Sending all large messages that can be in flight takes
-/// half of this time at one megabit per second.
+/// The timeout after which entries and snapshot chunks are sent again. It matters only when a group hangs on a live peer, since a
+/// silent peer loses its connection within seconds. It is twice what the messages in flight need at one megabit per second.
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
 /// Every node reads this group from its own replica, so its commits do not wait for the next append or pulse.
@@ -246,7 +243,7 @@ impl RaftNetworkV2<Types> for Link {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: SnapshotOf,
+        snapshot: RaftSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::errors::{ClientWriteError, ForwardToLeader};
+use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use tokio::sync::OwnedSemaphorePermit;
@@ -63,9 +63,8 @@ pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes
     if bytes.len() > PROPOSAL_BYTES_MAX {
         return Err(GroupRefusal::TooLong { bytes: bytes.len(), max: PROPOSAL_BYTES_MAX });
     }
-    let stopped = || GroupRefusal::Stopped("the replica was stopped".to_owned());
     let weight = u32::try_from(bytes.len() + ENTRY_BYTES).unwrap_or(u32::MAX);
-    let weight = Arc::clone(&replica.in_flight).acquire_many_owned(weight).await.map_err(|_| stopped())?;
+    let weight = Arc::clone(&replica.in_flight).acquire_many_owned(weight).await.map_err(|_| GroupRefusal::stopped())?;
     pulse::wake(replica).await;
     let (responder, outcome) = ProgressResponder::complete_only();
     let leader = LeaderId { term: expected.term, node_id: expected.node.0 };
@@ -77,15 +76,11 @@ pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes
 pub(crate) fn not_committed(error: ClientWriteError<Types>) -> NotCommitted {
     match error {
         // openraft returns this error only for entries that it did not append.
-        ClientWriteError::ForwardToLeader(to) => not_leader(&to).into(),
+        ClientWriteError::ForwardToLeader(to) => GroupRefusal::NotLeader { leader: to.leader_id.map(NodeId) }.into(),
         ClientWriteError::LogEntryDiscarded(_) => NotCommitted::Unknown(
             "the leader changed while the entry was being replicated; it may or may not be committed".to_owned(),
         ),
         ClientWriteError::ChangeMembershipError(error) => GroupRefusal::Membership(error.to_string()).into(),
         ClientWriteError::PreconditionFailed(error) => GroupRefusal::Membership(error.to_string()).into(),
     }
-}
-
-fn not_leader(to: &ForwardToLeader<Types>) -> GroupRefusal {
-    GroupRefusal::NotLeader { leader: to.leader_id.map(NodeId) }
 }

@@ -138,7 +138,7 @@ pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> V
 }
 
 /// Prepares an idle leader for a write: openraft refuses writes if the last acknowledged heartbeat is old. This triggers a
-/// heartbeat, which the leases answer locally at once.
+/// heartbeat. While the followers' leases are valid, this node acknowledges it locally, without a round trip.
 pub(super) async fn wake(replica: &Replica) {
     let pulse = replica.timing.pulse();
     let is_awake = |metrics: &openraft::RaftMetrics<Types>| {

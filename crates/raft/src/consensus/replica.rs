@@ -1,5 +1,6 @@
 //! A group's replica on this node: openraft's handle and our own state for it.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
@@ -85,12 +86,7 @@ impl Replica {
 
     /// The current voters, sorted.
     pub fn voters(&self) -> Vec<NodeId> {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let mut voters: Vec<_> = metrics.membership_config.voter_ids().map(NodeId).collect();
-        voters.sort();
-        voters.dedup();
-        voters
+        sorted(self.server.borrow_watched().membership_config.voter_ids())
     }
 
     /// Whether a lease granted before the restart could still be valid.
@@ -145,6 +141,11 @@ impl Replica {
         // Wait for a checkpoint or snapshot installation in progress. None begins after the stop.
         drop(self.saving.lock().await);
     }
+}
+
+/// Sorts node ids and removes duplicates.
+pub(super) fn sorted(nodes: impl Iterator<Item = u64>) -> Vec<NodeId> {
+    BTreeSet::from_iter(nodes).into_iter().map(NodeId).collect()
 }
 
 /// The time from `now` to the next multiple of `interval`.

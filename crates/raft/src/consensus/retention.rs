@@ -9,10 +9,8 @@ use std::sync::{Mutex, OnceLock};
 use openraft::async_runtime::watch::WatchReceiver as _;
 
 use super::snapshot::LastOutgoing;
-use super::types::{SnapshotMeta, Types};
+use super::types::{Metrics, SnapshotMeta};
 use crate::node::held;
-
-type Metrics = openraft::alias::WatchReceiverOf<Types, openraft::RaftMetrics<Types>>;
 
 /// The maximum number of entries retained for a lagging replica, so that the log cannot grow without bound.
 const CATCH_UP_ENTRIES_MAX: u64 = 200_000;

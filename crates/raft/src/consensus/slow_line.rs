@@ -1,7 +1,5 @@
 //! Tests of replicas on links with high latency or low bandwidth.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -40,7 +38,7 @@ async fn a_replica_behind_a_slow_line_catches_up() {
         (Line { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(80) }, 1),
     ];
     for (line, entry_bytes) in lines {
-        let trial = Trial::start_behind(line).await;
+        let trial = Trial::start_behind(&[(4, line)]).await;
         let leader = trial.leader().await;
         let last = trial.proposes(leader, ENTRIES, entry_bytes).await;
         trial.adds(leader, 4).await;
@@ -52,7 +50,8 @@ async fn a_replica_behind_a_slow_line_catches_up() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_barrier_passes_between_distant_nodes_but_not_without_a_majority() {
-    let trial = Trial::start_apart(Line { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(100) }).await;
+    let line = Line { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(100) };
+    let trial = Trial::start_behind(&[1, 2, 3, 4].map(|node| (node, line))).await;
     let passing = async {
         // The first leader may still be deposed by a node that stood at the same time.
         loop {

@@ -27,7 +27,7 @@ use super::snapshot::LastOutgoing;
 use super::state_export::ForBackups;
 use super::turn::Mine;
 use super::types::{Raft, SnapshotMeta};
-use crate::node::Inner;
+use crate::node::{Inner, blocking};
 use crate::open_error::advice;
 use crate::state::Stored;
 use crate::steps::Pair;
@@ -115,15 +115,12 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
 /// Initialises a new group with these voters.
 pub(crate) async fn create(replica: &Replica, voters: &[NodeId]) -> Result<(), GroupStartError> {
     let voters: BTreeSet<u64> = voters.iter().map(|voter| voter.0).collect();
+    let failed = |reason: String| GroupStartError::Failed { group: replica.group, reason };
     match replica.raft.initialize(voters).await {
         // openraft does not wait for the disk here.
-        Ok(()) => replica
-            .log
-            .on_disk()
-            .await
-            .map_err(|error| GroupStartError::Failed { group: replica.group, reason: error.to_string() }),
+        Ok(()) => replica.log.on_disk().await.map_err(|error| failed(error.to_string())),
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(GroupStartError::Exists(replica.group)),
-        Err(error) => Err(GroupStartError::Failed { group: replica.group, reason: error.to_string() }),
+        Err(error) => Err(failed(error.to_string())),
     }
 }
 
@@ -143,44 +140,29 @@ async fn state(node: &Arc<Inner>, group: GroupId, log: &GroupLog) -> Result<(Sna
     let purged = log.purged().map_err(|error| failed(error.to_string()))?;
     let mut stored = load(node, group).await?;
     if let Some(purged) = purged.filter(|purged| stored.as_ref().is_none_or(|stored| stored.index < purged.index)) {
-        if node.transport.peers().is_empty() {
+        let fetched = match node.transport.peers().is_empty() {
+            true => None,
+            false => recovery::fetch(&node.transport, &node.settings.dir, group, purged.index).await,
+        };
+        let Some(file) = fetched else {
             let advice = advice(node.disk.alone(), &node.settings.accept_loss);
             return Err(GroupStartError::StateLost { group, purged: purged.index, advice });
-        }
-        let fetched = recovery::fetch(&node.transport, &node.settings.dir, group, purged.index).await;
-        let file = fetched.ok_or_else(|| GroupStartError::StateLost {
-            group,
-            purged: purged.index,
-            advice: advice(node.disk.alone(), &node.settings.accept_loss),
-        })?;
+        };
         let state = node.disk.state.clone();
-        let installed = tokio::task::spawn_blocking(move || crate::disk::install(&state, file)).await;
-        installed.map_err(|panic| failed(panic.to_string()))?.map_err(|error| failed(error.to_string()))?;
+        blocking(move || crate::disk::install(&state, file)).await.map_err(failed)?;
         stored = load(node, group).await?;
     }
-    if let Some(position) = stored
-        .as_ref()
-        .map(|stored| codec::decode_applied(stored.note.clone()))
-        .transpose()
-        .map_err(|error| failed(error.to_string()))?
-        && let Some(last) = &position.last_log_id
-    {
+    let Some(stored) = stored else { return Ok((SnapshotMeta::default(), Vec::new())) };
+    let position = codec::decode_applied(stored.note).map_err(|error| failed(error.to_string()))?;
+    if let Some(last) = &position.last_log_id {
         log.agree_with(last).await.map_err(|error| failed(error.to_string()))?;
     }
-    match stored {
-        None => Ok((SnapshotMeta::default(), Vec::new())),
-        Some(stored) => {
-            let position = codec::decode_applied(stored.note.clone()).map_err(|error| failed(error.to_string()))?;
-            Ok((position, stored.pairs))
-        }
-    }
+    Ok((position, stored.pairs))
 }
 
 async fn load(node: &Arc<Inner>, group: GroupId) -> Result<Option<Stored>, GroupStartError> {
     let node = node.clone();
-    let loaded = tokio::task::spawn_blocking(move || node.disk.stored(group)).await;
-    let failed = |reason: String| GroupStartError::Failed { group, reason };
-    loaded.map_err(|panic| failed(panic.to_string()))?.map_err(|error| failed(error.to_string()))
+    blocking(move || node.disk.stored(group)).await.map_err(|reason| GroupStartError::Failed { group, reason })
 }
 
 fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {

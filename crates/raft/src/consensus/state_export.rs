@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::network::CHUNK_BYTES;
 use super::replica::Replica;
 use super::snapshot::Snapshot;
-use crate::node::held;
+use crate::node::{blocking, held};
 use crate::state::SnapshotFile;
 use crate::wire;
 
@@ -61,8 +61,7 @@ pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Res
     };
     let file = file.ok_or("the snapshot is no longer available; restart the transfer")?;
     let (name, size, offset) = (file.name().to_owned(), file.size, request.offset);
-    let bytes = tokio::task::spawn_blocking(move || file.chunk(offset, CHUNK_BYTES));
-    let bytes = bytes.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+    let bytes = blocking(move || file.chunk(offset, CHUNK_BYTES)).await?;
     if offset + bytes.len() as u64 >= size {
         replica.for_backups.remove(&name);
     }

@@ -2,7 +2,7 @@
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 
-use super::replica::Replica;
+use super::replica::{Replica, sorted};
 use super::types::instant;
 use crate::NodeId;
 use crate::group::ReplicaStatus;
@@ -17,9 +17,6 @@ pub(crate) fn status(replica: &Replica) -> ReplicaStatus {
     let heard = metrics.heartbeat.iter().flatten();
     let heard = heard.map(|(node, at)| (NodeId(*node), leases.confirmed_by(NodeId(*node), at.map(instant))));
     let silent_for = heard.filter_map(|(node, at)| Some((node, at?.elapsed()))).collect();
-    let mut voters: Vec<_> = membership.voter_ids().map(NodeId).collect();
-    voters.sort();
-    voters.dedup();
     ReplicaStatus {
         term: metrics.current_term,
         leader: metrics.current_leader.map(NodeId),
@@ -28,7 +25,7 @@ pub(crate) fn status(replica: &Replica) -> ReplicaStatus {
         applied: replica.progress.applied().checked_sub(1),
         checkpoint,
         purged: metrics.purged.as_ref().map(|id| id.index),
-        voters,
+        voters: sorted(membership.voter_ids()),
         learners: membership.learner_ids().map(NodeId).collect(),
         matched,
         silent_for,

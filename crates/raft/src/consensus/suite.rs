@@ -1,8 +1,6 @@
 //! Runs openraft's storage test suite on our log and state machine: once with all entries cached, and once with no cache and tiny
 //! segments, so that nearly every read goes to a file.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -31,10 +29,7 @@ struct Builder {
 }
 
 /// Keeps the directory and the log alive during a test.
-struct Guard {
-    _dir: TempDir,
-    _log: Log,
-}
+type Guard = (TempDir, Log);
 
 impl StoreBuilder<Types, GroupLog, Machine, Guard> for Builder {
     async fn build(&self) -> Result<(Guard, GroupLog, Machine), Storage> {
@@ -68,7 +63,7 @@ impl StoreBuilder<Types, GroupLog, Machine, Guard> for Builder {
             checkpoint_entries: 10,
             started: Arc::new(AtomicBool::new(true)),
         };
-        Ok((Guard { _dir: dir, _log: log }, group, machine))
+        Ok(((dir, log), group, machine))
     }
 }
 

@@ -1,8 +1,6 @@
 //! Tests of a leader that was elected in the middle of its own removal. Ordinary calls cannot reproduce that reliably, so the
 //! tests make openraft append the joint configuration alone.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::EmptyNode;
@@ -15,9 +13,7 @@ use crate::{GroupRefusal, Leader, NodeId, NotCommitted};
 impl Trial {
     /// The leader that wrote the latest membership entry of node `at`.
     fn written_by(&self, at: u64) -> Option<u64> {
-        let metrics = self.groups[&at].0.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.membership_config.log_id().map(|id| id.leader_id.node_id)
+        self.groups[&at].0.server.borrow_watched().membership_config.log_id().map(|id| id.leader_id.node_id)
     }
 
     /// Makes the leader append one membership entry, and waits until it is committed.

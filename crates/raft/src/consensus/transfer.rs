@@ -17,7 +17,7 @@ const TARGET_MAX: Duration = Duration::from_millis(500);
 /// Runs [`Group::transfer`](crate::Group::transfer) in its own task, so that it completes even if the caller stops waiting.
 pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
     let task = tokio::spawn(hand_over(replica.clone(), to, barred));
-    task.await.unwrap_or_else(|_| Err(GroupRefusal::Stopped("the replica was stopped".to_owned())))
+    task.await.unwrap_or_else(|_| Err(GroupRefusal::stopped()))
 }
 
 async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
@@ -46,10 +46,11 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
 
 /// Ends a failed transfer, after which openraft's core would refuse writes and send no heartbeats indefinitely.
 ///
-/// This passes the core a fake vote request from another voter for the next term, which ends the leadership, and then starts an
-/// election. A request in this node's own name would not work: the core would keep leading, under a vote that does not match its
-/// leadership. The other voter must not end up leading under a vote that it never cast, either. So the term directly follows that
-/// of `vote`, where that voter can only have campaigned for itself, and nothing happens if `vote` is outdated.
+/// A fake vote request from another voter makes the core step down, and an election follows. The request cannot name this node:
+/// the core would keep leading under a mismatched vote.
+///
+/// The fake vote must not elect a voter that never campaigned. So it uses the term right after `vote`, in which that voter can
+/// only have campaigned for itself. If `vote` is outdated, this does nothing.
 async fn resign(replica: &Replica, vote: Vote) {
     if replica.vote() != vote {
         return;
@@ -70,8 +71,7 @@ async fn resign(replica: &Replica, vote: Vote) {
 
 /// The preferred node first, then the others by replication progress. Unreachable nodes come last.
 fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
-    let metrics = replica.raft.metrics();
-    let metrics = metrics.borrow_watched();
+    let metrics = replica.metrics.borrow_watched();
     let reached = |node: NodeId| {
         let id = metrics.replication.as_ref().and_then(|replication| replication.get(&node.0).cloned().flatten());
         id.map_or(0, |id| id.index + 1)

@@ -1,7 +1,5 @@
 //! A test cluster: four nodes in one process on loopback. The first three are the voters of one group.
 
-#![allow(clippy::unwrap_used)] // a test that cannot go on has failed
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -11,7 +9,8 @@ use tokio::net::TcpListener;
 
 use crate::transport::tests::authority::Authority;
 use crate::transport::tests::line::{Line, NearEnd};
-use crate::{Applied, Group, GroupId, Leader, NodeId, RaftNode, RaftSettings, Sizes, Step, Timing};
+use crate::transport::tests::settings;
+use crate::{Applied, Group, GroupId, Leader, NodeId, RaftNode, Step};
 
 const GROUP: GroupId = GroupId(1);
 
@@ -28,32 +27,17 @@ pub(super) struct Trial {
 
 impl Trial {
     pub async fn start() -> Trial {
-        Self::start_with(&[]).await
+        Self::start_behind(&[]).await
     }
 
-    /// Starts a cluster whose node 4 is reached over `line`.
-    pub async fn start_behind(line: Line) -> Trial {
-        Self::start_with(&[(4, line)]).await
-    }
-
-    /// Starts a cluster in which every node is reached over a link like `line`.
-    pub async fn start_apart(line: Line) -> Trial {
-        Self::start_with(&[1, 2, 3, 4].map(|node| (node, line))).await
-    }
-
-    async fn start_with(behind: &[(u64, Line)]) -> Trial {
+    /// Starts a cluster in which the listed nodes are reached over slow links.
+    pub async fn start_behind(behind: &[(u64, Line)]) -> Trial {
         let (root, authority) = (tempfile::tempdir().unwrap(), Authority::new());
         let (mut nodes, mut addresses) = (BTreeMap::new(), BTreeMap::new());
         for id in 1..=4 {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.insert(NodeId(id), listener.local_addr().unwrap().to_string());
-            let settings = RaftSettings {
-                dir: root.path().join(id.to_string()),
-                identity: authority.identity("trial", NodeId(id)),
-                timing: Timing::default(),
-                sizes: Sizes::default(),
-                accept_loss: String::new(),
-            };
+            let settings = settings(&root.path().join(id.to_string()), authority.identity("trial", NodeId(id)));
             nodes.insert(id, RaftNode::open(settings, listener).await.unwrap());
         }
         let mut lines = Vec::new();

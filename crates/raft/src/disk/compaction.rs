@@ -10,7 +10,7 @@ use crate::{Group, Later, RaftNode};
 /// Live entries may take 1/N of the space available to the log. The segment files take up to twice as much.
 const ROOM_PARTS: u64 = 4;
 
-/// The leader keeps the entries for a follower that has answered within this time. A snapshot would need more space.
+/// The leader keeps the entries that a follower lacks if it has answered within this time: a snapshot would need more space.
 const SILENT_MAX: Duration = Duration::from_secs(2);
 
 /// How long the checkpoint of a group may take before the other groups go on without it.
@@ -58,7 +58,7 @@ async fn compact(group: Group) {
     let (raft, mut misses) = (&group.0.raft, 0);
     while misses < PURGE_MISSES_MAX {
         let from = first();
-        // Purge one batch at a time: if openraft postpones this purge, its own next purge must not end at a lower index.
+        // Purge one batch at a time. openraft may postpone this purge, and its next automatic one must not have a lower index.
         if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
             return;
         }

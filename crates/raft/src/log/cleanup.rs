@@ -21,14 +21,11 @@ impl Writer {
         if runs.is_empty() {
             return;
         }
+        let copy = |run: &Run| Op::Copy { group: run.group, first: run.first, entries: or_stop(run.read()) };
         let ops: Vec<Op> = runs.iter().map(copy).collect();
         self.write_own(&ops);
         self.remove_unused();
     }
-}
-
-fn copy(run: &Run) -> Op {
-    Op::Copy { group: run.group, first: run.first, entries: or_stop(run.read()) }
 }
 
 impl Index {
@@ -44,18 +41,14 @@ impl Index {
     /// twice its live bytes, or five segments.
     fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
         let used = self.live_bytes();
-        match self.segments.values().next() {
-            Some(oldest) if self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes() => {
-                let oldest = oldest.segment.number;
-                let mut bytes = 0;
-                let mut fits = |run: &Run| {
-                    let is_first = bytes == 0;
-                    bytes += run.bytes();
-                    is_first || bytes <= bytes_max
-                };
-                self.runs(bytes_max, |place| place.segment == oldest).into_iter().take_while(|run| fits(run)).collect()
-            }
-            _ => Vec::new(),
-        }
+        let is_worth = self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes();
+        let Some(&oldest) = self.segments.keys().next().filter(|_| is_worth) else { return Vec::new() };
+        let mut bytes = 0;
+        let fits = |run: &Run| {
+            let is_first = bytes == 0;
+            bytes += run.bytes();
+            is_first || bytes <= bytes_max
+        };
+        self.runs(bytes_max, |place| place.segment == oldest).into_iter().take_while(fits).collect()
     }
 }

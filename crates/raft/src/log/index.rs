@@ -77,31 +77,28 @@ impl Index {
     /// Applies the op that is stored at `offset` in `segment`. Fails if the op would leave a gap.
     pub fn apply(&mut self, op: &Op, segment: u64, offset: u32) -> Result<(), Gap> {
         match op {
-            Op::Append { group, first, entries } => self.append(*group, *first, places(entries, segment, offset)),
-            Op::Copy { group, first, entries } => self.copy(*group, *first, places(entries, segment, offset)),
+            Op::Append { group, first, entries } => self.append(*group, *first, places(entries, segment, offset))?,
+            Op::Copy { group, first, entries } => self.copy(*group, *first, places(entries, segment, offset))?,
             Op::Truncate { group, from } => {
                 let stored = self.groups.entry(*group).or_default();
                 stored.span.truncate(*from);
                 let dropped = stored.places.split_off(stored.span.len() as usize);
                 self.release(dropped);
-                Ok(())
             }
-            Op::Purge { group, upto, note } => self.purge(*group, *upto, note.clone()),
+            Op::Purge { group, upto, note } => self.purge(*group, *upto, note.clone())?,
             Op::Set { group, slot, value } => {
                 self.groups.entry(*group).or_default().slots.insert(*slot, value.clone());
-                Ok(())
             }
             Op::Forget { group } => {
                 let dropped = self.groups.remove(group).unwrap_or_default();
                 self.release(dropped.places);
-                Ok(())
             }
             Op::Span { group, span } => {
                 let places = vec![EntryLocation::GONE; span.len() as usize].into();
                 self.groups.insert(*group, Stored { span: span.clone(), slots: BTreeMap::new(), places });
-                Ok(())
             }
         }
+        Ok(())
     }
 
     /// The ops for the first frame of a new segment: every group's current span and slots.

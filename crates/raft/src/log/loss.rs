@@ -6,8 +6,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use conclave_segments::frame::{self, Binding, FrameKind};
-use conclave_segments::segment;
-use conclave_segments::segment::{BadHeader, HEADER_BYTES, Header, Segment};
+use conclave_segments::segment::{self, BadHeader, HEADER_BYTES, Header, Segment};
 
 use super::error::LogError;
 use super::index::{EntryLocation, Index};
@@ -30,7 +29,6 @@ struct Behind {
     last_frame: u64,
     /// For each group, the index after the last entry that it is known to have had.
     next: BTreeMap<u32, u64>,
-    forgotten: BTreeSet<u32>,
 }
 
 /// Rewrites a corrupt log so that it opens again. Each group keeps its entries up to the first lost one. The log must be closed.
@@ -51,22 +49,14 @@ pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<
     let (next_frame, mut index) = (replay.next_frame.unwrap_or(1), replay.index);
     let behind = look_behind(&settings, &mut index, next_frame)?;
     copy(&settings.dir, keep_copy_in)?;
-    report.frames(behind.frames);
+    if behind.frames > 0 {
+        report
+            .lost
+            .push(format!("Log: {} later frames are readable, but unusable without the frames before them.", behind.frames));
+    }
     cut(&mut index, &behind, &mut report);
     rewrite(&settings, &index, next_frame.max(behind.last_frame + 1))?;
     Ok(report)
-}
-
-impl Report {
-    fn frames(&mut self, frames: u64) {
-        if frames > 0 {
-            self.lost.push(format!("Log: {frames} later frames are readable, but unusable without the frames before them."));
-        }
-    }
-
-    fn entries(&mut self, group: u32, first: u64, next: u64) {
-        self.lost.push(format!("Group {group}: entries {first} to {}.", next - 1));
-    }
 }
 
 impl fmt::Display for Report {
@@ -132,17 +122,16 @@ impl Behind {
     fn note(&mut self, op: &Op, index: &mut Index) {
         match op {
             Op::Append { group, first, entries } => self.had(*group, first.saturating_add(entries.len() as u64)),
-            Op::Purge { group, upto, note } => purge(index, *group, *upto, note.clone()),
             Op::Span { group, span } => {
                 self.had(*group, span.next);
                 if let Some((upto, note)) = &span.purged {
-                    purge(index, *group, *upto, note.clone());
+                    self.note(&Op::Purge { group: *group, upto: *upto, note: note.clone() }, index);
                 }
             }
-            Op::Set { .. } => drop(index.apply(op, 0, 0)),
+            // A group that is unknown until its purge begins after the purged index.
+            Op::Set { .. } | Op::Purge { .. } => drop(index.apply(op, 0, 0)),
             Op::Forget { group } => {
                 self.next.remove(group);
-                self.forgotten.insert(*group);
                 drop(index.apply(op, 0, 0));
             }
             Op::Truncate { .. } | Op::Copy { .. } => {}
@@ -155,14 +144,9 @@ impl Behind {
     }
 }
 
-/// Applies a purge found after the corruption. A group that was unknown until then begins after the purged index.
-fn purge(index: &mut Index, group: u32, upto: u64, note: bytes::Bytes) {
-    drop(index.apply(&Op::Purge { group, upto, note }, 0, 0));
-}
-
 /// Truncates each group at its first lost entry, and reports the lost range.
 fn cut(index: &mut Index, behind: &Behind, report: &mut Report) {
-    let groups: Vec<u32> = index.groups.keys().chain(behind.next.keys()).copied().collect::<BTreeSet<_>>().into_iter().collect();
+    let groups: BTreeSet<u32> = index.groups.keys().chain(behind.next.keys()).copied().collect();
     for group in groups {
         let stored = index.groups.entry(group).or_default();
         let had = stored.span.next.max(behind.next.get(&group).copied().unwrap_or(0));
@@ -172,7 +156,7 @@ fn cut(index: &mut Index, behind: &Behind, report: &mut Report) {
             drop(index.apply(&Op::Truncate { group, from }, 0, 0));
         }
         if next < had {
-            report.entries(group, next, had);
+            report.lost.push(format!("Group {group}: entries {next} to {}.", had - 1));
         }
     }
 }
@@ -192,14 +176,13 @@ fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<()
 
 /// Encodes the entries of all groups as frames of `Copy` ops.
 fn copies(index: &Index, first_frame: u64, binding: &Binding) -> Result<Vec<u8>, LogError> {
-    let (mut frames, mut number) = (Vec::new(), first_frame);
-    for run in index.runs(FRAME_BYTES_MAX, |_| true) {
+    let mut frames = Vec::new();
+    for (number, run) in (first_frame..).zip(index.runs(FRAME_BYTES_MAX, |_| true)) {
         let mut buffer = Vec::new();
         frame::begin(&mut buffer);
         Op::Copy { group: run.group, first: run.first, entries: run.read()? }.write(&mut buffer);
         frame::finish(&mut buffer, FrameKind::Changes, number, binding);
         frames.extend(buffer);
-        number += 1;
     }
     Ok(frames)
 }

@@ -25,10 +25,12 @@ mod writer;
 
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use tokio::sync::oneshot;
 
 use op::Op;
 use recovery::Recovered;
@@ -36,8 +38,6 @@ use shared::Shared;
 
 pub(crate) use conclave_segments::segment::check_formats;
 pub(crate) use error::LogError;
-#[cfg(test)]
-use loss::Report;
 pub(crate) use loss::accept_loss;
 
 /// The maximum bytes of an entry: 1 MiB of payload plus overhead. An entry is cached, written and sent in one piece.
@@ -52,6 +52,13 @@ const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// A callback that runs on the writer's thread after the sync, so it must be short. A refused write drops it uncalled.
 pub(crate) type Done = Option<Box<dyn FnOnce() + Send>>;
+
+/// A callback for a write, and a receiver that completes after the sync. The receiver fails if the log refuses the write.
+pub(crate) fn sync_signal() -> (Done, oneshot::Receiver<()>) {
+    let (sender, synced) = oneshot::channel();
+    // The caller may have stopped waiting.
+    (Some(Box::new(move || _ = sender.send(()))), synced)
+}
 
 /// The directory and size limits of a log.
 #[derive(Debug, Clone)]
@@ -112,20 +119,17 @@ struct Open {
 impl Log {
     /// Creates an empty log. The directory may exist, but must not contain a log.
     pub fn create(settings: LogSettings) -> Result<Self, LogError> {
-        let settings = settings.within_limits();
-        let recovered = recovery::create(&settings)?;
-        Self::start(settings, recovered)
+        Self::start(settings, recovery::create)
     }
 
     /// Opens an existing log, and verifies every byte of it.
     pub fn open(settings: LogSettings) -> Result<Self, LogError> {
-        let settings = settings.within_limits();
-        let recovered = recovery::open(&settings)?;
-        Self::start(settings, recovered)
+        Self::start(settings, recovery::open)
     }
 
-    fn start(settings: LogSettings, recovered: Recovered) -> Result<Self, LogError> {
-        let Recovered { index, output } = recovered;
+    fn start(settings: LogSettings, recover: fn(&LogSettings) -> Result<Recovered, LogError>) -> Result<Self, LogError> {
+        let settings = settings.within_limits();
+        let Recovered { index, output } = recover(&settings)?;
         let shared = Arc::new(Shared::new(settings, index, output.synced()));
         let writer = writer::start(shared.clone(), output)?;
         Ok(Self { open: Arc::new(Open { shared, writer: Mutex::new(Some(writer)) }) })
@@ -206,13 +210,13 @@ impl Log {
 
     /// The number of the last synced frame. It grows with every acknowledged sync, also across restarts.
     pub fn synced(&self) -> u64 {
-        self.shared().synced()
+        self.shared().synced.load(Ordering::Acquire)
     }
 
     /// Like `synced`, but ignores frames that hold only records of peers. This is the number to report to peers: otherwise
     /// recording a peer's number would raise our own, the peer would record that in turn, and idle nodes would write forever.
     pub fn synced_but_notes(&self) -> u64 {
-        self.shared().synced_but_notes()
+        self.shared().synced_but_notes.load(Ordering::Acquire)
     }
 
     pub fn stats(&self) -> LogStats {

@@ -8,39 +8,19 @@ use super::span::Span;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Op {
     /// Adds entries after the group's last one.
-    Append {
-        group: u32,
-        first: u64,
-        entries: Vec<Bytes>,
-    },
+    Append { group: u32, first: u64, entries: Vec<Bytes> },
     /// Moves existing entries to this location, so that their old segment can be removed.
-    Copy {
-        group: u32,
-        first: u64,
-        entries: Vec<Bytes>,
-    },
-    Truncate {
-        group: u32,
-        from: u64,
-    },
-    Purge {
-        group: u32,
-        upto: u64,
-        note: Bytes,
-    },
-    Set {
-        group: u32,
-        slot: u64,
-        value: Bytes,
-    },
-    Forget {
-        group: u32,
-    },
+    Copy { group: u32, first: u64, entries: Vec<Bytes> },
+    /// Drops the entries from this index on.
+    Truncate { group: u32, from: u64 },
+    /// Drops the entries up to and including this index. `note` describes the last one.
+    Purge { group: u32, upto: u64, note: Bytes },
+    /// Overwrites one of the group's slots.
+    Set { group: u32, slot: u64, value: Bytes },
+    /// Deletes the group with its entries and slots.
+    Forget { group: u32 },
     /// Restates a group's index range in the first frame of a segment. `Set` ops for the slots follow.
-    Span {
-        group: u32,
-        span: Span,
-    },
+    Span { group: u32, span: Span },
 }
 
 /// The offset of the first entry within an encoded [`Op::Append`] or [`Op::Copy`].

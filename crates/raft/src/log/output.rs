@@ -71,8 +71,7 @@ impl Output {
 
     /// Writes a seal: a marker after the last frame which says that all frames are synced. Call it only after a sync.
     ///
-    /// Unless the machine itself crashes, a valid marker then follows every synced frame. So recovery cannot mistake a corrupt
-    /// frame for a torn write.
+    /// Only a crash of the machine can lose the seal. With it, recovery cannot mistake a corrupt last frame for a torn write.
     pub fn seal(&self) -> Result<(), LogError> {
         Ok(self.segment.write(&frame::bare(FrameKind::Seal, self.next_frame, &self.binding), self.end)?)
     }

@@ -22,11 +22,8 @@ pub(super) fn create(settings: &LogSettings) -> Result<Recovered, LogError> {
     let dir = &settings.dir;
     directory::make(dir).map_err(LogError::io(dir, "create"))?;
     if let Some(first) = segment::list(dir)?.first() {
-        return Err(LogError::damaged(
-            &segment::path(dir, *first),
-            0,
-            "cannot create a log: this directory already contains one",
-        ));
+        let reason = "cannot create a log: this directory already contains one";
+        return Err(LogError::damaged(&segment::path(dir, *first), 0, reason));
     }
     let output = Output::first(settings)?;
     let mut index = Index::default();

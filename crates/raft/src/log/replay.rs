@@ -1,12 +1,11 @@
-//! Reading a whole log, byte by byte, without changing it.
+//! Reads and verifies a whole log without changing it.
 
 use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use conclave_segments::frame::HEAD_BYTES;
-use conclave_segments::frame::{self, Binding, DiskFrame, FrameKind};
+use conclave_segments::frame::{self, Binding, DiskFrame, FrameKind, HEAD_BYTES};
 use conclave_segments::segment::{self, HEADER_BYTES, Header, Segment};
 
 use super::LogSettings;
@@ -60,11 +59,8 @@ impl<'a> Replay<'a> {
             return Err(LogError::damaged(dir, 0, "this directory contains no log segments"));
         };
         if let Some((_, missing)) = numbers.iter().zip(*first..).find(|(number, expected)| *number != expected) {
-            return Err(LogError::damaged(
-                &segment::path(dir, missing),
-                0,
-                "this segment is missing, but earlier and later segments exist",
-            ));
+            let reason = "this segment is missing, but earlier and later segments exist";
+            return Err(LogError::damaged(&segment::path(dir, missing), 0, reason));
         }
         for number in *first..=*last {
             let loaded = Loaded::load(self.settings, number)?;
@@ -109,7 +105,7 @@ impl<'a> Replay<'a> {
             self.check_number(loaded, at, &frame)?;
             match frame.kind {
                 FrameKind::Start => return Err(loaded.damaged(at, "unexpected start frame in the middle of a segment")),
-                FrameKind::Changes => self.changes(loaded, &frame)?,
+                FrameKind::Changes => self.apply(loaded, &loaded.ops(&frame)?, at)?,
                 FrameKind::Last => return self.last(loaded, frame.end),
                 FrameKind::Unknown => return Err(loaded.newer(at, "frame")),
                 FrameKind::Seal => return self.open_end(loaded, at, frame.end),
@@ -138,11 +134,6 @@ impl<'a> Replay<'a> {
         }
         self.next_frame = Some(frame.number + 1);
         Ok(frame.end)
-    }
-
-    fn changes(&mut self, loaded: &Loaded, frame: &DiskFrame) -> Result<(), LogError> {
-        let ops = loaded.ops(frame)?;
-        self.apply(loaded, &ops, frame.body.start - HEAD_BYTES)
     }
 
     fn apply(&mut self, loaded: &Loaded, ops: &[(u32, Op)], frame: usize) -> Result<(), LogError> {
@@ -189,12 +180,8 @@ impl Loaded {
     pub fn load(settings: &LogSettings, number: u64) -> Result<Self, LogError> {
         let path = segment::path(&settings.dir, number);
         let (file, bytes) = read_file(&path)?;
-        match Header::read(&bytes, number, &settings.storage) {
-            Ok(header) => {
-                Self::new(settings, Segment { number, size: header.size, path, file }, bytes).beginning_with(header.first_frame)
-            }
-            Err(bad) => Err(bad.in_file(&path).into()),
-        }
+        let header = Header::read(&bytes, number, &settings.storage).map_err(|bad| bad.in_file(&path))?;
+        Self::new(settings, Segment { number, size: header.size, path, file }, bytes).beginning_with(header.first_frame)
     }
 
     pub fn new(settings: &LogSettings, segment: Segment, bytes: Bytes) -> Self {

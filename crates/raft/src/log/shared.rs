@@ -19,9 +19,9 @@ pub(super) struct Shared {
     /// Wakes the writer when a job is queued or the log is closing.
     work: Condvar,
     room: Notify,
-    synced: AtomicU64,
+    pub synced: AtomicU64,
     /// Like `synced`, but ignores frames that hold only records of peers.
-    synced_but_notes: AtomicU64,
+    pub synced_but_notes: AtomicU64,
     /// The size for new segments, recomputed from the free space at each roll.
     pub segment_bytes: AtomicU64,
     /// See [`Log::set_reserve`](super::Log::set_reserve).
@@ -29,6 +29,7 @@ pub(super) struct Shared {
 }
 
 /// The mutable state of the log. Its lock is never held during I/O.
+#[derive(Default)]
 pub(super) struct State {
     /// The callers' view, which includes queued changes.
     pub groups: BTreeMap<u32, Group>,
@@ -60,16 +61,7 @@ impl Shared {
     pub fn new(settings: LogSettings, index: Index, synced: u64) -> Self {
         let seen =
             |(group, stored): (&u32, &super::index::Stored)| (*group, Group::new(stored.span.clone(), stored.slots.clone()));
-        let state = State {
-            groups: index.groups.iter().map(seen).collect(),
-            index,
-            queue: VecDeque::new(),
-            queue_bytes: 0,
-            jobs: 0,
-            tail_bytes: 0,
-            closing: false,
-            counts: LogStats::default(),
-        };
+        let state = State { groups: index.groups.iter().map(seen).collect(), index, ..State::default() };
         let (synced, synced_but_notes) = (AtomicU64::new(synced), AtomicU64::new(synced));
         let (segment_bytes, reserve) = (AtomicU64::new(settings.next_segment_bytes()), AtomicU64::new(0));
         let (state, work, room) = (Mutex::new(state), Condvar::new(), Notify::new());
@@ -82,14 +74,6 @@ impl Shared {
 
     pub fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub fn synced(&self) -> u64 {
-        self.synced.load(Ordering::Acquire)
-    }
-
-    pub fn synced_but_notes(&self) -> u64 {
-        self.synced_but_notes.load(Ordering::Acquire)
     }
 
     pub async fn room(&self) {

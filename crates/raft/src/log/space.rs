@@ -18,8 +18,8 @@ const SEGMENT_BYTES_MIN: u64 = 256 * 1024;
 /// The writer checks the free space each time it has written this many bytes.
 const LOOK_BYTES: usize = 64 * 1024;
 
-/// Throttling makes the reserve last at least this long. Proposers learn of a full disk within two seconds, and archives and
-/// checkpoints write the same data again.
+/// Throttling makes the disk's reserve last at least this long. Proposals stop within two seconds of a full disk; the rest is a
+/// margin for archives and checkpoints, which store the same data again.
 const RESERVE_SECONDS: u64 = 16;
 
 /// The lowest throttled rate, in bytes per second: a few thousand typical entries.

@@ -12,10 +12,13 @@ use std::time::Duration;
 use super::StateError;
 use crate::fatal;
 
-/// The polling interval. The alarm exits one interval after it sees an error, so that a caller can report it with context.
+/// The polling interval. After an error, the alarm waits one more interval: the failed caller can give a better report.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A watchdog thread that exits the process once sled has recorded a failure. Dropping this value stops the thread.
+///
+/// Sled writes on its own threads. It records a failure, but does not always wake the thread that waits for the write, for
+/// example for the first part of a batch. A flush would then hang forever, and the node would neither save checkpoints nor exit.
 pub(super) struct Alarm {
     _raised: Sender<Infallible>,
 }

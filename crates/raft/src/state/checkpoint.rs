@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 
 use bytes::Bytes;
 
 use super::store::Shared;
 use super::writer::Writer;
-use super::{Change, StateError, StateHash};
+use super::{KeyChange, StateError, StateHash};
 use crate::fatal;
+use crate::node::held;
 
 /// A callback that receives the state hash once the checkpoint is on disk.
 pub(crate) type Done = Box<dyn FnOnce(StateHash) + Send>;
@@ -18,7 +19,7 @@ pub(crate) type Done = Box<dyn FnOnce(StateHash) + Send>;
 pub(super) struct Checkpoint {
     pub(super) index: u64,
     pub(super) note: Bytes,
-    pub(super) changes: Vec<Change>,
+    pub(super) changes: Vec<KeyChange>,
     pub(super) done: Done,
 }
 
@@ -37,7 +38,7 @@ struct Waiting {
 
 impl Queue {
     pub(super) fn put(&self, group: u32, checkpoint: Checkpoint) -> Result<(), StateError> {
-        let mut waiting = self.lock();
+        let mut waiting = held(&self.waiting);
         if waiting.closed {
             return Err(StateError::Closed);
         }
@@ -51,27 +52,23 @@ impl Queue {
 
     /// Discards the group's queued checkpoint, if any.
     pub(super) fn drop_group(&self, group: u32) {
-        self.lock().checkpoints.remove(&group);
+        held(&self.waiting).checkpoints.remove(&group);
     }
 
     /// Refuses further checkpoints. Those already queued are still written.
     pub(super) fn close(&self) {
-        self.lock().closed = true;
+        held(&self.waiting).closed = true;
         self.changed.notify_all();
     }
 
     fn take(&self) -> BTreeMap<u32, Checkpoint> {
-        std::mem::take(&mut self.lock().checkpoints)
+        std::mem::take(&mut held(&self.waiting).checkpoints)
     }
 
     /// Waits until a checkpoint is queued. Returns false once the queue is closed and empty.
     fn wait(&self) -> bool {
-        let waiting = self.changed.wait_while(self.lock(), |waiting| waiting.checkpoints.is_empty() && !waiting.closed);
+        let waiting = self.changed.wait_while(held(&self.waiting), |waiting| waiting.checkpoints.is_empty() && !waiting.closed);
         !waiting.unwrap_or_else(PoisonError::into_inner).checkpoints.is_empty()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

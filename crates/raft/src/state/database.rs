@@ -104,8 +104,7 @@ impl Database {
 
 impl Drop for Database {
     fn drop(&mut self) {
-        // Sled writes when it is dropped, so it may panic then too. A caller that opened a corrupt database needs the error
-        // instead.
+        // Sled writes when it is dropped, and may panic on a corrupt database. That must not hide the caller's error.
         let sled = self.sled.take();
         if catch_unwind(AssertUnwindSafe(|| drop(sled))).is_err() {
             tracing::warn!(path = %self.path.display(), "sled panicked while closing the state database");

@@ -9,23 +9,11 @@ pub(crate) enum StateError {
     /// The data is corrupt. A database must be moved aside and rebuilt; a snapshot must be sent again.
     #[error("{} is corrupt: {reason}", path.display())]
     Damaged { path: PathBuf, reason: String },
-    /// A newer version of this program wrote the data. It may be intact.
+    /// A newer version of this program wrote the data, which may be intact.
     #[error("{} was written by a newer version: it has format {found}, but this version reads format {known}", path.display())]
-    Newer {
-        path: PathBuf,
-        /// The format version of the data.
-        found: u32,
-        /// The only format version that this code reads.
-        known: u32,
-    },
-    /// A file operation failed.
+    Newer { path: PathBuf, found: u32, known: u32 },
     #[error("could not {what} {}: {source}", path.display())]
-    Io {
-        path: PathBuf,
-        /// The operation, as a verb that completes "could not ...".
-        what: &'static str,
-        source: io::Error,
-    },
+    Io { path: PathBuf, what: &'static str, source: io::Error },
     /// Another process has the database open.
     #[error("{} is locked by another process; is a node already running with this directory?", path.display())]
     Held { path: PathBuf },

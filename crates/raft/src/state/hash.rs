@@ -56,11 +56,8 @@ impl StateHash {
 
     /// The reverse of [`StateHash::to_bytes`].
     pub fn from_bytes(bytes: [u8; StateHash::BYTES]) -> StateHash {
-        let mut limbs = [0; 4];
-        for (limb, place) in limbs.iter_mut().zip(bytes.as_chunks::<8>().0) {
-            *limb = u64::from_le_bytes(*place);
-        }
-        StateHash(limbs)
+        let (limbs, _) = bytes.as_chunks();
+        StateHash(std::array::from_fn(|at| u64::from_le_bytes(limbs[at])))
     }
 }
 

@@ -13,7 +13,8 @@ const FORMAT: u32 = 1;
 
 pub(super) const HEAD_TAG: &[u8] = b"h";
 pub(super) const SWEEP_TAG: &[u8] = b"w";
-const SAVES_KEY: &[u8] = b"n";
+/// The key of the save counter, which counts the writes to the database.
+pub(super) const SAVES_KEY: &[u8] = b"n";
 
 /// A group's header, which describes its last checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,14 +101,8 @@ pub(super) fn parse_sweep(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32
     parse().map_err(|reason: String| StateError::damaged(path, format!("cleanup marker: {reason}")))
 }
 
-/// The key and value that store the save counter, which counts the writes to the database.
-pub(super) fn encode_saves(saves: u64) -> (&'static [u8], Vec<u8>) {
-    (SAVES_KEY, seal(SAVES_KEY, &saves.to_be_bytes()))
-}
-
-/// The key for [`parse_saves`].
-pub(super) fn saves_key() -> &'static [u8] {
-    SAVES_KEY
+pub(super) fn encode_saves(saves: u64) -> Vec<u8> {
+    seal(SAVES_KEY, &saves.to_be_bytes())
 }
 
 /// The reverse of [`encode_saves`]. A new database has no counter, which reads as 0.

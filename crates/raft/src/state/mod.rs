@@ -28,7 +28,7 @@ mod writer;
 
 use std::path::Path;
 
-use bytes::Bytes;
+use crate::{KeyChange, Pair};
 
 pub use hash::StateHash;
 
@@ -46,12 +46,6 @@ pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {
         _ => leftovers::check_formats(dir),
     }
 }
-
-/// A key and its value.
-pub(crate) type Pair = (Bytes, Bytes);
-
-/// A key and its new value; `None` deletes the key.
-pub(crate) type Change = (Bytes, Option<Bytes>);
 
 /// The maximum bytes of a key. The longest real keys consist of a few JID parts of 255 bytes each.
 pub(crate) const KEY_BYTES_MAX: usize = 1024;

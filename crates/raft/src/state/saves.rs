@@ -40,7 +40,7 @@ impl Saves {
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(cause) => return Err(StateError::io(&path, "open")(cause)),
         };
-        let slots = [read_slot(&file, 0), read_slot(&file, 1)];
+        let slots = [0, 1].map(|number| read_slot(MAGIC, &file, number));
         let [even, odd] = slots.map(|slot| slot.map_err(StateError::io(&path, "read")));
         let count = even?.max(odd?).ok_or_else(|| StateError::damaged(&path, "checksum mismatch in both save counters"))?;
         Ok(Some((Saves { path, file }, count)))
@@ -54,7 +54,7 @@ impl Saves {
 
     /// Writes the count and syncs it.
     pub(super) fn write(&self, count: u64) -> Result<(), StateError> {
-        self.file.write_all_at(&slot(count), offset(count % 2)).map_err(StateError::io(&self.path, "write"))?;
+        self.file.write_all_at(&slot(count), count % 2 * SLOT_DISTANCE).map_err(StateError::io(&self.path, "write"))?;
         self.file.sync_data().map_err(StateError::io(&self.path, "sync"))
     }
 }
@@ -66,7 +66,7 @@ pub(super) fn check_format(dir: &Path) -> Result<(), StateError> {
     for later in FORMAT + 1..=b'9' {
         let mut magic = *MAGIC;
         magic[7] = later;
-        let slots = [0, 1].map(|number| read_slot_of(&magic, &file, number));
+        let slots = [0, 1].map(|number| read_slot(&magic, &file, number));
         if slots.into_iter().any(|slot| matches!(slot, Ok(Some(_)))) {
             return Err(StateError::Newer { path, found: u32::from(later - b'0'), known: u32::from(FORMAT - b'0') });
         }
@@ -85,23 +85,15 @@ fn create(dir: &Path, path: &Path) -> io::Result<Saves> {
     Ok(Saves { path: path.to_owned(), file })
 }
 
-fn offset(number: u64) -> u64 {
-    number * SLOT_DISTANCE
-}
-
 fn slot(count: u64) -> Vec<u8> {
     let place = [MAGIC.as_slice(), &(count % 2).to_be_bytes()].concat();
     [MAGIC.as_slice(), &seal(&place, &count.to_be_bytes())].concat()
 }
 
 /// The count in a slot; `None` if the slot is empty or corrupt.
-fn read_slot(file: &File, number: u64) -> io::Result<Option<u64>> {
-    read_slot_of(MAGIC, file, number)
-}
-
-fn read_slot_of(magic: &[u8; 8], file: &File, number: u64) -> io::Result<Option<u64>> {
+fn read_slot(magic: &[u8; 8], file: &File, number: u64) -> io::Result<Option<u64>> {
     let mut bytes = [0; SLOT_BYTES];
-    match file.read_exact_at(&mut bytes, offset(number)) {
+    match file.read_exact_at(&mut bytes, number * SLOT_DISTANCE) {
         Err(cause) if cause.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
         read => read?,
     }

@@ -9,7 +9,7 @@ use super::saves;
 use super::store::DIRECTORY;
 
 /// Moves `dir/state` and its save counter to the first free `dir/state.damaged-<n>`, and returns that path. The store must be
-/// closed. Nothing is deleted. After a crash in between, the store still counts as corrupt and is moved aside again.
+/// closed. Nothing is deleted, to allow a diagnosis. After a crash in between, the next start moves the rest aside.
 pub(crate) fn set_aside(dir: &Path) -> io::Result<PathBuf> {
     let aside = (1..).map(|n| dir.join(format!("{DIRECTORY}.damaged-{n}")));
     let aside = aside.into_iter().find(|path| path.symlink_metadata().is_err()).ok_or(io::ErrorKind::AlreadyExists)?;

@@ -24,9 +24,8 @@ pub(super) const OUT: &str = "out";
 pub(super) const PART: &str = "part";
 pub(super) const INSTALL: &str = "install";
 
-/// A complete snapshot file, deleted when its last clone is dropped. So keeping a group's newest snapshot deletes the previous
-/// one, but not during a transfer, and a received one is deleted once it is installed or abandoned. After a crash before that,
-/// [`super::leftovers`] finds it.
+/// A complete snapshot file. Dropping the last clone deletes it, so a transfer keeps its file even after a newer snapshot is
+/// made. [`super::leftovers`] handles the files that a crash leaves.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotFile {
     pub(crate) path: PathBuf,

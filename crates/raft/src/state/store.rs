@@ -13,7 +13,7 @@ use super::head;
 pub(crate) use super::load::Stored;
 use super::saves::{self, Saves};
 use super::writer::Writer;
-use super::{Change, NOTE_BYTES_MAX, Pair, StateError, StateHash, check_length, check_lengths, load, replacement};
+use super::{KeyChange, NOTE_BYTES_MAX, Pair, StateError, StateHash, check_length, check_lengths, load, replacement};
 use crate::fatal;
 
 /// The subdirectory of the data directory that holds the database.
@@ -60,7 +60,7 @@ impl StateStore {
     /// # Errors
     /// [`StateError::Busy`] if the group already has a queued checkpoint. [`StateError::TooLong`] if a key, value or note exceeds
     /// its limit. [`StateError::Backwards`] if `index` is lower than the stored one.
-    pub fn save(&self, group: u32, index: u64, note: Bytes, changes: Vec<Change>, done: Done) -> Result<(), StateError> {
+    pub fn save(&self, group: u32, index: u64, note: Bytes, changes: Vec<KeyChange>, done: Done) -> Result<(), StateError> {
         check_length("note", note.len(), NOTE_BYTES_MAX)?;
         changes.iter().try_for_each(|(key, value)| check_lengths(key, value.as_deref()))?;
         match self.summary(group) {
@@ -167,21 +167,17 @@ fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
         return Err(StateError::damaged(path, "the database is missing"));
     }
     let database = Database::open(path)?;
-    let found = head::parse_saves(path, database.get(head::saves_key())?.as_deref())?;
+    let found = head::parse_saves(path, database.get(head::SAVES_KEY)?.as_deref())?;
     let saves = match saves {
         Some((_, saved)) if found < saved => {
-            return Err(StateError::damaged(
-                path,
-                format!("it was saved {saved} times, but contains only the first {found} saves"),
-            ));
+            let reason = format!("it was saved {saved} times, but contains only the first {found} saves");
+            return Err(StateError::damaged(path, reason));
         }
         Some((saves, _)) => saves,
         None if found == 0 => Saves::create(dir)?,
         None => {
-            return Err(StateError::damaged(
-                &saves::path(dir),
-                "the file is missing, so the state cannot be verified as complete",
-            ));
+            let reason = "the file is missing, so the state cannot be verified as complete";
+            return Err(StateError::damaged(&saves::path(dir), reason));
         }
     };
     Writer::new(database, saves, found)

@@ -9,7 +9,7 @@ use super::database::Database;
 use super::head::{self, Head};
 use super::record::{First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
-use super::{Change, StateError, StateHash};
+use super::{KeyChange, StateError, StateHash};
 
 /// The number of keys removed in one batch while a generation is deleted.
 const SWEEP_KEYS: usize = 1000;
@@ -58,7 +58,7 @@ impl Writer {
     }
 
     /// Writes a checkpoint as one batch, without syncing it.
-    pub(super) fn save(&mut self, group: u32, index: u64, note: Bytes, changes: Vec<Change>) -> Result<(), StateError> {
+    pub(super) fn save(&mut self, group: u32, index: u64, note: Bytes, changes: Vec<KeyChange>) -> Result<(), StateError> {
         let mut head = match self.heads.get(&group) {
             Some(head) => head.clone(),
             None => Head::empty(self.new_generation()),
@@ -195,8 +195,7 @@ impl Writer {
 
     fn write(&mut self, mut batch: Batch) -> Result<(), StateError> {
         self.count += 1;
-        let (key, value) = head::encode_saves(self.count);
-        batch.insert(key, value);
+        batch.insert(head::SAVES_KEY, head::encode_saves(self.count));
         self.database.write(batch)
     }
 }

@@ -1,7 +1,7 @@
 //! Maintains the connection to one peer, and checks at once whether the peer is down when the connection is lost.
 //!
-//! A peer counts as proven dead only if both hold: the other side closed or reset a connection with that run of the peer, and the
-//! address at which we reached that run refuses the next connection (`ECONNREFUSED`). A live process always listens.
+//! A peer's process is proven dead when two things happen: its side closes or resets a connection, and then the address at which
+//! we reached it refuses a new one (`ECONNREFUSED`). A live process always listens.
 
 use std::io::ErrorKind::ConnectionRefused;
 use std::net::SocketAddr;
@@ -20,8 +20,8 @@ use super::peer::{Event, Link, Peer};
 use super::socket::{End, connect, is_broken};
 use crate::node::held;
 
-/// The delays between probes of the peer's listener, which repeat while each probe is reset: a dying process closes its sockets
-/// one by one, and not necessarily the listener first.
+/// The delays between probes of the peer's listener. A probe that is reset is repeated, because a dying process may close its
+/// listener after its other sockets.
 const LOOKS_AFTER_MILLIS: [u64; 8] = [0, 1, 2, 4, 8, 16, 32, 64];
 
 /// A dying process closes its remaining sockets within this time.

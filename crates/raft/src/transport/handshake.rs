@@ -67,15 +67,12 @@ impl From<io::Error> for Failure {
 }
 
 /// Runs the dialling side of the handshake.
-pub(super) async fn greet<S>(
+pub(super) async fn greet(
     local: &Local,
     node: NodeId,
-    stream: &mut S,
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     shown: &[CertificateDer<'_>],
-) -> Result<Remembered, Failure>
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+) -> Result<Remembered, Failure> {
     write_frame(stream, &local.hello(node)).await?;
     let answer: Answer = read_frame(stream).await?;
     let hello = answered(local, node, answer)?;
@@ -92,15 +89,12 @@ where
 }
 
 /// Runs the listening side of the handshake, and returns the authenticated peer.
-pub(super) async fn answer<S>(
+pub(super) async fn answer(
     local: &Local,
     peers: &Peers,
-    stream: &mut S,
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     shown: &[CertificateDer<'_>],
-) -> Result<(Arc<Peer>, Remembered), Failure>
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+) -> Result<(Arc<Peer>, Remembered), Failure> {
     let hello: Hello = match read_frame(stream).await {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
             return Err(refuse(stream, &Refusal::Malformed(error.to_string())).await);
@@ -156,10 +150,7 @@ fn answered(local: &Local, node: NodeId, answer: Answer) -> Result<Option<Hello>
 }
 
 /// Sends the reason for a rejection to the peer, on a best-effort basis, and closes the stream.
-async fn refuse<S>(stream: &mut S, refusal: &Refusal) -> Failure
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+async fn refuse(stream: &mut (impl AsyncWrite + Unpin), refusal: &Refusal) -> Failure {
     let answer = Answer { refusal: refusal.to_string(), hello: None, unfit: refusal.unfit() };
     if let Err(error) = write_frame(stream, &answer).await {
         tracing::debug!(%error, "could not send the rejection to the peer");

@@ -37,7 +37,7 @@ pub(crate) struct TransportLimits {
     pub unsent_bytes_max: u32,
     /// The interval between HTTP/2 pings.
     pub ping_interval: Duration,
-    /// Closes a connection whose ping is unanswered this long: longer than a busy machine stalls, but short for callers.
+    /// The timeout of a ping, after which the connection is closed. It must outlast the stalls of a busy machine.
     pub ping_max: Duration,
     /// What was sent must be acknowledged by the peer's machine within this time, or TCP gives up (`TCP_USER_TIMEOUT`).
     pub silence_max: Duration,

@@ -41,7 +41,7 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    /// Serves these calls to accepted peers. It stops last at shutdown: while it listens, peers know that the process is alive.
+    /// Serves `services` to accepted peers. The listener closes last at shutdown, because peers treat that as proof of death.
     pub async fn run(self, services: Routes, stop: CancellationToken) {
         let (serve, let_in) = mpsc::channel(LET_IN_MAX);
         tokio::spawn(serve_calls(self.local.clone(), services, ReceiverStream::new(let_in)));
@@ -96,7 +96,7 @@ impl Door {
         let mut stream = acceptor.accept(socket).await?;
         let shown = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
         let (peer, met) = answer(&self.local, &self.peers, &mut stream, &shown).await?;
-        let caller = peer.caller(&met);
+        let caller = Caller { node: peer.node, incarnation: met.incarnation };
         let life = met.life;
         peer.arrived(met, from.ip(), accepted, cut.clone());
         self.local.tasks.spawn(async move {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::hello::{Expected, check};
 use super::refusal::Refusal;
 use crate::NodeId;
+use crate::node::held;
 use crate::wire::Hello;
 
 /// The durable record of one peer.
@@ -80,7 +81,7 @@ impl Acquaintances {
         expected.remembered = self.recall(node);
         let now = check(hello, &expected)?;
         if expected.remembered.as_ref() == Some(&now) {
-            self.heard().entry(node).or_insert_with(|| Heard::written(now.synced));
+            held(&self.heard).entry(node).or_insert_with(|| Heard::written(now.synced));
         } else {
             self.write(node, now.clone()).await;
         }
@@ -103,7 +104,7 @@ impl Acquaintances {
 
     /// Raises a peer's frame number. If the caller must schedule a write, returns the time of the previous write.
     fn raise(&self, node: NodeId, synced: u64) -> Option<Instant> {
-        let mut heard = self.heard();
+        let mut heard = held(&self.heard);
         // Ignore peers that have not passed a handshake.
         let entry = heard.get_mut(&node)?;
         if synced <= entry.synced {
@@ -115,16 +116,12 @@ impl Acquaintances {
 
     fn recall(&self, node: NodeId) -> Option<Remembered> {
         let stored = self.memory.recall(node)?;
-        let heard = self.heard().get(&node).map_or(0, |heard| heard.synced);
+        let heard = held(&self.heard).get(&node).map_or(0, |heard| heard.synced);
         Some(Remembered { synced: stored.synced.max(heard), ..stored })
     }
 
     async fn write(&self, node: NodeId, now: Remembered) {
-        self.heard().entry(node).or_insert_with(|| Heard::written(0)).write(now.synced);
+        held(&self.heard).entry(node).or_insert_with(|| Heard::written(0)).write(now.synced);
         self.memory.remember(node, now).await;
-    }
-
-    fn heard(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeId, Heard>> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

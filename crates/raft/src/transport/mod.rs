@@ -174,12 +174,7 @@ impl Transport {
     /// Waits until a peer rejects this node permanently, and returns the peer's reason. Either this node was removed, or its data
     /// directory was replaced, rolled back or truncated. The node should then exit.
     pub async fn refused_as_unfit(&self) -> String {
-        let mut unfit = self.local.unfit.subscribe();
-        match unfit.wait_for(Option::is_some).await.map(|reason| reason.clone()) {
-            Ok(Some(reason)) => reason,
-            // Unreachable, because `self` owns the sender.
-            Ok(None) | Err(_) => std::future::pending().await,
-        }
+        crate::node::reason(&self.local.unfit).await
     }
 
     /// The last rejected node that has a node certificate, is not a peer, and may be new. Changes with each such rejection.

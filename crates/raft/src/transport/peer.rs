@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 
 use super::local::Local;
-use super::{Caller, PeerState, PeerStatus, Remembered};
+use super::{PeerState, PeerStatus, Remembered};
 use crate::NodeId;
 
 /// The capacity of the dialler's event queue. Further events are dropped, because the queued ones already make it check the peer.
@@ -97,8 +97,7 @@ impl Peer {
         });
     }
 
-    /// The peer has connected from this address, on a connection accepted at that time. Its previous inbound connection, if any,
-    /// is stale and is closed: otherwise the peer would not have opened another.
+    /// Records an incoming connection, and closes the previous one: the peer only reconnects if that one is stale.
     pub fn arrived(&self, met: Remembered, from: IpAddr, accepted: Instant, cut: CancellationToken) {
         self.standing.send_modify(|standing| {
             standing.came_from = Some(from.to_canonical());
@@ -143,8 +142,8 @@ impl Peer {
         })
     }
 
-    /// All addresses to try, given that the peer's name resolves to `named`. The address that it last connected from comes first
-    /// if the name does not resolve to it: DNS may be stale after a machine changes its address. The peer is still authenticated.
+    /// The addresses to dial: the DNS results `named`, preceded by the peer's last source address if they lack it. DNS may be
+    /// stale after a machine changes its address. The peer is authenticated at any address.
     pub fn places(&self, port: Option<u16>, mut named: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let came_from = self.standing.borrow().came_from;
         let place = came_from.zip(port).map(SocketAddr::from);
@@ -185,9 +184,5 @@ impl Peer {
         };
         let incarnation = standing.met.as_ref().map(|met| met.incarnation);
         PeerStatus { node: self.node, address: self.address.borrow().clone(), state, incarnation }
-    }
-
-    pub fn caller(&self, met: &Remembered) -> Caller {
-        Caller { node: self.node, incarnation: met.incarnation }
     }
 }

@@ -1,7 +1,7 @@
 //! The command line, by hand: the program is for tests and has no readers but them.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use conclave_raft::{Identity, NodeId, RaftSettings, Sizes, Timing};
@@ -33,37 +33,16 @@ impl Arguments {
             key: file(take("key")?)?,
         };
         let (dir, peer_listen, control_listen) = (PathBuf::from(take("dir")?), take("peer-listen")?, take("control-listen")?);
-        // How many groups there are is up to the commands.
-        given.remove("groups");
         let accept_loss = format!("replicated-map accept-loss --dir {}", dir.display());
-        let settings = RaftSettings { dir, identity, timing: timing(&mut given)?, sizes: sizes(&mut given)?, accept_loss };
+        let settings = RaftSettings { dir, identity, timing: Timing::default(), sizes: sizes(&mut given)?, accept_loss };
         match given.keys().next() {
             Some(name) => Err(format!("unknown option --{name}")),
             None => Ok(Self { settings, peer_listen, control_listen }),
         }
     }
-
-    pub fn dir(&self) -> &Path {
-        &self.settings.dir
-    }
 }
 
-type Given = BTreeMap<String, String>;
-
-fn timing(given: &mut Given) -> Result<Timing, String> {
-    let mut timing = Timing::default();
-    if let Some(value) = given.remove("heartbeat-ms") {
-        timing.heartbeat = Duration::from_millis(number("heartbeat-ms", &value)?);
-    }
-    if let Some(value) = given.remove("election-ms") {
-        let (min, max) = value.split_once('-').ok_or("--election-ms wants MIN-MAX")?;
-        timing.election_min = Duration::from_millis(number("election-ms", min)?);
-        timing.election_max = Duration::from_millis(number("election-ms", max)?);
-    }
-    Ok(timing)
-}
-
-fn sizes(given: &mut Given) -> Result<Sizes, String> {
+fn sizes(given: &mut BTreeMap<String, String>) -> Result<Sizes, String> {
     let mut sizes = Sizes::default();
     let mut set = |name: &str, into: &mut dyn FnMut(u64)| match given.remove(name) {
         Some(value) => number(name, &value).map(into),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_raft::{Group, GroupId, GroupRefusal, GroupStartError, Leader, Leadership, NodeId, NotCommitted};
+use conclave_raft::{Group, GroupId, GroupRefusal, GroupStartError, Leader, NodeId, NotCommitted};
 
 use crate::load;
 use crate::map::{Operation, Shared};
@@ -14,10 +14,7 @@ const FILL_WINDOW: usize = 256;
 /// Answers one line.
 pub async fn run(server: &Server, line: &str) -> String {
     let words: Vec<&str> = line.split(' ').collect();
-    match answer(server, &words).await {
-        Ok(answer) => answer,
-        Err(error) => format!("error {error}"),
-    }
+    answer(server, &words).await.unwrap_or_else(|error| format!("error {error}"))
 }
 
 async fn answer(server: &Server, words: &[&str]) -> Result<String, String> {
@@ -116,8 +113,7 @@ async fn set_peers(server: &Server, peers: &[&str]) -> Result<String, String> {
     server.node.set_peers(table, None);
     for group in server.node.stored_groups() {
         if server.group(group).is_none() {
-            let (group, applied) = server.node.start(group).await.map_err(|error| error.to_string())?;
-            server.insert(group, applied);
+            started(server, server.node.start(group).await)?;
         }
     }
     Ok("ok".to_owned())
@@ -131,7 +127,7 @@ fn started(server: &Server, started: Result<(Group, conclave_raft::Applied), Gro
 
 async fn propose(group: &Group, token: Option<&str>, operation: Operation<'_>) -> String {
     let leadership = match (token, group.leader().now()) {
-        (Some(token), _) => parse_token(token),
+        (Some(token), _) => token.parse().ok(),
         (None, Leader::Us(leadership)) => Some(leadership),
         (None, Leader::Other(node)) => return refused(&GroupRefusal::NotLeader { leader: Some(node) }),
         (None, Leader::Nobody) => None,
@@ -219,11 +215,6 @@ fn not_committed(error: NotCommitted) -> String {
 
 fn refused(refusal: &GroupRefusal) -> String {
     format!("refused {refusal}")
-}
-
-/// A leadership by its printed form.
-fn parse_token(token: &str) -> Option<Leadership> {
-    token.parse().ok()
 }
 
 fn group_id(word: &str) -> Result<GroupId, String> {

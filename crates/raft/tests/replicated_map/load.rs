@@ -10,14 +10,8 @@ use crate::map::Operation;
 /// Runs `clients` loops over the groups in turn. How long each commit took; what was refused or unknown is not counted.
 pub async fn load(groups: Vec<Group>, clients: usize, time: Duration, bytes: usize) -> Latencies {
     let until = Instant::now() + time;
-    let loops: Vec<_> = groups
-        .iter()
-        .cycle()
-        .take(clients)
-        .cloned()
-        .enumerate()
-        .map(|(n, group)| tokio::spawn(client(group, n, until, bytes)))
-        .collect();
+    let assigned = (0..clients).zip(groups.iter().cycle());
+    let loops: Vec<_> = assigned.map(|(n, group)| tokio::spawn(client(group.clone(), n, until, bytes))).collect();
     let mut all = Latencies::default();
     for client in loops {
         if let Ok(latencies) = client.await {

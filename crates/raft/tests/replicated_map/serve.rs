@@ -39,7 +39,7 @@ impl Server {
 
 /// Runs until told to quit, or until the node cannot go on.
 pub async fn serve(arguments: Arguments) -> ExitCode {
-    let dir = arguments.dir().to_owned();
+    let dir = arguments.settings.dir.clone();
     match run(arguments).await {
         Ok(code) => code,
         Err(Stop::Open(error)) => {

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Ended, Plan, SMALL, within};
-use crate::record::{Append, Clients, Load, Outcome, Record};
+use crate::cluster::{Cluster, Plan, SMALL, within};
+use crate::record::{Append, Clients, Outcome, Record};
 use conclave_preload::Orders;
 
 /// Exit code of a node whose data are damaged, or that its peers refuse.
@@ -20,8 +20,7 @@ const CATCH_UP_LIMIT: Duration = Duration::from_secs(30);
 
 /// A cluster under load.
 fn loaded(arguments: &[&str]) -> (Cluster, Clients) {
-    let cluster = Cluster::start(Plan { groups: 2, arguments, ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (cluster, clients) = Cluster::with_clients(Plan { groups: 2, arguments, ..Plan::default() });
     clients.await_commits(BEFORE);
     (cluster, clients)
 }
@@ -30,12 +29,9 @@ fn loaded(arguments: &[&str]) -> (Cluster, Clients) {
 fn log_middle(dir: &Path) -> (PathBuf, usize) {
     let files = fs::read_dir(dir.join("log")).expect("a log").map(|entry| entry.expect("an entry").path());
     let used = |path: &PathBuf| fs::read(path).expect("a file").iter().rposition(|byte| *byte != 0).unwrap_or_default();
-    let (path, used) = files
-        .filter(|path| path.is_file())
-        .map(|path| (path.clone(), used(&path)))
-        .max_by_key(|(_, used)| *used)
-        .expect("a file");
-    (path, used / 2)
+    let path = files.filter(|path| path.is_file()).max_by_key(used).expect("a file");
+    let middle = used(&path) / 2;
+    (path, middle)
 }
 
 fn flip(path: &Path, at: usize) {
@@ -44,17 +40,13 @@ fn flip(path: &Path, at: usize) {
     fs::write(path, bytes).expect("a file");
 }
 
-/// The node must not come up, now or when it meets its peers.
-fn refused(cluster: &mut Cluster, id: u64) -> Ended {
+/// The node must exit, at once or when it meets its peers, with a message that contains all `parts`.
+fn assert_refused(cluster: &mut Cluster, id: u64, parts: &[&str]) {
     let ended = match cluster.try_start_node(id) {
         Ok(()) => cluster.node(id).ended(),
         Err(ended) => ended,
     };
     assert_eq!(ended.code, Some(EXIT_DATA), "{}", ended.said);
-    ended
-}
-
-fn assert_says(ended: &Ended, parts: &[&str]) {
     for part in parts {
         assert!(ended.said.contains(part), "\"{part}\" is not in: {}", ended.said);
     }
@@ -62,9 +54,7 @@ fn assert_says(ended: &Ended, parts: &[&str]) {
 
 fn finish(cluster: &Cluster, clients: Clients) {
     clients.await_each_group();
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 #[test]
@@ -73,20 +63,14 @@ fn a_flipped_bit_in_the_log_keeps_the_node_out() {
     cluster.kill(&[2]);
     let (file, at) = log_middle(&cluster.node(2).dir);
     flip(&file, at);
-    let ended = refused(&mut cluster, 2);
-    assert_says(&ended, &[&file.display().to_string(), "byte ", "under a new id"]);
+    assert_refused(&mut cluster, 2, &[&file.display().to_string(), "byte ", "under a new id"]);
     finish(&cluster, clients);
 }
 
 #[test]
 fn a_deleted_state_comes_back_from_the_log() {
-    let mut cluster = Cluster::start(Plan {
-        nodes: 1,
-        groups: 2,
-        arguments: &["--checkpoint-ms", "100", "--keep-entries", "1000000"],
-        ..Plan::default()
-    });
-    let clients = Clients::start(&cluster, Load::default());
+    let arguments = &["--checkpoint-ms", "100", "--keep-entries", "1000000"];
+    let (mut cluster, clients) = Cluster::with_clients(Plan { nodes: 1, groups: 2, arguments, ..Plan::default() });
     clients.await_commits(BEFORE);
     for group in 1..=2 {
         cluster.ask(1, &format!("checkpoint {group}"));
@@ -135,8 +119,7 @@ fn a_wiped_node_comes_back_under_a_new_id_only() {
     let dir = cluster.node(3).dir.clone();
     fs::remove_dir_all(&dir).expect("a directory");
     fs::create_dir(&dir).expect("a directory");
-    let ended = refused(&mut cluster, 3);
-    assert_says(&ended, &["new id"]);
+    assert_refused(&mut cluster, 3, &["new id"]);
     clients.await_each_group();
 
     cluster.add_node(4);
@@ -164,8 +147,7 @@ fn an_old_backup_is_refused() {
     cluster.kill(&[3]);
     fs::remove_dir_all(&dir).expect("a directory");
     copy_tree(&backup, &dir);
-    let ended = refused(&mut cluster, 3);
-    assert_says(&ended, &["new id"]);
+    assert_refused(&mut cluster, 3, &["new id"]);
     finish(&cluster, clients);
 }
 
@@ -176,12 +158,11 @@ fn a_node_whose_disk_lied_is_refused() {
     cluster.kill(&[3]);
     cluster.node(3).orders = Orders::lie("sync@/log/");
     cluster.start_node(3);
-    let clients = Clients::start(&cluster, Load::default());
+    let clients = Clients::start(&cluster);
     clients.await_commits(BEFORE);
     cluster.lose_power(&[3], None);
     cluster.node(3).orders = Orders::default();
-    let ended = refused(&mut cluster, 3);
-    assert_says(&ended, &["new id"]);
+    assert_refused(&mut cluster, 3, &["new id"]);
     finish(&cluster, clients);
 }
 
@@ -200,8 +181,7 @@ fn copy_tree(from: &Path, to: &Path) {
 
 #[test]
 fn a_node_alone_stops_until_a_person_accepts_the_loss() {
-    let mut cluster = Cluster::start(Plan { nodes: 1, groups: 1, arguments: &[], ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan { nodes: 1, groups: 1, arguments: &[], ..Plan::default() });
     clients.await_commits(BEFORE);
     let record = clients.stop();
     cluster.kill(&[1]);
@@ -210,8 +190,7 @@ fn a_node_alone_stops_until_a_person_accepts_the_loss() {
     flip(&file, at);
     let damaged = fs::read(&file).expect("a file");
     for _ in 0..2 {
-        let ended = refused(&mut cluster, 1);
-        assert_says(&ended, &[&file.display().to_string(), "byte ", "accept-loss --dir"]);
+        assert_refused(&mut cluster, 1, &[&file.display().to_string(), "byte ", "accept-loss --dir"]);
     }
 
     let (code, report) = accept_loss(&dir);
@@ -244,7 +223,7 @@ fn a_node_with_peers_cannot_accept_a_loss() {
     flip(&file, at);
     let (code, report) = accept_loss(&dir);
     assert_eq!(code, Some(EXIT_DATA), "{report}");
-    refused(&mut cluster, 2);
+    assert_refused(&mut cluster, 2, &[]);
     finish(&cluster, clients);
 }
 
@@ -269,12 +248,8 @@ fn copies(dir: &Path, name: &std::ffi::OsStr) -> Vec<PathBuf> {
 /// Something is lost, but nothing is wrong: what is left of each list is how it began.
 fn assert_a_beginning_is_left(cluster: &Cluster, record: &Record) {
     let problems = cluster.try_verify(record).expect_err("what stood behind the damage is lost");
-    assert!(
-        problems
-            .lines()
-            .all(|line| line.starts_with("Lost(") || line.starts_with("ReadOfAnotherPast(") || line.ends_with(" in all")),
-        "{problems}"
-    );
+    let is_loss = |line: &str| line.starts_with("Lost(") || line.starts_with("ReadOfAnotherPast(") || line.ends_with(" in all");
+    assert!(problems.lines().all(is_loss), "{problems}");
     let committed = |append: &&Append| match append.outcome {
         Outcome::Committed(index) => Some(index),
         _ => None,

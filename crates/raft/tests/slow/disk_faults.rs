@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use crate::cluster::{Cluster, Ended, Plan, SMALL, within};
-use crate::record::{Append, Clients, Load, Outcome, Record};
+use crate::record::{Append, Clients, Outcome, Record};
 use conclave_preload::Orders;
 
 /// Exit code of a disk that fails.
@@ -172,7 +172,7 @@ fn the_others_go_on() {
         for group in 1..=3 {
             cluster.create_group(group, &[1, 2, 3]);
         }
-        let clients = Clients::start(&cluster, Load::default());
+        let clients = Clients::start(&cluster);
         let ended = cluster.node(1).ended();
         assert_eq!(ended.code, Some(EXIT_IO), "{order}: {}", ended.said);
         clients.await_each_group();
@@ -180,7 +180,6 @@ fn the_others_go_on() {
         cluster.lose_power(&[1], None);
         cluster.start_node(1);
         clients.await_each_group();
-        let record = clients.stop();
-        cluster.verify(&record);
+        cluster.finish(clients);
     }
 }

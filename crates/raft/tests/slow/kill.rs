@@ -3,17 +3,15 @@
 //! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test slow kill::`
 
 use crate::cluster::{Cluster, Plan, SMALL};
-use crate::dice::Dice;
-use crate::record::{Clients, Load};
 use crate::rounds;
+use conclave_preload::Dice;
 
 /// Commits between two deaths.
 const BETWEEN: u64 = 60;
 
 #[test]
 fn one_node_after_the_other() {
-    let mut cluster = Cluster::start(Plan { arguments: SMALL, ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan { arguments: SMALL, ..Plan::default() });
     let mut dice = Dice::new(7);
     for round in 0..rounds(4) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -23,15 +21,12 @@ fn one_node_after_the_other() {
         println!("round {round}: node {victim} killed, groups commit again after {took:?}");
         cluster.start_node(victim);
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 #[test]
 fn all_nodes_at_once() {
-    let mut cluster = Cluster::start(Plan { arguments: SMALL, ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan { arguments: SMALL, ..Plan::default() });
     let mut dice = Dice::new(8);
     for round in 0..rounds(3) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -41,7 +36,5 @@ fn all_nodes_at_once() {
         let took = clients.await_each_group();
         println!("round {round}: all killed, groups commit again after {took:?}");
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }

@@ -6,7 +6,6 @@
 mod cluster;
 mod cuts;
 mod damage;
-mod dice;
 mod disk_faults;
 mod kill;
 mod membership;

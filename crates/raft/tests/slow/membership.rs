@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Plan, SMALL, seen_within, within};
-use crate::record::{Clients, Load};
+use crate::cluster::{Cluster, Plan, SMALL, seen_within, until, within};
+use crate::record::Clients;
 use crate::rounds;
 
 /// For a node that was away to have what the others have.
@@ -55,7 +55,7 @@ fn a_snapshot_is_installed_while_clients_write() {
         cluster.create_group(group, &[1, 2, 3]);
         fill(&cluster, group, "f 2000 1000");
     }
-    let clients = Clients::start(&cluster, Load::default());
+    let clients = Clients::start(&cluster);
     clients.await_each_group();
     for group in 1..=2 {
         // It purges behind a checkpoint, which comes when it comes.
@@ -66,9 +66,7 @@ fn a_snapshot_is_installed_while_clients_write() {
         assert!(there.is_some_and(|there| there >= purged), "node 4 has the log from {there:?}, so it got no snapshot");
         clients.await_each_group();
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// By a snapshot: the log before is purged.
@@ -96,16 +94,12 @@ fn catch_up(arguments: &[&str], snapshot: bool) {
     if snapshot {
         // Whoever leads when the follower is back. It purges behind a checkpoint, which comes when it comes.
         for id in cluster.answering() {
-            within(CATCH_UP_LIMIT, "the log is purged", || {
-                (cluster.status_number(id, 1, "purged") >= Some(BEHIND / 2)).then_some(())
-            });
+            until(CATCH_UP_LIMIT, "the log is purged", || cluster.status_number(id, 1, "purged") >= Some(BEHIND / 2));
         }
     }
     let start = Instant::now();
     cluster.start_node(follower);
-    within(CATCH_UP_LIMIT, "the follower has everything", || {
-        (cluster.status_number(follower, 1, "applied") >= Some(BEHIND)).then_some(())
-    });
+    until(CATCH_UP_LIMIT, "the follower has everything", || cluster.status_number(follower, 1, "applied") >= Some(BEHIND));
     println!("caught up in {:?}", start.elapsed());
     assert_eq!(cluster.status_number(follower, 1, "purged") >= Some(BEHIND / 2), snapshot);
     cluster.verify(&crate::record::Record::default());
@@ -115,7 +109,7 @@ fn catch_up(arguments: &[&str], snapshot: bool) {
 fn one_node_grows_to_three_and_five_and_shrinks_to_three() {
     let mut cluster = nodes(5, 1, SMALL);
     cluster.create_group(1, &[1]);
-    let clients = Clients::start(&cluster, Load::default());
+    let clients = Clients::start(&cluster);
     clients.await_commits(50);
     for id in 2..=5 {
         join(&cluster, 1, id);
@@ -136,9 +130,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_to_three() {
         cluster.kill(&[leader]);
         clients.await_each_group();
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// Takes the leader out of group 1. Whoever leads then knows whether it is done.
@@ -161,7 +153,7 @@ fn a_node_is_replaced_by_another() {
     for group in 1..=3 {
         cluster.create_group(group, &[1, 2, 3]);
     }
-    let clients = Clients::start(&cluster, Load::default());
+    let clients = Clients::start(&cluster);
     clients.await_each_group();
     for group in 1..=3 {
         assert_eq!(cluster.ask(4, &format!("start {group}")), "ok");
@@ -170,15 +162,12 @@ fn a_node_is_replaced_by_another() {
         clients.await_each_group();
         assert_eq!(voters(&cluster, group), "2,3,4");
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 #[test]
 fn leaders_hand_over_under_load() {
-    let cluster = Cluster::start(Plan::default());
-    let clients = Clients::start(&cluster, Load::default());
+    let (cluster, clients) = Cluster::with_clients(Plan::default());
     for round in 0..rounds(6) {
         for group in 1..=cluster.groups {
             let leader = cluster.leader(group);
@@ -190,15 +179,12 @@ fn leaders_hand_over_under_load() {
         }
         clients.await_each_group();
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 #[test]
 fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
-    let mut cluster = Cluster::start(Plan { groups: 1, ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan { groups: 1, ..Plan::default() });
     clients.await_commits(20);
     let answer = cluster.ask(cluster.leader(1), "transfer 1 any 1 2 3");
     assert!(answer.contains("no other node is eligible"), "{answer}");
@@ -225,18 +211,16 @@ fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
     });
     clients.await_each_group();
     cluster.node(silent).resume();
-    let record = clients.stop();
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// Nobody can take it: that is said in time as well, and the group goes on when the others are back.
 #[test]
 fn a_transfer_that_nobody_can_take_is_refused() {
-    let mut cluster = Cluster::start(Plan { groups: 1, ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan { groups: 1, ..Plan::default() });
     clients.await_commits(20);
     let leader = cluster.leader(1);
-    let others: Vec<u64> = cluster.ids().into_iter().filter(|id| *id != leader).collect();
+    let others = cluster.others(leader);
     others.iter().for_each(|id| cluster.node(*id).pause());
     let start = Instant::now();
     let answer = cluster.ask(leader, "transfer 1 any");
@@ -245,8 +229,7 @@ fn a_transfer_that_nobody_can_take_is_refused() {
     assert!(answer.starts_with("refused ") && took < TRANSFER_LIMIT, "{answer} after {took:?}");
     others.iter().for_each(|id| cluster.node(*id).resume());
     clients.await_each_group();
-    let record = clients.stop();
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// Who was away while members changed counts by the old ones when it comes back. One of those was taken out, and is there again with nothing: together
@@ -271,11 +254,6 @@ fn a_node_that_came_back_empty_does_not_vote_for_one_that_lacks_what_it_had() {
     let leads = || cluster.try_ask(away, "lead 1").filter(|answer| answer.starts_with("us "));
     assert_eq!(seen_within(EMPTY_MAJORITY_WAIT, leads), None, "a leader that lacks what was committed");
     stay.iter().for_each(|id| cluster.start_node(*id));
-    within(CATCH_UP_LIMIT, "what was committed is everywhere", || {
-        let all = stay
-            .iter()
-            .chain([&away])
-            .all(|id| cluster.try_ask(*id, "peek 1 key").is_some_and(|answer| answer.ends_with(" kept")));
-        all.then_some(())
-    });
+    let has_it = |id: &u64| cluster.try_ask(*id, "peek 1 key").is_some_and(|answer| answer.ends_with(" kept"));
+    until(CATCH_UP_LIMIT, "what was committed is everywhere", || stay.iter().chain([&away]).all(has_it));
 }

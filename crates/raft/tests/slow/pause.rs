@@ -5,7 +5,6 @@
 use std::time::{Duration, Instant};
 
 use crate::cluster::{Cluster, Plan, within};
-use crate::record::{Clients, Load};
 use crate::rounds;
 
 /// For others to be elected, all groups of a node at once, on a busy machine.
@@ -13,8 +12,7 @@ const ELECTION_LIMIT: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_paused_leader_comes_back_and_does_no_harm() {
-    let mut cluster = Cluster::start(Plan::default());
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan::default());
     for round in 0..rounds(3) {
         clients.await_commits(50);
         let victim = cluster.leader(1);
@@ -34,9 +32,7 @@ fn a_paused_leader_comes_back_and_does_no_harm() {
         }
         clients.await_each_group();
     }
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// The groups that a node leads, with the token of its leadership.
@@ -92,8 +88,7 @@ fn what_a_paused_leader_was_asked_is_not_committed_behind_the_back_of_another() 
 /// Prints how long it takes; how long it may take is for the benchmark.
 #[test]
 fn the_leader_of_all_groups_dies() {
-    let mut cluster = Cluster::start(Plan { groups: 8, ..Plan::default() });
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(Plan { groups: 8, ..Plan::default() });
     let mut all = Vec::new();
     for round in 0..rounds(3) {
         let victim = 1 + round % 3;
@@ -107,9 +102,7 @@ fn the_leader_of_all_groups_dies() {
     }
     all.sort();
     println!("two commits after the death of the leader: median {:?}, worst {:?}", all[all.len() / 2], all[all.len() - 1]);
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// Has a node lead a group.

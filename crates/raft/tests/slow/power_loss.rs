@@ -7,10 +7,9 @@
 use std::time::Duration;
 
 use crate::cluster::{Cluster, Plan, SMALL, within};
-use crate::dice::Dice;
-use crate::record::{Clients, Load};
+use crate::record::Clients;
 use crate::rounds;
-use conclave_preload::Orders;
+use conclave_preload::{Dice, Orders};
 
 /// Commits between two losses: enough for several checkpoints of each group.
 const BETWEEN: u64 = 200;
@@ -25,8 +24,7 @@ const FORGETFUL: Plan<'_> = Plan { nodes: 3, groups: 3, arguments: SMALL, forget
 
 #[test]
 fn of_all_nodes() {
-    let mut cluster = Cluster::start(FORGETFUL);
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(FORGETFUL);
     let mut dice = Dice::new(21);
     for round in 0..rounds(4) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -36,15 +34,12 @@ fn of_all_nodes() {
         clients.await_each_group();
     }
     await_purge(&cluster);
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 #[test]
 fn of_one_node() {
-    let mut cluster = Cluster::start(FORGETFUL);
-    let clients = Clients::start(&cluster, Load::default());
+    let (mut cluster, clients) = Cluster::with_clients(FORGETFUL);
     let mut dice = Dice::new(22);
     for round in 0..rounds(4) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -54,9 +49,7 @@ fn of_one_node() {
         cluster.start_node(victim);
     }
     await_purge(&cluster);
-    let record = clients.stop();
-    println!("{}", record.summary());
-    cluster.verify(&record);
+    cluster.finish(clients);
 }
 
 /// Nothing unsynced stays in every other round, and something of it in the others.
@@ -66,15 +59,12 @@ fn whim(dice: &mut Dice, round: u64) -> Option<u64> {
 
 /// Every group on every node has thrown away a part of its log.
 fn await_purge(cluster: &Cluster) {
-    for (id, group) in places(cluster) {
-        let what = format!("the log of group {group} on node {id} is purged");
-        within(PURGE_LIMIT, &what, || cluster.status_number(id, group, "purged"));
+    for group in 1..=cluster.groups {
+        for id in cluster.ids() {
+            let what = format!("the log of group {group} on node {id} is purged");
+            within(PURGE_LIMIT, &what, || cluster.status_number(id, group, "purged"));
+        }
     }
-}
-
-fn places(cluster: &Cluster) -> Vec<(u64, u32)> {
-    let groups = 1..=cluster.groups;
-    groups.flat_map(|group| cluster.ids().into_iter().map(move |id| (id, group))).collect()
 }
 
 /// If the log were not synced, the tests above would see it.
@@ -99,7 +89,7 @@ fn lie(order: &str) -> String {
         cluster.kill(&all);
         all.iter().for_each(|id| cluster.node(*id).orders = Orders::lie(order));
         cluster.start_all();
-        let clients = Clients::start(&cluster, Load { seed: round, ..Load::default() });
+        let clients = Clients::with_seed(&cluster, round);
         clients.await_commits(BETWEEN);
         await_purge(&cluster);
         let record = clients.stop();

@@ -55,6 +55,13 @@ impl Example {
     }
 }
 
+/// The file and offset of the corruption that `result` must report.
+#[track_caller]
+fn damage_in(result: Result<impl std::fmt::Debug, LogError>) -> (PathBuf, usize) {
+    let Err(LogError::Damaged { file, offset, .. }) = result else { panic!("{result:?}") };
+    (file, offset as usize)
+}
+
 #[test]
 fn a_last_frame_of_which_only_the_front_was_written() {
     let example = Example::new();
@@ -154,10 +161,7 @@ fn entries_that_do_not_follow_are_refused() {
     add(&mut output, &[append(0), Op::Purge { group: 1, upto: 8, note: entry("note") }, append(9)]);
     assert_eq!(content_of(dir.path()).unwrap()[&1].1, entries(9, &["entry"]));
     let at = add(&mut output, &[append(11)]);
-    match content_of(dir.path()) {
-        Err(LogError::Damaged { offset, .. }) => assert_eq!(offset as usize, at),
-        other => panic!("{other:?}"),
-    }
+    assert_eq!(damage_in(content_of(dir.path())).1, at);
 }
 
 #[test]
@@ -169,10 +173,7 @@ fn a_frame_whose_number_does_not_follow_is_refused() {
     let mut buffer = vec![0; HEAD_BYTES];
     Op::Forget { group: 1 }.write(&mut buffer);
     skipping.put(FrameKind::Changes, &mut buffer).unwrap();
-    match content_of(example.dir.path()) {
-        Err(LogError::Damaged { offset, .. }) => assert_eq!(offset as usize, example.end),
-        other => panic!("{other:?}"),
-    }
+    assert_eq!(damage_in(content_of(example.dir.path())).1, example.end);
 }
 
 #[test]
@@ -182,10 +183,7 @@ fn a_segment_that_begins_with_something_else_than_what_was_before_it_is_refused(
     let mut start = index.start();
     assert!(start.pop().is_some());
     output.roll(start, 0).unwrap();
-    match content_of(example.dir.path()) {
-        Err(LogError::Damaged { file, .. }) => assert_eq!(file, output.segment().path),
-        other => panic!("{other:?}"),
-    }
+    assert_eq!(damage_in(content_of(example.dir.path())).0, output.segment().path);
 }
 
 #[test]
@@ -202,8 +200,7 @@ fn an_entry_that_is_in_no_segment_is_noticed() {
 
 #[test]
 fn a_flipped_byte_is_noticed_when_it_is_read() {
-    let dir = temporary();
-    let log = Log::create(LogSettings { tail_bytes_max: 0, ..settings(dir.path()) }).unwrap();
+    let (dir, log) = with_tail(0);
     synced(|done| log.append(1, entries(0, &["one", "the entry", "three"]), done));
     let file = files(dir.path()).remove(0);
     let bytes = fs::read(&file).unwrap();
@@ -212,8 +209,5 @@ fn a_flipped_byte_is_noticed_when_it_is_read() {
     opened.write_all_at(b"X", at as u64).unwrap();
     assert_eq!(log.read(1, 0..1, 99).unwrap(), entries(0, &["one"]));
     assert_eq!(log.read(1, 2..3, 99).unwrap(), entries(2, &["three"]));
-    match log.read(1, 0..3, 99) {
-        Err(LogError::Damaged { file: named, offset, .. }) => assert_eq!((named, offset), (file, at as u64 - 8)),
-        other => panic!("{other:?}"),
-    }
+    assert_eq!(damage_in(log.read(1, 0..3, 99)), (file, at - 8));
 }

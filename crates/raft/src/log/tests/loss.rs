@@ -1,7 +1,7 @@
 //! A damaged log that a person has decided to go on with.
 
 use super::*;
-use crate::log::{Report, accept_loss};
+use crate::log::loss::{Report, accept_loss};
 
 /// Several segments and groups, and one group that is purged in the last.
 fn example() -> (TempDir, Content) {

@@ -7,10 +7,17 @@ use futures_util::FutureExt as _;
 use super::*;
 use crate::log::index::Index;
 
-fn with_tail(bytes: usize) -> (TempDir, Log) {
-    let dir = temporary();
-    let log = Log::create(LogSettings { tail_bytes_max: bytes, ..settings(dir.path()) }).unwrap();
-    (dir, log)
+/// Blocks the writer in the callback of `write`, until a message is sent on the returned channel.
+fn hold_writer(write: impl FnOnce(Done) -> Result<(), LogError>) -> mpsc::Sender<()> {
+    let (told, is_told) = mpsc::channel();
+    let (go, may_go) = mpsc::channel();
+    let hold = Box::new(move || {
+        told.send(()).unwrap();
+        may_go.recv().unwrap();
+    });
+    write(Some(hold)).unwrap();
+    is_told.recv().unwrap();
+    go
 }
 
 #[test]
@@ -38,15 +45,7 @@ fn the_oldest_entries_leave_memory_first_and_are_read_from_files() {
 #[test]
 fn nothing_leaves_memory_before_it_is_written() {
     let (_dir, log) = with_tail(0);
-    let (told, is_told) = mpsc::channel();
-    let (go, may_go) = mpsc::channel();
-    let hold = Box::new(move || {
-        told.send(()).unwrap();
-        may_go.recv().unwrap();
-    });
-    log.set(1, 1, entry("value"), Some(hold)).unwrap();
-    is_told.recv().unwrap();
-    // The writer is held up.
+    let go = hold_writer(|done| log.set(1, 1, entry("value"), done));
     log.append(1, entries(0, &["a", "b", "c"]), None).unwrap();
     log.truncate(1, 1, None).unwrap();
     log.append(1, entries(1, &["new b"]), None).unwrap();
@@ -76,14 +75,7 @@ fn what_came_while_the_writer_wrote_stays_in_memory() {
 fn whoever_asks_for_room_waits_for_the_writer() {
     let dir = temporary();
     let log = Log::create(LogSettings { queue_bytes_max: 1000, ..settings(dir.path()) }).unwrap();
-    let (told, is_told) = mpsc::channel();
-    let (go, may_go) = mpsc::channel::<()>();
-    let hold = Box::new(move || {
-        told.send(()).unwrap();
-        may_go.recv().unwrap();
-    });
-    log.append(1, entries(0, &["a"]), Some(hold)).unwrap();
-    is_told.recv().unwrap();
+    let go = hold_writer(|done| log.append(1, entries(0, &["a"]), done));
     assert!(log.room().now_or_never().is_some());
     log.append(1, entries(1, &[&"x".repeat(1000)]), None).unwrap();
     let mut room = Box::pin(log.room());

@@ -1,4 +1,4 @@
-//! What the log promises, on real files.
+//! The log's guarantees, on real files.
 
 mod damage;
 mod interrupted;
@@ -44,8 +44,12 @@ fn temporary() -> TempDir {
 }
 
 fn create() -> (TempDir, Log) {
+    with_tail(1 << 20)
+}
+
+fn with_tail(tail_bytes_max: usize) -> (TempDir, Log) {
     let dir = temporary();
-    let log = Log::create(settings(dir.path())).unwrap();
+    let log = Log::create(LogSettings { tail_bytes_max, ..settings(dir.path()) }).unwrap();
     (dir, log)
 }
 

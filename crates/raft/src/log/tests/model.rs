@@ -5,34 +5,16 @@ use proptest::sample::select;
 
 use super::*;
 
-/// What may happen. Indexes are relative to what the group has, so that most of it is accepted.
+/// What may happen. Indexes are relative to the group's, so that most steps are accepted. `Close` and `Kill` reopen the log.
 #[derive(Debug, Clone)]
 enum Step {
-    Append {
-        group: u32,
-        ahead: u64,
-        lengths: Vec<usize>,
-    },
-    Truncate {
-        group: u32,
-        back: u64,
-    },
-    Purge {
-        group: u32,
-        ahead: i64,
-    },
-    Set {
-        group: u32,
-        slot: u64,
-        value: u8,
-    },
-    Forget {
-        group: u32,
-    },
+    Append { group: u32, ahead: u64, lengths: Vec<usize> },
+    Truncate { group: u32, back: u64 },
+    Purge { group: u32, ahead: i64 },
+    Set { group: u32, slot: u64, value: u8 },
+    Forget { group: u32 },
     Settle,
-    /// Ended and opened again.
     Close,
-    /// Killed, and opened again.
     Kill,
 }
 
@@ -84,8 +66,7 @@ struct Run {
 
 impl Run {
     fn new(tail_bytes_max: usize) -> Self {
-        let dir = temporary();
-        let log = Log::create(LogSettings { tail_bytes_max, ..settings(dir.path()) }).unwrap();
+        let (dir, log) = with_tail(tail_bytes_max);
         Self { dir, log, plain: BTreeMap::new(), made: 0, tail_bytes_max }
     }
 

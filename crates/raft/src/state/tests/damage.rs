@@ -79,10 +79,8 @@ impl Whole {
 
 fn copy(from: &Path, to: &Path) {
     for entry in std::fs::read_dir(from).unwrap() {
-        let (path, to) = {
-            let entry = entry.unwrap();
-            (entry.path(), to.join(entry.file_name()))
-        };
+        let entry = entry.unwrap();
+        let (path, to) = (entry.path(), to.join(entry.file_name()));
         if path.is_dir() {
             std::fs::create_dir(&to).unwrap();
             copy(&path, &to);
@@ -194,8 +192,7 @@ fn a_database_that_is_gone_is_missed() {
 
 #[test]
 fn an_older_copy_of_the_database_is_missed() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     save(&store, GROUP, 1, vec![set("a", "1")]);
     store.close();
     let old = tempfile::tempdir().unwrap();
@@ -216,8 +213,7 @@ fn an_older_copy_of_the_database_is_missed() {
 /// The database is written before the count: a crash in between is no damage.
 #[test]
 fn a_count_that_is_behind_is_no_damage() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     save(&store, GROUP, 1, vec![set("a", "1")]);
     let before = std::fs::read(dir.path().join("state.saves")).unwrap();
     save(&store, GROUP, 2, vec![set("a", "2")]);

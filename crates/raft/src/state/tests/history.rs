@@ -29,15 +29,14 @@ proptest! {
     /// Whatever happened before, the store has what a map has, and the hash is that of the same pairs put there at once.
     #[test]
     fn the_store_is_a_map_and_its_hash_knows_no_history(steps in vec(step(), 1..12)) {
-        let dir = tempfile::tempdir().unwrap();
-        let mut store = open(dir.path());
+        let (dir, mut store) = create();
         let mut model = Pairs::new();
         let mut index = 0;
         for (seed, step) in steps.into_iter().enumerate() {
             match step {
                 Step::Save(changes) => {
                     index += 1;
-                    let changes: Vec<Change> = changes.into_iter().map(|(k, len)| (key(k), len.map(|len| value(len, seed)))).collect();
+                    let changes: Vec<KeyChange> = changes.into_iter().map(|(k, len)| (key(k), len.map(|len| value(len, seed)))).collect();
                     for (key, value) in changes.clone() {
                         match value {
                             Some(value) => model.insert(key, value),

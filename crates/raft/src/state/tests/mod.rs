@@ -28,12 +28,18 @@ fn open(dir: &Path) -> StateStore {
     StateStore::open(dir).unwrap()
 }
 
+fn create() -> (tempfile::TempDir, StateStore) {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path());
+    (dir, store)
+}
+
 fn note(index: u64) -> Bytes {
     Bytes::from(format!("at {index}"))
 }
 
 /// Saves, and waits until the disk has it.
-fn save(store: &StateStore, group: u32, index: u64, changes: Vec<Change>) -> StateHash {
+fn save(store: &StateStore, group: u32, index: u64, changes: Vec<KeyChange>) -> StateHash {
     let (done, told) = mpsc::channel();
     store.save(group, index, note(index), changes, Box::new(move |hash| done.send(hash).unwrap())).unwrap();
     told.recv_timeout(PATIENCE).unwrap()
@@ -43,11 +49,11 @@ fn replace(store: &StateStore, group: u32, index: u64, pairs: &Pairs) -> StateHa
     store.replace(group, index, note(index), pairs.clone().into_iter().map(Ok)).unwrap()
 }
 
-fn set(key: &str, value: impl Into<Bytes>) -> Change {
+fn set(key: &str, value: impl Into<Bytes>) -> KeyChange {
     (Bytes::from(key.to_owned()), Some(value.into()))
 }
 
-fn remove(key: &str) -> Change {
+fn remove(key: &str) -> KeyChange {
     (Bytes::from(key.to_owned()), None)
 }
 

@@ -1,10 +1,7 @@
 use super::*;
 
-#[test]
-fn one_checkpoint_of_a_group_waits_and_others_are_told_so() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
-    // The thread is held in the first `done`, so that what comes then has to wait.
+/// Saves a first checkpoint, and blocks the store's thread in its callback until a message is sent on the returned channel.
+fn hold_thread(store: &StateStore) -> mpsc::Sender<()> {
     let (release, held) = mpsc::channel::<()>();
     let (entered, inside) = mpsc::channel();
     let hold = move |_| {
@@ -13,6 +10,13 @@ fn one_checkpoint_of_a_group_waits_and_others_are_told_so() {
     };
     store.save(GROUP, 1, note(1), vec![set("a", "1")], Box::new(hold)).unwrap();
     inside.recv_timeout(PATIENCE).unwrap();
+    release
+}
+
+#[test]
+fn one_checkpoint_of_a_group_waits_and_others_are_told_so() {
+    let (_dir, store) = create();
+    let release = hold_thread(&store);
     let (done, told) = mpsc::channel();
     for group in [GROUP, GROUP + 1] {
         let done = done.clone();
@@ -30,16 +34,8 @@ fn one_checkpoint_of_a_group_waits_and_others_are_told_so() {
 
 #[test]
 fn a_replacement_drops_the_checkpoint_that_waits() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
-    let (release, held) = mpsc::channel::<()>();
-    let (entered, inside) = mpsc::channel();
-    let hold = move |_| {
-        entered.send(()).unwrap();
-        held.recv_timeout(PATIENCE).unwrap();
-    };
-    store.save(GROUP, 1, note(1), vec![set("a", "1")], Box::new(hold)).unwrap();
-    inside.recv_timeout(PATIENCE).unwrap();
+    let (dir, store) = create();
+    let release = hold_thread(&store);
     store.save(GROUP, 20, note(20), vec![set("late", "2")], Box::new(|_| panic!("dropped"))).unwrap();
     let new = some_pairs(3, 10);
     replace(&store, GROUP, 9, &new);
@@ -52,8 +48,7 @@ fn a_replacement_drops_the_checkpoint_that_waits() {
 
 #[test]
 fn closing_writes_what_waits_and_takes_no_more() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     let other = store.clone();
     assert!(matches!(StateStore::open(dir.path()), Err(StateError::Held { .. })));
     let (done, told) = mpsc::channel();
@@ -68,8 +63,7 @@ fn closing_writes_what_waits_and_takes_no_more() {
 
 #[test]
 fn the_last_clone_may_be_dropped_by_a_checkpoint() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (_dir, store) = create();
     let clone = store.clone();
     let (done, told) = mpsc::channel();
     let last = move |_| {

@@ -42,7 +42,7 @@ fn records_that_sled_thinks_whole_are_checked() {
         }),
         said(&|sled| drop(sled.insert([record::group_prefix(2).as_slice(), b"short"].concat(), b"x").unwrap())),
         said(&|sled| drop(sled.insert("w stray", b"").unwrap())),
-        said(&|sled| drop(sled.insert(head::saves_key(), b"12345678").unwrap())),
+        said(&|sled| drop(sled.insert(head::SAVES_KEY, b"12345678").unwrap())),
     ];
     expect_test::expect![[r#"
         DIR/state is corrupt: group header: checksum mismatch in a record
@@ -64,31 +64,27 @@ fn records_that_sled_thinks_whole_are_checked() {
 /// Pairs that are whole, but not those that the head speaks of.
 #[test]
 fn a_state_that_is_not_its_heads_is_noticed() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     save(&store, GROUP, 1, vec![set("a", "1"), set("b", "2")]);
     store.close();
-    let first = std::cell::RefCell::new(BTreeMap::new());
-    with_sled(dir.path(), |sled| {
-        first.borrow_mut().extend(sled.scan_prefix(record::group_prefix(GROUP)).map(Result::unwrap));
-    });
+    let mut first = BTreeMap::new();
+    with_sled(dir.path(), |sled| first.extend(sled.scan_prefix(record::group_prefix(GROUP)).map(Result::unwrap)));
     let store = open(dir.path());
     save(&store, GROUP, 2, vec![set("a", "3"), set("c", "4")]);
     store.close();
     let load = || StateStore::open(dir.path()).unwrap().load(GROUP).unwrap_err().to_string();
     // The record of `a` is what it was at 1.
-    with_sled(dir.path(), |sled| first.borrow().iter().for_each(|(key, value)| drop(sled.insert(key, value).unwrap())));
+    with_sled(dir.path(), |sled| first.iter().for_each(|(key, value)| drop(sled.insert(key, value).unwrap())));
     let text = load();
     assert!(text.contains("its header has hash"), "{text}");
-    with_sled(dir.path(), |sled| first.borrow().keys().for_each(|key| drop(sled.remove(key).unwrap())));
+    with_sled(dir.path(), |sled| first.keys().for_each(|key| drop(sled.remove(key).unwrap())));
     let text = load();
     assert!(text.contains("its header lists 3 pairs, but 1 were found"), "{text}");
 }
 
 #[test]
 fn a_newer_form_is_not_called_damage() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     save(&store, GROUP, 1, vec![set("a", "1")]);
     store.close();
     with_sled(dir.path(), |sled| {
@@ -102,8 +98,7 @@ fn a_newer_form_is_not_called_damage() {
 /// What a crash leaves in the middle of a replacement: a marked generation, of which some is there.
 #[test]
 fn a_replacement_that_was_cut_short_leaves_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     let pairs = some_pairs(10, 100);
     replace(&store, GROUP, 1, &pairs);
     for group in [GROUP, GROUP + 1] {

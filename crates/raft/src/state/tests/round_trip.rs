@@ -21,8 +21,7 @@ fn what_was_saved_is_there_after_a_restart() {
 
 #[test]
 fn values_shrink_and_grow_and_nothing_of_them_stays() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut store = open(dir.path());
+    let (dir, mut store) = create();
     let mut index = 0;
     for from in LENGTHS {
         for to in LENGTHS {
@@ -43,8 +42,7 @@ fn values_shrink_and_grow_and_nothing_of_them_stays() {
 
 #[test]
 fn the_longest_keys_and_values_are_kept_and_longer_ones_refused() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     let key = |length: usize, n: usize| Bytes::from(format!("{n:0>length$}"));
     // Enough for several inner pages of sled: they must not become blobs, which a save would stop at.
     let mut pairs: Pairs = (0..6000).map(|n| (key(KEY_BYTES_MAX, n), value(10, n))).collect();
@@ -74,8 +72,7 @@ fn the_longest_keys_and_values_are_kept_and_longer_ones_refused() {
 
 #[test]
 fn groups_do_not_touch_one_another() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     for group in [0, 1, u32::MAX] {
         save(&store, group, 3, vec![set("who", group.to_string()), set("shared", "x")]);
     }
@@ -96,8 +93,7 @@ fn groups_do_not_touch_one_another() {
 
 #[test]
 fn a_replacement_leaves_nothing_of_what_was_there() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     let old = some_pairs(3000, 500);
     replace(&store, GROUP, 1, &old);
     assert_stored(&store, GROUP, 1, &old);
@@ -114,8 +110,7 @@ fn a_replacement_leaves_nothing_of_what_was_there() {
 
 #[test]
 fn a_replacement_that_fails_leaves_what_was_there() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let (dir, store) = create();
     let old = some_pairs(10, 100);
     replace(&store, GROUP, 1, &old);
     let broken = some_pairs(3000, 1000).into_iter().map(Ok).chain([Err(StateError::Closed)]);

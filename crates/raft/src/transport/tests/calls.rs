@@ -9,15 +9,14 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use super::authority::Authority;
+use super::{House, LIMIT, ONE, THREE, TWO, houses, open_both, pair, until};
 use crate::transport::limits::{CALLS_PER_GROUP, GROUPS_MAX};
-
-use super::{House, LIMIT, ONE, THREE, TWO, pair};
 use crate::transport::{PeerState, Progress, TransportLimits};
 use crate::wire;
 
 #[tokio::test]
 async fn two_nodes_greet_and_call() {
-    let (first, one, second, two) = pair(&Authority::new()).await;
+    let (first, one, second, two) = pair().await;
     assert_eq!(first.ask(TWO).await.unwrap(), "1.1");
     assert_eq!(second.ask(ONE).await.unwrap(), "2.1");
     assert_eq!(first.state(TWO), PeerState::Connected);
@@ -31,8 +30,7 @@ async fn two_nodes_greet_and_call() {
 
 #[tokio::test]
 async fn a_call_waits_for_the_first_connection() {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     let (first, second) = (one.open().await, two.open().await);
     second.meets(&[(ONE, one.address)]);
     first.meets(&[(TWO, two.address)]);
@@ -58,12 +56,9 @@ async fn a_call_to_nobody_fails_at_once_and_says_why() {
 
 #[tokio::test]
 async fn messages_beyond_the_limit_are_refused_on_both_sides() {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     two.limits.message_bytes_max = 1000;
-    let (first, second) = (one.open().await, two.open().await);
-    first.meets(&[(TWO, two.address)]);
-    second.meets(&[(ONE, one.address)]);
+    let (first, _second) = open_both(&mut one, &mut two).await;
     let chunk = |size| wire::SnapshotChunk { bytes: vec![0; size].into(), ..Default::default() };
     let mut client = first.transport.client(TWO).unwrap();
     assert_eq!(client.send_snapshot(chunk(900)).await.unwrap().into_inner().received, 900);
@@ -79,7 +74,7 @@ async fn messages_beyond_the_limit_are_refused_on_both_sides() {
 
 #[tokio::test]
 async fn a_large_message_passes() {
-    let (first, _, _second, _) = pair(&Authority::new()).await;
+    let (first, _, _second, _) = pair().await;
     let bytes = vec![7; 4 * 1024 * 1024 - 1024];
     let chunk = wire::SnapshotChunk { bytes: bytes.into(), ..Default::default() };
     let reply = timeout(LIMIT, first.transport.client(TWO).unwrap().send_snapshot(chunk)).await.unwrap().unwrap();
@@ -88,22 +83,14 @@ async fn a_large_message_passes() {
 
 #[tokio::test]
 async fn calls_that_wait_are_bounded() {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     one.limits.calls_max = 1;
-    let (first, second) = (one.open().await, two.open().await);
-    first.meets(&[(TWO, two.address)]);
-    second.meets(&[(ONE, one.address)]);
+    let (first, _second) = open_both(&mut one, &mut two).await;
     first.connected(TWO).await;
     // A vote is never answered here.
     let mut client = first.transport.client(TWO).unwrap();
     let waiting = tokio::spawn(async move { client.vote(wire::VoteRequest::default()).await.map(drop) });
-    let taken = async {
-        while first.transport.peers.get(TWO).unwrap().calls.available_permits() > 0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(LIMIT, taken).await.expect("the only place is taken");
+    until("the only place is taken", || first.transport.peers.get(TWO).unwrap().calls.available_permits() == 0).await;
     assert_eq!(first.ask(TWO).await.unwrap_err().code(), Code::ResourceExhausted);
     // A deadline ends the call, and its place is free.
     waiting.abort();
@@ -114,7 +101,7 @@ async fn calls_that_wait_are_bounded() {
 /// One node may lead all groups, and another follow them all.
 #[tokio::test]
 async fn a_connection_bears_the_calls_of_all_groups() {
-    let (first, _, _second, _) = pair(&Authority::new()).await;
+    let (first, _, _second, _) = pair().await;
     let client = first.transport.client(TWO).unwrap();
     // A vote is never answered here. The last place is for who asks below.
     let waiting = GROUPS_MAX * CALLS_PER_GROUP - 1;
@@ -123,13 +110,8 @@ async fn a_connection_bears_the_calls_of_all_groups() {
         let mut client = client.clone();
         calls.spawn(async move { client.vote(wire::VoteRequest::default()).await.map(drop) });
     }
-    let sent = async {
-        while first.transport.peers.get(TWO).unwrap().calls.available_permits() > 1 {
-            tokio::task::yield_now().await;
-        }
-    };
     tokio::select! {
-        sent = timeout(LIMIT, sent) => sent.expect("all of them are under way"),
+        () = until("all of them are under way", || first.transport.peers.get(TWO).unwrap().calls.available_permits() <= 1) => {}
         ended = calls.join_next() => panic!("a call ended: {ended:?}"),
     }
     assert_eq!(first.ask(TWO).await.unwrap(), "1.1");
@@ -138,7 +120,7 @@ async fn a_connection_bears_the_calls_of_all_groups() {
 /// Else a hundred groups that catch up at once would share a narrow line so that none of their messages came in time.
 #[tokio::test]
 async fn long_messages_wait_for_their_turn_and_short_ones_do_not() {
-    let (first, _, _second, _) = pair(&Authority::new()).await;
+    let (first, _, _second, _) = pair().await;
     let limits = TransportLimits::default();
     let turn = |bytes| first.transport.turn(TWO, bytes);
     let longest = turn(usize::MAX).await;
@@ -175,7 +157,7 @@ async fn what_a_peer_has_on_disk_is_written_once_a_second() {
 
 #[tokio::test]
 async fn a_call_that_makes_no_progress_times_out() {
-    let (first, _, _second, _) = pair(&Authority::new()).await;
+    let (first, _, _second, _) = pair().await;
     let progress = Progress::default();
     let mut client = wire::raft_client::RaftClient::new(progress.track(first.transport.channel(TWO).unwrap()));
     let chunk = wire::SnapshotChunk { bytes: vec![0; 1_000_001].into(), ..Default::default() };

@@ -10,7 +10,7 @@ use tonic::Code;
 use super::authority::Authority;
 use super::process::Process;
 use super::proxy::{Mode, Proxy};
-use super::{House, LIMIT, Node, ONE, THREE, TWO};
+use super::{House, LIMIT, Node, ONE, THREE, TWO, houses, until};
 use crate::transport::peer::Link;
 use crate::transport::{Death, PeerState, TransportLimits};
 
@@ -19,8 +19,7 @@ const MOMENT: Duration = Duration::from_millis(500);
 
 /// Node 1, which remembers its peer, and the house of node 2.
 async fn watcher(limits: TransportLimits) -> (Node, House, House) {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     one.limits = limits;
     let first = one.open().await;
     // It has its address from now on.
@@ -129,12 +128,7 @@ async fn closes_the_listener_late(limits: TransportLimits) {
     let (first, _second, mut proxy, _) = behind_a_proxy(limits).await;
     let accepted = proxy.accepted.load(Ordering::Relaxed);
     proxy.set(Mode::Reset);
-    let looked = async {
-        while proxy.accepted.load(Ordering::Relaxed) < accepted + 2 {
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(LIMIT, looked).await.expect("a second look");
+    until("a second look", || proxy.accepted.load(Ordering::Relaxed) >= accepted + 2).await;
     proxy.close().await;
     assert!(first.transport.dies(TWO, LIMIT).await);
 }
@@ -195,12 +189,7 @@ async fn a_broken_connection_from_the_peer_is_a_reason_to_look() {
     // The peer still listens: nothing is proven.
     let looks = there.accepted.load(Ordering::Relaxed);
     back.set(Mode::Reset);
-    let looked = async {
-        while there.accepted.load(Ordering::Relaxed) == looks {
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(LIMIT, looked).await.expect("a look");
+    until("a look", || there.accepted.load(Ordering::Relaxed) != looks).await;
     assert!(!first.transport.dies(TWO, MOMENT).await);
     assert_eq!(first.ask(TWO).await.unwrap(), "1.1");
     back.set(Mode::Forward);

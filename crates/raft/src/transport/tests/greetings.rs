@@ -2,12 +2,10 @@
 
 use std::sync::atomic::Ordering;
 
-use tokio::time::timeout;
-
 use super::authority::Authority;
 use super::hearing::Hearing;
 use super::proxy::Proxy;
-use super::{CLUSTER, House, LIMIT, ONE, THREE, TWO, pair};
+use super::{CLUSTER, House, ONE, THREE, TWO, houses, open_both, pair, until};
 use crate::transport::peer::Link;
 
 #[tokio::test]
@@ -15,9 +13,7 @@ async fn a_node_of_another_cluster_is_refused() {
     let authority = Authority::new();
     let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
     two.identity = authority.identity("other.invalid", TWO);
-    let (first, second) = (one.open().await, two.open().await);
-    first.meets(&[(TWO, two.address)]);
-    second.meets(&[(ONE, one.address)]);
+    let (first, second) = open_both(&mut one, &mut two).await;
     for reason in [first.refused(TWO).await, second.refused(ONE).await] {
         assert!(reason.contains("not valid for name \"node-"), "{reason}");
     }
@@ -27,9 +23,7 @@ async fn a_node_of_another_cluster_is_refused() {
 async fn a_node_of_a_foreign_authority_is_refused() {
     let (mut one, mut two) = (House::new(&Authority::new(), ONE), House::new(&Authority::new(), TWO));
     let heard = Hearing::begin();
-    let (first, second) = (one.open().await, two.open().await);
-    first.meets(&[(TWO, two.address)]);
-    second.meets(&[(ONE, one.address)]);
+    let (first, second) = open_both(&mut one, &mut two).await;
     for reason in [first.refused(TWO).await, second.refused(ONE).await] {
         assert!(reason.contains("UnknownIssuer"), "{reason}");
     }
@@ -38,8 +32,7 @@ async fn a_node_of_a_foreign_authority_is_refused() {
 
 #[tokio::test]
 async fn a_node_that_is_not_in_the_table_is_refused_and_both_say_so() {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     let heard = Hearing::begin();
     let (first, second) = (one.open().await, two.open().await);
     second.meets(&[(ONE, one.address)]);
@@ -75,15 +68,10 @@ async fn a_wrong_address_is_noticed() {
 
 #[tokio::test]
 async fn a_new_address_is_used_at_once() {
-    let (first, _one, _second, two) = pair(&Authority::new()).await;
+    let (first, _one, _second, two) = pair().await;
     let elsewhere = Proxy::to(two.address).await;
     first.meets(&[(TWO, elsewhere.address)]);
-    let moved = async {
-        while elsewhere.accepted.load(Ordering::Relaxed) == 0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(LIMIT, moved).await.expect("a connection to the new address");
+    until("a connection to the new address", || elsewhere.accepted.load(Ordering::Relaxed) != 0).await;
     assert_eq!(first.ask(TWO).await.unwrap(), "1.1");
     assert_eq!(first.transport.peers()[&TWO], elsewhere.address.to_string());
 }
@@ -93,11 +81,6 @@ async fn an_address_that_is_none_is_told() {
     let mut one = House::new(&Authority::new(), ONE);
     let first = one.open().await;
     first.transport.set_peers([(TWO, "nowhere".to_owned())].into(), None);
-    first
-        .stands(
-            TWO,
-            "unreachable",
-            |standing| matches!(&standing.link, Link::Unreachable(why) if why.starts_with("nowhere is not host:port")),
-        )
-        .await;
+    let is_told = |why: &str| why.starts_with("nowhere is not host:port");
+    first.stands(TWO, "unreachable", |standing| matches!(&standing.link, Link::Unreachable(why) if is_told(why))).await;
 }

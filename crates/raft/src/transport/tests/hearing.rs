@@ -1,11 +1,10 @@
-//! Hears what is logged.
+//! Captures log output.
 
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tracing::subscriber::DefaultGuard;
-use tracing_subscriber::fmt::MakeWriter;
 
 use crate::transport::complaints::Complaints;
 
@@ -21,26 +20,19 @@ struct Log(Arc<Mutex<Vec<u8>>>);
 impl Hearing {
     pub fn begin() -> Self {
         let heard = Log::default();
+        let writer = Mutex::new(heard.clone());
         let subscriber =
-            tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false).with_writer(heard.clone()).finish();
+            tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false).with_writer(writer).finish();
         Self { heard, _guard: tracing::subscriber::set_default(subscriber) }
     }
 
     /// How often a line said this.
     pub fn count(&self, text: &str) -> usize {
-        String::from_utf8_lossy(&self.heard.0.lock().unwrap()).lines().filter(|line| line.contains(text)).count()
+        self.text().lines().filter(|line| line.contains(text)).count()
     }
 
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.heard.0.lock().unwrap()).into_owned()
-    }
-}
-
-impl<'a> MakeWriter<'a> for Log {
-    type Writer = Self;
-
-    fn make_writer(&'a self) -> Self {
-        self.clone()
     }
 }
 

@@ -34,9 +34,9 @@ fn files_that_are_no_pem() {
 #[test]
 fn certificates_that_say_something_else() {
     let authority = Authority::new();
-    let wrong = authority.identity_named(CLUSTER, ONE, &name(CLUSTER, TWO));
+    let wrong = Identity { node: ONE, ..authority.identity(CLUSTER, TWO) };
     starts(&wrong, "the node's certificate does not list node-1.test.invalid as a subject alternative name");
-    let wrong = authority.identity_named(CLUSTER, ONE, &name("other.invalid", ONE));
+    let wrong = Identity { cluster: CLUSTER.to_owned(), ..authority.identity("other.invalid", ONE) };
     starts(&wrong, "the node's certificate does not list node-1.test.invalid");
     let wrong = Identity { cluster: "two words".to_owned(), ..authority.identity(CLUSTER, ONE) };
     starts(&wrong, "node-1.two words is not a valid DNS name");
@@ -46,24 +46,19 @@ fn certificates_that_say_something_else() {
 fn certificates_that_no_peer_would_take() {
     let (authority, good) = (Authority::new(), Authority::new().identity(CLUSTER, ONE));
     let foreign = Identity { ca: authority.identity(CLUSTER, ONE).ca, ..good.clone() };
-    starts(&foreign, "the node's certificate, as peers will see it cannot be used: invalid peer certificate: UnknownIssuer");
+    let invalid = "the node's certificate, as peers will see it cannot be used: invalid peer certificate: ";
+    starts(&foreign, &format!("{invalid}UnknownIssuer"));
     let other_key = Identity { key: authority.identity(CLUSTER, ONE).key, ..good };
     starts(&other_key, "the TLS client configuration cannot be used: ");
     let named = || CertificateParams::new(vec![name(CLUSTER, ONE)]).unwrap();
     let mut expired = named();
     expired.not_after = rcgen::date_time_ymd(2020, 1, 1);
     expired.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    starts(
-        &authority.issue(CLUSTER, ONE, expired),
-        "the node's certificate, as peers will see it cannot be used: invalid peer certificate: certificate expired",
-    );
+    starts(&authority.issue(CLUSTER, ONE, expired), &format!("{invalid}certificate expired"));
     for purpose in [ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth] {
         let mut one_sided = named();
         one_sided.extended_key_usages = vec![purpose];
-        starts(
-            &authority.issue(CLUSTER, ONE, one_sided),
-            "the node's certificate, as peers will see it cannot be used: invalid peer certificate: ",
-        );
+        starts(&authority.issue(CLUSTER, ONE, one_sided), invalid);
     }
 }
 

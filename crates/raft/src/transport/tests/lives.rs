@@ -4,30 +4,26 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::timeout;
 
-use super::authority::Authority;
 use super::hearing::Hearing;
-use super::{House, LIMIT, ONE, Recollection, TWO, pair};
-use crate::transport::{PeerState, Remembered};
+use super::{House, LIMIT, ONE, TWO, houses, open_both, pair, until};
+use crate::transport::{Memory as _, PeerState, Remembered};
 
 /// Node 2 was met in its fifth start with 100 frames. It comes back changed; the reasons are what both nodes say, and whether node 2 may go on.
 async fn comes_back(change: impl FnOnce(&mut House)) -> Result<(), (String, String)> {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     let before = Remembered { storage: two.life.storage, incarnation: 5, life: [5; 16], synced: 100 };
     one.memory.peers.lock().unwrap().insert(TWO, before.clone());
     (two.life.incarnation, two.life.life) = (6, [6; 16]);
     two.memory.synced.store(100, Ordering::Relaxed);
     change(&mut two);
-    let (first, second) = (one.open().await, two.open().await);
-    first.meets(&[(TWO, two.address)]);
-    second.meets(&[(ONE, one.address)]);
+    let (first, second) = open_both(&mut one, &mut two).await;
     tokio::select! {
         () = first.connected(TWO) => {
             second.connected(ONE).await;
             Ok(())
         }
         reason = first.refused(TWO) => {
-            assert_eq!(one.memory.recall_of(TWO), Some(before), "what was remembered stays");
+            assert_eq!(one.memory.recall(TWO), Some(before), "what was remembered stays");
             let told = timeout(LIMIT, second.transport.refused_as_unfit()).await.expect("it is told");
             assert!(first.ask(TWO).await.is_err());
             Err((reason, told))
@@ -35,14 +31,8 @@ async fn comes_back(change: impl FnOnce(&mut House)) -> Result<(), (String, Stri
     }
 }
 
-impl Recollection {
-    fn recall_of(&self, node: crate::NodeId) -> Option<Remembered> {
-        self.peers.lock().unwrap().get(&node).cloned()
-    }
-}
-
 async fn is_refused(change: impl FnOnce(&mut House), reason: &str) {
-    let (ours, theirs) = comes_back(change).await.expect_err("it must not be let in");
+    let (ours, theirs) = comes_back(change).await.expect_err(reason);
     assert!(ours.contains(reason), "{ours}");
     assert!(theirs.starts_with("node 1 rejected this node: node 2 "), "{theirs}");
     assert!(theirs.contains(reason) && theirs.contains("under a new id"), "{theirs}");
@@ -54,32 +44,18 @@ async fn the_next_start_is_let_in() {
 }
 
 #[tokio::test]
-async fn a_wiped_node_is_refused() {
+async fn a_node_that_was_wiped_rolled_back_copied_or_truncated_is_refused() {
     is_refused(|two| two.life.storage = [9; 16], "empty or different data directory (storage 0909").await;
-}
-
-#[tokio::test]
-async fn an_old_start_is_refused() {
     is_refused(|two| two.life.incarnation = 4, "incarnation 4, but 5 was already seen").await;
-}
-
-#[tokio::test]
-async fn another_life_with_the_same_number_is_refused() {
     is_refused(|two| two.life.incarnation = 5, "two processes with incarnation 5").await;
-}
-
-#[tokio::test]
-async fn less_on_disk_than_before_is_refused() {
-    let change = |two: &mut House| two.memory.synced.store(99, Ordering::Relaxed);
-    is_refused(change, "its last frame is 99, but it acknowledged 100").await;
+    is_refused(|two| two.memory.synced.store(99, Ordering::Relaxed), "its last frame is 99, but it acknowledged 100").await;
 }
 
 /// It is enough that one of the two can call the other.
 #[tokio::test]
 async fn a_wiped_node_is_refused_when_it_is_called_and_when_it_calls() {
     for wiped_calls in [true, false] {
-        let authority = Authority::new();
-        let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+        let (mut one, mut two) = houses();
         one.memory.peers.lock().unwrap().insert(TWO, Remembered { storage: [9; 16], incarnation: 1, life: [1; 16], synced: 0 });
         let heard = Hearing::begin();
         let (first, second) = (one.open().await, two.open().await);
@@ -99,30 +75,21 @@ async fn a_wiped_node_is_refused_when_it_is_called_and_when_it_calls() {
 
 #[tokio::test]
 async fn a_node_that_comes_back_with_less_than_it_said_since_is_refused() {
-    let authority = Authority::new();
-    let (first, mut one, second, mut two) = pair(&authority).await;
+    let (first, mut one, second, mut two) = pair().await;
     // Answers told of 50 frames. Node 1 restarts as well: it must know that from its disk.
     first.transport.observe(TWO, 50);
-    let written = async {
-        while one.memory.recall_of(TWO).unwrap().synced != 50 {
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(LIMIT, written).await.expect("written within a second or two");
+    until("written within a second or two", || one.memory.recall(TWO).unwrap().synced == 50).await;
     first.transport.stop().await;
     second.transport.stop().await;
     (one, two) = (one.again(), two.again());
     two.memory.synced.store(49, Ordering::Relaxed);
-    let (first, second) = (one.open().await, two.open().await);
-    first.meets(&[(TWO, two.address)]);
-    second.meets(&[(ONE, one.address)]);
+    let (first, _second) = open_both(&mut one, &mut two).await;
     assert!(first.refused(TWO).await.contains("its last frame is 49, but it acknowledged 50"));
 }
 
 #[tokio::test]
 async fn known_at_once_before_it_is_written() {
-    let authority = Authority::new();
-    let (first, _one, second, mut two) = pair(&authority).await;
+    let (first, _one, second, mut two) = pair().await;
     first.transport.observe(TWO, 50);
     second.transport.stop().await;
     two = two.again();
@@ -135,14 +102,12 @@ async fn known_at_once_before_it_is_written() {
 
 #[tokio::test]
 async fn both_come_back_and_meet_again() {
-    let (first, mut one, second, mut two) = pair(&Authority::new()).await;
+    let (first, mut one, second, mut two) = pair().await;
     first.transport.stop().await;
     second.transport.stop().await;
     for start in 2..5 {
         (one, two) = (one.again(), two.again());
-        let (first, second) = (one.open().await, two.open().await);
-        first.meets(&[(TWO, two.address)]);
-        second.meets(&[(ONE, one.address)]);
+        let (first, second) = open_both(&mut one, &mut two).await;
         assert_eq!(first.ask(TWO).await.unwrap(), format!("1.{start}"));
         assert_eq!(second.ask(ONE).await.unwrap(), format!("2.{start}"));
         assert_eq!(first.state(TWO), PeerState::Connected);
@@ -154,8 +119,7 @@ async fn both_come_back_and_meet_again() {
 /// A pod that comes back on another machine dials the others at once; its name leads to the machine before for as long as resolvers remember it.
 #[tokio::test]
 async fn a_node_is_reached_where_it_calls_from_while_its_name_leads_elsewhere() {
-    let authority = Authority::new();
-    let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
+    let (mut one, mut two) = houses();
     let before = two.address.ip();
     // Whatever connects to loopback comes from there.
     two.address = ([127, 0, 0, 1], 0).into();
@@ -170,7 +134,7 @@ async fn a_node_is_reached_where_it_calls_from_while_its_name_leads_elsewhere() 
 async fn a_node_that_stops_does_not_complain_of_its_peers() {
     let heard = Hearing::begin();
     for _ in 0..20 {
-        let (first, _, second, _) = pair(&Authority::new()).await;
+        let (first, _, second, _) = pair().await;
         first.transport.stop().await;
         assert_eq!(heard.count("ping timeout"), 0, "{}", heard.text());
         second.transport.stop().await;

@@ -28,8 +28,7 @@ use tonic::{Request, Response, Status};
 
 use super::peer::{Link, PeerCondition};
 use super::{Caller, Identity, Life, Memory, PeerState, Remembered, Transport, TransportLimits};
-use crate::NodeId;
-use crate::wire;
+use crate::{NodeId, RaftSettings, Sizes, Timing, wire};
 use authority::Authority;
 
 /// The cluster's name.
@@ -144,7 +143,10 @@ impl House {
 
     async fn open(&mut self) -> Node {
         let listener = self.listen().await;
-        self.open_at(listener).await
+        let house = self.clone();
+        let transport =
+            Transport::start(listener, house.identity, house.life, house.memory, Echo, Routes::default(), house.limits).await;
+        Node { id: self.identity.node, transport: transport.unwrap() }
     }
 
     /// The address it has from its first start on.
@@ -152,13 +154,6 @@ impl House {
         let listener = TcpListener::bind(self.address).await.unwrap();
         self.address = listener.local_addr().unwrap();
         listener
-    }
-
-    async fn open_at(&self, listener: TcpListener) -> Node {
-        let house = self.clone();
-        let transport =
-            Transport::start(listener, house.identity, house.life, house.memory, Echo, Routes::default(), house.limits).await;
-        Node { id: self.identity.node, transport: transport.unwrap() }
     }
 }
 
@@ -215,12 +210,39 @@ impl Node {
     }
 }
 
-/// Two nodes that know each other, and their houses.
-async fn pair(authority: &Authority) -> (Node, House, Node, House) {
-    let (mut one, mut two) = (House::new(authority, ONE), House::new(authority, TWO));
+/// The default settings of a whole Raft node.
+pub(crate) fn settings(dir: &std::path::Path, identity: Identity) -> RaftSettings {
+    RaftSettings { dir: dir.to_owned(), identity, timing: Timing::default(), sizes: Sizes::default(), accept_loss: String::new() }
+}
+
+/// Lets other tasks run until the condition holds.
+async fn until(what: &str, holds: impl Fn() -> bool) {
+    let waiting = async {
+        while !holds() {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(LIMIT, waiting).await.expect(what);
+}
+
+/// The houses of nodes 1 and 2, with certificates from one CA.
+fn houses() -> (House, House) {
+    let authority = Authority::new();
+    (House::new(&authority, ONE), House::new(&authority, TWO))
+}
+
+/// Starts nodes 1 and 2 as peers, without waiting for their connections.
+async fn open_both(one: &mut House, two: &mut House) -> (Node, Node) {
     let (first, second) = (one.open().await, two.open().await);
     first.meets(&[(TWO, two.address)]);
     second.meets(&[(ONE, one.address)]);
+    (first, second)
+}
+
+/// Two connected nodes, and their houses.
+async fn pair() -> (Node, House, Node, House) {
+    let (mut one, mut two) = houses();
+    let (first, second) = open_both(&mut one, &mut two).await;
     first.connected(TWO).await;
     second.connected(ONE).await;
     (first, one, second, two)

@@ -5,7 +5,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tonic::Code;
 
-use super::authority::Authority;
 use super::hearing::Hearing;
 use super::{LIMIT, ONE, TWO, pair};
 use crate::transport::PeerState;
@@ -14,7 +13,7 @@ use crate::wire;
 #[tokio::test]
 async fn a_revoked_peer_is_cut_off_at_once_and_both_say_why() {
     let heard = Hearing::begin();
-    let (first, _one, second, two) = pair(&Authority::new()).await;
+    let (first, _one, second, two) = pair().await;
     let mut deaths = (first.transport.deaths(), second.transport.deaths());
     // A call in each direction that would never be answered.
     let calls = [(&first, TWO), (&second, ONE)].map(|(node, peer)| {
@@ -43,7 +42,7 @@ async fn a_revoked_peer_is_cut_off_at_once_and_both_say_why() {
 /// One word of one peer is enough, for it can only be true: numbers are given in order and never twice.
 #[tokio::test]
 async fn who_was_removed_is_told_that_it_can_never_come_back_and_who_is_new_is_not() {
-    let (first, one, second, _two) = pair(&Authority::new()).await;
+    let (first, one, second, _two) = pair().await;
     first.knows(&[], Some(ONE));
     let reason = second.refused(ONE).await;
     assert!(reason.contains("node 2 is not a known member yet"), "{reason}");
@@ -57,7 +56,7 @@ async fn who_was_removed_is_told_that_it_can_never_come_back_and_who_is_new_is_n
 
 #[tokio::test]
 async fn a_channel_to_a_revoked_peer_says_so() {
-    let (first, ..) = pair(&Authority::new()).await;
+    let (first, ..) = pair().await;
     let mut client = first.transport.client(TWO).unwrap();
     first.meets(&[]);
     let status = timeout(LIMIT, client.append(wire::AppendRequest::default())).await.unwrap().unwrap_err();
@@ -66,7 +65,7 @@ async fn a_channel_to_a_revoked_peer_says_so() {
 
 #[tokio::test]
 async fn stopping_closes_everything_and_the_listener_last() {
-    let (first, one, second, _two) = pair(&Authority::new()).await;
+    let (first, one, second, _two) = pair().await;
     timeout(LIMIT, first.transport.stop()).await.unwrap();
     let refused = tokio::net::TcpStream::connect(one.address).await.unwrap_err();
     assert_eq!(refused.kind(), std::io::ErrorKind::ConnectionRefused);

@@ -1,7 +1,7 @@
 //! The rules of the greetings as a table: one that is welcome, and everything that is changed about it.
 
 use bytes::Bytes;
-use expect_test::{Expect, expect};
+use expect_test::expect;
 
 use super::{CLUSTER, ONE, TWO};
 use crate::transport::Remembered;
@@ -64,98 +64,43 @@ fn welcome_is_who_is_the_same_as_before_or_new() {
 
 #[test]
 fn refusals_say_what_is_wrong_and_what_to_do() {
-    let cases: [(Change, Expect); 15] = [
-        (
-            |hello, _| hello.protocol = 2,
-            expect!["node 2 uses peer protocol version 2, but this node uses 1: run compatible versions on both"],
-        ),
-        (
-            |hello, _| hello.cluster = "other".to_owned(),
-            expect![[
-                r#"node 2 belongs to cluster "other", but this node belongs to "test.invalid": correct the address or the cluster name in the settings"#
-            ]],
-        ),
-        (
-            |hello, _| hello.to = 3,
-            expect!["node 2 tried to connect to node 3, but reached node 1: correct the address of node 3"],
-        ),
-        (
-            |_, expected| expected.dialled = Some(crate::NodeId(3)),
-            expect!["node 2 answered at the address of node 3: correct the address of node 3"],
-        ),
-        (
-            |_, expected| expected.certified = false,
-            expect![
-                "the peer claims to be node 2, but its certificate is not valid for node-2.test.invalid: give it that node's certificate"
-            ],
-        ),
-        (
-            |_, expected| expected.absent = Some(Absence::Unknown),
-            expect![
-                "node 2 is not a known member yet: if it was invited, it is accepted as soon as this node learns of the invitation"
-            ],
-        ),
-        (
-            |_, expected| expected.absent = Some(Absence::Removed),
-            expect![
-                "unfit: node 2 was removed from this cluster, or its invitation has expired: shut it down and delete its directory. It can join again under a new id."
-            ],
-        ),
-        (
-            |hello, _| hello.storage = Bytes::from_static(&[0x23; 16]),
-            expect![
-                "unfit: node 2 restarted with an empty or different data directory (storage 23232323232323232323232323232323 instead of 22222222222222222222222222222222), so its vote is lost. Start it as a new node under a new id; if it has just joined, its token was already used for another directory."
-            ],
-        ),
-        (
-            |hello, _| hello.storage = Bytes::from_static(&[0x22; 15]),
-            expect![
-                "invalid handshake: the storage id has 15 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version."
-            ],
-        ),
-        (
-            |hello, _| hello.life = Bytes::new(),
-            expect![
-                "invalid handshake: the run id has 0 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version."
-            ],
-        ),
-        (
-            |hello, _| hello.incarnation = 0,
-            expect![
-                "invalid handshake: the incarnation must be at least 1. The peer is not a Conclave node, or runs an incompatible version."
-            ],
-        ),
-        (
-            |hello, _| hello.incarnation = 4,
-            expect![
-                "unfit: node 2 restarted with an old copy of its data directory (incarnation 4, but 5 was already seen), so its later votes are lost. Start it as a new node under a new id."
-            ],
-        ),
-        (
-            |hello, _| hello.life = Bytes::from_static(&[6; 16]),
-            expect![
-                "unfit: node 2 runs from a copy of its data directory (two processes with incarnation 5 were seen). Keep the original, and start the copy as a new node under a new id."
-            ],
-        ),
-        (
-            |hello, _| {
-                next_life(hello);
-                hello.synced = 99;
-            },
-            expect![
-                "unfit: node 2 restarted with a truncated log (its last frame is 99, but it acknowledged 100): an old copy was restored, or the disk lost writes. Start it as a new node under a new id."
-            ],
-        ),
-        (
-            |hello, _| (hello.incarnation, hello.synced) = (4, 1000),
-            expect![
-                "unfit: node 2 restarted with an old copy of its data directory (incarnation 4, but 5 was already seen), so its later votes are lost. Start it as a new node under a new id."
-            ],
-        ),
+    let cases: [(&str, Change); 15] = [
+        ("protocol", |hello, _| hello.protocol = 2),
+        ("cluster", |hello, _| hello.cluster = "other".to_owned()),
+        ("addressee", |hello, _| hello.to = 3),
+        ("dialled", |_, expected| expected.dialled = Some(crate::NodeId(3))),
+        ("certificate", |_, expected| expected.certified = false),
+        ("unknown", |_, expected| expected.absent = Some(Absence::Unknown)),
+        ("removed", |_, expected| expected.absent = Some(Absence::Removed)),
+        ("other storage", |hello, _| hello.storage = Bytes::from_static(&[0x23; 16])),
+        ("short storage", |hello, _| hello.storage = Bytes::from_static(&[0x22; 15])),
+        ("no run id", |hello, _| hello.life = Bytes::new()),
+        ("incarnation 0", |hello, _| hello.incarnation = 0),
+        ("old incarnation", |hello, _| hello.incarnation = 4),
+        ("other run", |hello, _| hello.life = Bytes::from_static(&[6; 16])),
+        ("lost frames", |hello, _| {
+            next_life(hello);
+            hello.synced = 99;
+        }),
+        ("old with more frames", |hello, _| (hello.incarnation, hello.synced) = (4, 1000)),
     ];
-    for (change, expected) in cases {
-        expected.assert_eq(&verdict(change));
-    }
+    expect![[r#"
+        [protocol] node 2 uses peer protocol version 2, but this node uses 1: run compatible versions on both
+        [cluster] node 2 belongs to cluster "other", but this node belongs to "test.invalid": correct the address or the cluster name in the settings
+        [addressee] node 2 tried to connect to node 3, but reached node 1: correct the address of node 3
+        [dialled] node 2 answered at the address of node 3: correct the address of node 3
+        [certificate] the peer claims to be node 2, but its certificate is not valid for node-2.test.invalid: give it that node's certificate
+        [unknown] node 2 is not a known member yet: if it was invited, it is accepted as soon as this node learns of the invitation
+        [removed] unfit: node 2 was removed from this cluster, or its invitation has expired: shut it down and delete its directory. It can join again under a new id.
+        [other storage] unfit: node 2 restarted with an empty or different data directory (storage 23232323232323232323232323232323 instead of 22222222222222222222222222222222), so its vote is lost. Start it as a new node under a new id; if it has just joined, its token was already used for another directory.
+        [short storage] invalid handshake: the storage id has 15 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version.
+        [no run id] invalid handshake: the run id has 0 bytes instead of 16. The peer is not a Conclave node, or runs an incompatible version.
+        [incarnation 0] invalid handshake: the incarnation must be at least 1. The peer is not a Conclave node, or runs an incompatible version.
+        [old incarnation] unfit: node 2 restarted with an old copy of its data directory (incarnation 4, but 5 was already seen), so its later votes are lost. Start it as a new node under a new id.
+        [other run] unfit: node 2 runs from a copy of its data directory (two processes with incarnation 5 were seen). Keep the original, and start the copy as a new node under a new id.
+        [lost frames] unfit: node 2 restarted with a truncated log (its last frame is 99, but it acknowledged 100): an old copy was restored, or the disk lost writes. Start it as a new node under a new id.
+        [old with more frames] unfit: node 2 restarted with an old copy of its data directory (incarnation 4, but 5 was already seen), so its later votes are lost. Start it as a new node under a new id."#]]
+    .assert_eq(&cases.map(|(label, change)| format!("[{label}] {}", verdict(change))).join("\n"));
 }
 
 /// Of several faults the first is told: who is not proven to be somebody learns nothing of what we remember.

@@ -59,19 +59,11 @@ async fn a_correct_greeting_is_welcome() {
 }
 
 #[tokio::test]
-async fn another_protocol_is_refused() {
+async fn a_greeting_for_another_protocol_cluster_or_node_is_refused() {
     let answer = answer_to(&Authority::new(), |hello| hello.protocol = 7).await;
     assert!(answer.refusal.starts_with("node 2 uses peer protocol version 7, but this node uses 1"), "{answer:?}");
-}
-
-#[tokio::test]
-async fn another_cluster_in_the_greeting_is_refused() {
     let answer = answer_to(&Authority::new(), |hello| hello.cluster = "other".to_owned()).await;
     assert!(answer.refusal.starts_with("node 2 belongs to cluster \"other\""), "{answer:?}");
-}
-
-#[tokio::test]
-async fn a_greeting_for_somebody_else_is_refused() {
     let answer = answer_to(&Authority::new(), |hello| hello.to = 9).await;
     assert!(answer.refusal.starts_with("node 2 tried to connect to node 9, but reached node 1"), "{answer:?}");
 }

@@ -28,7 +28,7 @@ impl Cluster {
         if violations.is_empty() {
             return Ok(());
         }
-        let shown = violations.iter().take(SHOWN_MAX).map(|violation| format!("{violation}\n")).collect::<String>();
+        let shown = violations.iter().take(SHOWN_MAX).map(|violation| format!("{violation:?}\n")).collect::<String>();
         Err(format!("{shown}{} in all", violations.len()))
     }
 

@@ -1,6 +1,7 @@
 //! A cluster of real processes: the program `replicated-map`, one process for each node, spoken to over its control port.
 
 mod agreement;
+#[path = "../../../src/transport/tests/authority.rs"]
 mod authority;
 mod control;
 mod node;
@@ -12,12 +13,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use authority::Authority;
+use conclave_raft::{Identity, NodeId};
 use tempfile::TempDir;
 use wires::Wires;
 
+use crate::record::Clients;
 pub use control::Control;
 pub use node::{Ended, Node};
-pub use waiting::{seen_within, within};
+pub use waiting::{seen_within, until, within};
 
 /// The cluster's name.
 pub const CLUSTER: &str = "trial.example";
@@ -79,6 +82,20 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a cluster, and clients that write to it.
+    pub fn with_clients(plan: Plan<'_>) -> (Self, Clients) {
+        let cluster = Self::start(plan);
+        let clients = Clients::start(&cluster);
+        (cluster, clients)
+    }
+
+    /// Stops the clients, and verifies what they saw.
+    pub fn finish(&self, clients: Clients) {
+        let record = clients.stop();
+        println!("{}", record.summary());
+        self.verify(&record);
+    }
+
     /// The nodes alone, none of them started.
     pub fn without_groups(plan: Plan<'_>) -> Self {
         let root = tempfile::tempdir().expect("a temporary directory");
@@ -86,7 +103,7 @@ impl Cluster {
             groups: plan.groups,
             patience: PATIENCE,
             nodes: BTreeMap::new(),
-            authority: Authority::new(&root.path().join("certificates")),
+            authority: Authority::new(),
             arguments: plan.arguments.iter().map(|&argument| argument.to_owned()).collect(),
             forgetful: plan.forgetful,
             wires: None,
@@ -101,8 +118,8 @@ impl Cluster {
 
     /// One more node, with an empty directory; not started.
     pub fn add_node(&mut self, id: u64) {
-        let arguments: Vec<&str> = self.arguments.iter().map(String::as_str).collect();
-        let node = Node::new(id, self.root.path(), self.authority.issue(id), &arguments, self.forgetful);
+        let identity = self.authority.identity(CLUSTER, NodeId(id));
+        let node = Node::new(identity, self.root.path(), self.arguments.clone(), self.forgetful);
         self.nodes.insert(id, node);
     }
 
@@ -150,6 +167,10 @@ impl Cluster {
 
     pub fn ids(&self) -> Vec<u64> {
         self.nodes.keys().copied().collect()
+    }
+
+    pub fn others(&self, id: u64) -> Vec<u64> {
+        self.nodes.keys().copied().filter(|other| *other != id).collect()
     }
 
     /// Those that run and are not paused.

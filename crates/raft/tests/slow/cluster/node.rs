@@ -11,9 +11,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::CLUSTER;
-use super::authority::Credentials;
 use super::waiting::{seen_within, within};
+use super::{CLUSTER, Identity};
 use conclave_preload::{Disk, Orders};
 
 /// A node that checks all it has on a busy machine takes its time.
@@ -43,7 +42,6 @@ pub struct Node {
     /// Given when the disk is forgetful.
     pub disk: Option<Disk>,
     pub orders: Orders,
-    credentials: Credentials,
     arguments: Vec<String>,
     errors: PathBuf,
     /// Where this life's part of the errors begins.
@@ -53,23 +51,27 @@ pub struct Node {
 }
 
 impl Node {
-    pub fn new(id: u64, root: &Path, credentials: Credentials, arguments: &[&str], forgetful: bool) -> Self {
+    pub fn new(identity: Identity, root: &Path, mut arguments: Vec<String>, forgetful: bool) -> Self {
+        let id = identity.node.0;
         let place = root.join(format!("node-{id}"));
         fs::create_dir_all(&place).expect("a place for the node");
         let disk = forgetful.then(|| Disk::new(&place, &root.join(format!("node-{id}.journal"))).expect("a disk"));
         // The node makes it itself, and is to see to it that the disk knows.
         let dir = place.join("data");
         let errors = root.join(format!("node-{id}.stderr"));
-        let arguments = arguments.iter().map(|&argument| argument.to_owned()).collect();
-        let (peer_address, control_address) = (free_address(), free_address());
+        for (option, pem) in [("ca", identity.ca), ("cert", identity.certificate), ("key", identity.key)] {
+            let file = root.join(format!("node-{id}.{option}.pem"));
+            fs::write(&file, pem).expect("a PEM file");
+            arguments.extend([format!("--{option}"), file.display().to_string()]);
+        }
+        let (peer_address, control_address, orders) = (free_address(), free_address(), Orders::default());
         Self {
             id,
             dir,
             peer_address,
             control_address,
             disk,
-            orders: Orders::default(),
-            credentials,
+            orders,
             arguments,
             errors,
             errors_start: 0,
@@ -106,8 +108,6 @@ impl Node {
     fn command(&self) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_replicated-map"));
         command.arg("--dir").arg(&self.dir).args(["--node", &self.id.to_string(), "--cluster", CLUSTER]);
-        command.arg("--ca").arg(&self.credentials.ca);
-        command.arg("--cert").arg(&self.credentials.certificate).arg("--key").arg(&self.credentials.key);
         command.args(["--peer-listen", &self.peer_address.to_string(), "--control-listen", &self.control_address.to_string()]);
         command.args(&self.arguments);
         if let Some(disk) = &self.disk {

@@ -23,3 +23,8 @@ pub fn seen_within<T>(limit: Duration, mut look: impl FnMut() -> Option<T>) -> O
 pub fn within<T>(limit: Duration, what: &str, look: impl FnMut() -> Option<T>) -> T {
     seen_within(limit, look).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
 }
+
+/// Waits for a condition that must come true.
+pub fn until(limit: Duration, what: &str, mut holds: impl FnMut() -> bool) {
+    within(limit, what, || holds().then_some(()));
+}

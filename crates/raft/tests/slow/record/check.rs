@@ -1,7 +1,6 @@
 //! Compares what clients saw with what is there. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::time::Instant;
 
 use super::{Append, Key, Lists, Outcome, Read, Record};
@@ -27,12 +26,6 @@ pub enum Violation {
     StaleRead(Key, String),
     /// A read saw what was asked for only after its answer.
     ReadOfTheFuture(Key, String),
-}
-
-impl fmt::Display for Violation {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{self:?}")
-    }
 }
 
 /// All violations, in no order that matters.
@@ -157,7 +150,7 @@ mod tests {
             }
         }
         let lists = Lists::from([(key, items(list))]);
-        let text = check(&seen, &lists).iter().map(|violation| format!("{violation} ")).collect::<String>();
+        let text = check(&seen, &lists).iter().map(|violation| format!("{violation:?} ")).collect::<String>();
         text.replace("(1, \"k\"), ", "").replace('"', "").trim_end().to_owned()
     }
 

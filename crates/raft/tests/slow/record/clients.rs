@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::{Append, Key, Outcome, Read, Record, items};
 use crate::cluster::{Cluster, Control, within};
-use crate::dice::Dice;
+use conclave_preload::Dice;
 
 /// After this long without an answer nobody knows.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -24,22 +24,8 @@ const READS: u64 = 12;
 /// How long a group may be without a commit when nothing is wrong any more.
 const COMMIT_LIMIT: Duration = Duration::from_secs(30);
 
-/// Who writes what.
-#[derive(Debug, Clone, Copy)]
-pub struct Load {
-    pub clients: u64,
-    /// Keys of each group.
-    pub keys: u64,
-    /// Tells this load from others of the same cluster, whose items must differ.
-    pub name: &'static str,
-    pub seed: u64,
-}
-
-impl Default for Load {
-    fn default() -> Self {
-        Self { clients: 4, keys: 4, name: "a", seed: 1 }
-    }
-}
+const CLIENTS: u64 = 4;
+const KEYS_PER_GROUP: u64 = 4;
 
 /// Running clients.
 #[derive(Debug)]
@@ -57,15 +43,18 @@ struct Shared {
 }
 
 impl Clients {
-    pub fn start(cluster: &Cluster, load: Load) -> Self {
+    pub fn start(cluster: &Cluster) -> Self {
+        Self::with_seed(cluster, 1)
+    }
+
+    pub fn with_seed(cluster: &Cluster, seed: u64) -> Self {
         let commits = (0..cluster.groups).map(|_| AtomicU64::new(0)).collect();
         let shared = Arc::new(Shared { addresses: cluster.control_addresses(), stop: AtomicBool::new(false), commits });
         let client = |number| {
             let client = Client {
-                name: format!("{}{number}", load.name),
+                name: format!("a{number}"),
                 shared: shared.clone(),
-                dice: Dice::new(load.seed.wrapping_mul(1000) + number),
-                keys: load.keys,
+                dice: Dice::new(seed.wrapping_mul(1000) + number),
                 connections: BTreeMap::new(),
                 leaders: BTreeMap::new(),
                 silent: None,
@@ -73,7 +62,7 @@ impl Clients {
             };
             std::thread::spawn(move || client.run())
         };
-        let threads = (0..load.clients).map(client).collect();
+        let threads = (0..CLIENTS).map(client).collect();
         Self { shared, threads }
     }
 
@@ -125,7 +114,6 @@ struct Client {
     name: String,
     shared: Arc<Shared>,
     dice: Dice,
-    keys: u64,
     connections: BTreeMap<u64, Control>,
     leaders: BTreeMap<u32, u64>,
     /// Who did not answer last time: not asked unless others say that it leads.
@@ -138,7 +126,7 @@ impl Client {
         let mut number = 0;
         while !self.shared.stop.load(Ordering::Relaxed) {
             let group = 1 + self.dice.below(self.shared.commits.len() as u64) as u32;
-            let key = (group, format!("k{}", self.dice.below(self.keys)));
+            let key = (group, format!("k{}", self.dice.below(KEYS_PER_GROUP)));
             if self.dice.below(READS) == 0 {
                 self.read(key);
             } else {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 pub use check::check;
-pub use clients::{Clients, Load};
+pub use clients::Clients;
 
 /// A list in the cluster that clients append to.
 pub type Key = (u32, String);

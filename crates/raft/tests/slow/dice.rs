@@ -1,1 +1,0 @@
-pub use conclave_preload::Dice;
