@@ -23,7 +23,6 @@ mod slow_line;
 mod snapshot;
 mod start;
 mod state_export;
-mod status;
 #[cfg(test)]
 mod suite;
 #[cfg(test)]
@@ -46,9 +45,8 @@ pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX};
 pub(crate) use peer_stream::Streams;
 pub(crate) use proposal::submit;
 pub(crate) use pulse::run as pulse;
-pub(crate) use replica::Replica;
+pub(crate) use replica::{Replica, status};
 pub(crate) use start::{create, forget, start};
 pub(crate) use state_export::acknowledged;
-pub(crate) use status::status;
 pub(crate) use transfer::transfer;
 pub(crate) use turn::{Mine, Turns};

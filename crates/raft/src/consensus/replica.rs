@@ -15,12 +15,12 @@ use super::log_store::GroupLog;
 use super::progress::Progress;
 use super::snapshot::LastOutgoing;
 use super::state_export::ForBackups;
-use super::types::{LogId, Metrics, Raft, ServerMetrics, Vote};
+use super::types::{LogId, Metrics, Raft, ServerMetrics, Vote, instant};
 use crate::node::held;
 use crate::settings::Timing;
 use crate::state::{Incoming, StateStore};
 use crate::transport::Transport;
-use crate::{GroupId, NodeId};
+use crate::{GroupId, NodeId, ReplicaStatus};
 
 pub(crate) struct Replica {
     pub node: NodeId,
@@ -144,7 +144,7 @@ impl Replica {
 }
 
 /// Sorts node ids and removes duplicates.
-pub(super) fn sorted(nodes: impl Iterator<Item = u64>) -> Vec<NodeId> {
+fn sorted(nodes: impl Iterator<Item = u64>) -> Vec<NodeId> {
     BTreeSet::from_iter(nodes).into_iter().map(NodeId).collect()
 }
 
@@ -152,6 +152,33 @@ pub(super) fn sorted(nodes: impl Iterator<Item = u64>) -> Vec<NodeId> {
 fn until_next(now: Duration, interval: Duration) -> Duration {
     let passed = now.as_nanos() % interval.as_nanos().max(1);
     interval.saturating_sub(Duration::from_nanos(u64::try_from(passed).unwrap_or(u64::MAX)))
+}
+
+pub(crate) fn status(replica: &Replica) -> ReplicaStatus {
+    let checkpoint = replica.store.summary(replica.group.0);
+    let leases = replica.leases();
+    let metrics = replica.metrics.borrow_watched();
+    let membership = metrics.membership_config.membership();
+    let matched =
+        metrics.replication.iter().flatten().map(|(node, id)| (NodeId(*node), id.as_ref().map(|id| id.index))).collect();
+    let heard = metrics.heartbeat.iter().flatten();
+    let heard = heard.map(|(node, at)| (NodeId(*node), leases.confirmed_by(NodeId(*node), at.map(instant))));
+    let silent_for = heard.filter_map(|(node, at)| Some((node, at?.elapsed()))).collect();
+    ReplicaStatus {
+        term: metrics.current_term,
+        leader: metrics.current_leader.map(NodeId),
+        last: metrics.last_log_index,
+        committed: metrics.cluster_committed.as_ref().map(|id| id.index),
+        applied: replica.progress.applied().checked_sub(1),
+        checkpoint,
+        purged: metrics.purged.as_ref().map(|id| id.index),
+        voters: sorted(membership.voter_ids()),
+        learners: membership.learner_ids().map(NodeId).collect(),
+        matched,
+        silent_for,
+        unconfirmed_for: leases.confirmed(metrics.vote, metrics.last_quorum_acked.map(instant)).map(|at| at.elapsed()),
+        failure: metrics.running_state.as_ref().err().map(ToString::to_string),
+    }
 }
 
 #[cfg(test)]

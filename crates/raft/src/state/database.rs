@@ -1,14 +1,15 @@
 //! Wraps the sled database, and adds the syncs and checks that make its writes durable.
 
 use std::fs::File;
-use std::io;
+use std::convert::Infallible;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::{io, thread};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::StateError;
-use super::alarm::Alarm;
-use crate::directory;
+use crate::{directory, fatal};
 
 /// The size of sled's page cache. Values are read only at startup, so the cache mainly holds the leaves being written. This size
 /// fits the leaves of a thousand frequently changed pairs. Less doubles the time of their checkpoint; more hardly helps.
@@ -125,7 +126,7 @@ fn open_sled(path: &Path, settings: &sled::Config) -> Result<sled::Db, StateErro
     let started = Instant::now();
     loop {
         match try_open(path, settings) {
-            Err(StateError::Held { .. }) if started.elapsed() < HELD_MAX => std::thread::sleep(Duration::from_millis(20)),
+            Err(StateError::Held { .. }) if started.elapsed() < HELD_MAX => thread::sleep(Duration::from_millis(20)),
             opened => return opened,
         }
     }
@@ -149,5 +150,38 @@ fn error(path: &Path, what: &'static str, cause: sled::Error) -> StateError {
             StateError::io(path, what)(cause)
         }
         cause => StateError::damaged(path, format!("sled error: {cause}")),
+    }
+}
+
+/// The polling interval. After an error, the alarm waits one more interval: the failed caller can give a better report.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// A watchdog thread that exits the process once sled has recorded a failure. Dropping this value stops the thread.
+///
+/// Sled writes on its own threads. It records a failure, but does not always wake the thread that waits for the write, for
+/// example for the first part of a batch. A flush would then hang forever, and the node would neither save checkpoints nor exit.
+struct Alarm {
+    _raised: Sender<Infallible>,
+}
+
+impl Alarm {
+    /// Starts watching the database that uses `settings`. Call it before opening the database, because opening writes too.
+    fn raise(path: &Path, settings: sled::Config) -> Result<Self, StateError> {
+        let (raised, end) = mpsc::channel();
+        let watched = path.to_owned();
+        let thread = thread::Builder::new().name("state alarm".to_owned()).spawn(move || watch(&watched, &settings, &end));
+        thread.map_err(StateError::io(path, "start a thread for"))?;
+        Ok(Self { _raised: raised })
+    }
+}
+
+fn watch(path: &Path, settings: &sled::Config, end: &Receiver<Infallible>) {
+    let mut noted = None;
+    while end.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
+        if let Some(error) = noted {
+            fatal::stop(path, "write", &error);
+        }
+        // `global_error` is undocumented, but sled's version is pinned. Sled sets it only if it could not change the file.
+        noted = settings.global_error().err();
     }
 }

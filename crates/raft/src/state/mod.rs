@@ -5,7 +5,6 @@
 //! rebuild it, but the corruption must be detected. So every record has a checksum, every group has a count and a hash, and a
 //! separate file counts the database's writes.
 
-mod alarm;
 mod block;
 mod checkpoint;
 mod database;
@@ -19,7 +18,6 @@ mod pairs;
 mod record;
 mod replacement;
 mod saves;
-mod set_aside;
 mod snapshot;
 mod store;
 #[cfg(test)]
@@ -35,9 +33,8 @@ pub use hash::StateHash;
 pub(crate) use error::StateError;
 pub(crate) use incoming_snapshot::Incoming;
 pub(crate) use leftovers::pending;
-pub(crate) use set_aside::set_aside;
 pub(crate) use snapshot::SnapshotFile;
-pub(crate) use store::{StateStore, Stored};
+pub(crate) use store::{StateStore, Stored, set_aside};
 
 /// Fails if a newer version wrote the save counter or a received snapshot. Changes no file.
 pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {

@@ -12,7 +12,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Death;
+use crate::NodeId;
 use super::connection::{self, Connection};
 use super::handshake::Failure;
 use super::local::Local;
@@ -261,4 +261,12 @@ fn varied(pause: Duration) -> Duration {
     // If this fails there is no jitter, which is harmless.
     let _ = getrandom::fill(&mut byte);
     pause / 2 + pause / 2 * u32::from(byte[0]) / 255
+}
+
+/// The process of a peer is gone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Death {
+    pub node: NodeId,
+    /// The incarnation of the process that died.
+    pub incarnation: u64,
 }

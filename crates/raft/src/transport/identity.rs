@@ -6,14 +6,13 @@ use std::sync::Arc;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use super::TransportError;
 use crate::NodeId;
 
 /// HTTP/2 is the only protocol after the handshake.
@@ -133,7 +132,7 @@ fn server(
 fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TransportError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let found = found.map_err(|error| TransportError::pem(what, error))?;
-    if found.is_empty() { Err(TransportError::pem(what, rustls::pki_types::pem::Error::NoItemsFound)) } else { Ok(found) }
+    if found.is_empty() { Err(TransportError::pem(what, pem::Error::NoItemsFound)) } else { Ok(found) }
 }
 
 fn roots(pem: &[u8]) -> Result<RootCertStore, TransportError> {
@@ -142,4 +141,33 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, TransportError> {
         roots.add(certificate).map_err(|error| TransportError::Authority(error.to_string()))?;
     }
     Ok(roots)
+}
+
+/// Errors of [`super::Transport::start`]. The operator has to fix each of them.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TransportError {
+    #[error("{what} is not valid PEM: {reason}. Use the file that starts with -----BEGIN.")]
+    Pem { what: &'static str, reason: String },
+    #[error(
+        "{0} is not a valid DNS name, so no certificate can contain it: use only letters, digits and hyphens in the cluster name"
+    )]
+    Name(String),
+    #[error(
+        "the node's certificate does not list {0} as a subject alternative name: is it another node's? Issue one for this node."
+    )]
+    NotNamed(String),
+    #[error("the cluster CA cannot be used: {0}")]
+    Authority(String),
+    #[error("{what} cannot be used: {error}")]
+    Tls { what: &'static str, error: rustls::Error },
+}
+
+impl TransportError {
+    fn pem(what: &'static str, error: pem::Error) -> Self {
+        let reason = match error {
+            pem::Error::NoItemsFound => "it contains no PEM section of the expected type".to_owned(),
+            other => other.to_string(),
+        };
+        Self::Pem { what, reason }
+    }
 }

@@ -6,9 +6,7 @@
 mod channel;
 mod complaints;
 mod connection;
-mod death;
 mod dialler;
-mod error;
 mod handshake;
 mod hello;
 mod identity;
@@ -21,7 +19,6 @@ mod peers;
 mod progress;
 mod refusal;
 mod socket;
-mod status;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -38,13 +35,13 @@ use tonic::codegen::http::uri::Authority;
 use tonic::service::Routes;
 
 pub use channel::Channel;
-pub(crate) use death::Death;
-pub(crate) use error::TransportError;
+pub(crate) use dialler::Death;
+pub(crate) use identity::TransportError;
 pub use identity::Identity;
 pub(crate) use limits::TransportLimits;
 pub(crate) use memory::{Memory, Remembered};
 pub use progress::{Progress, TrackedChannel};
-pub use status::{PeerState, PeerStatus};
+pub use peer::{PeerState, PeerStatus};
 
 use crate::NodeId;
 use crate::node::held;
