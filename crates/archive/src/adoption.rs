@@ -124,7 +124,7 @@ impl Archive {
     /// Scans a segment that was moved aside. It may skip records that the open segment already has.
     fn scan_rest(&self, path: &Path, first: u64) -> io::Result<Scan> {
         match self.tail.as_ref().filter(|tail| tail.segment.first == first) {
-            Some(tail) => scan_behind(path, first, tail.bytes),
+            Some(tail) => scan_after(path, first, tail.bytes),
             None => Scan::new(path, first),
         }
     }
@@ -141,7 +141,7 @@ impl Archive {
         for segment in view.segments.iter().filter(|segment| segment.first >= touched[0].first) {
             let is_same = segment.first == new.first.0;
             let scan = match is_same {
-                true => scan_behind(&segment.path, segment.first, new.bytes),
+                true => scan_after(&segment.path, segment.first, new.bytes),
                 false => Scan::new(&segment.path, segment.first),
             };
             if let Err(error) = scan.and_then(Scan::finish) {
@@ -176,9 +176,9 @@ impl Archive {
 
 /// Scans a segment, and skips its first `bytes` if it is damaged. The caller has an intact copy of those, because segments with
 /// the same first record are identical up to the end of the shorter one.
-fn scan_behind(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
+fn scan_after(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
     match Live::scan(path, first) {
         (_, Ok(())) => Scan::new(path, first),
-        _ => Scan::behind(path, first, bytes),
+        _ => Scan::starting_at(path, first, bytes),
     }
 }

@@ -102,9 +102,9 @@ impl Archive {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
         let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max;
         // No segment may span a gap, because segments with the same first record must be identical on all replicas.
-        let is_behind_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
+        let is_after_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
         // All records of an entry are in one segment, so that no two segments have the same name.
-        last.0 < head.index && (is_full || is_behind_gap || day_of(head.time_ms) != tail.day)
+        last.0 < head.index && (is_full || is_after_gap || day_of(head.time_ms) != tail.day)
     }
 
     fn begin(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::damage::Damage;
 
 #[cfg(test)]
-use crate::tests::power::{Step, note};
+use crate::tests::power::{FileStep, note};
 
 /// The unit in which file systems allocate and free space.
 pub const BLOCK_BYTES: u64 = 4096;
@@ -26,7 +26,7 @@ impl File {
         let file = fs::File::options().read(true).write(true).create(true).truncate(true).open(path);
         let file = file.map_err(Damage::failed("create", path, 0))?;
         #[cfg(test)]
-        note(Step::Create(path.to_owned()));
+        note(FileStep::Create(path.to_owned()));
         Ok(Self { path: path.to_owned(), file })
     }
 
@@ -43,7 +43,7 @@ impl File {
     pub fn write(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.file.write_all_at(bytes, offset).map_err(Damage::failed("write to", &self.path, offset))?;
         #[cfg(test)]
-        note(Step::Write(self.path.clone(), offset, bytes.to_vec()));
+        note(FileStep::Write(self.path.clone(), offset, bytes.to_vec()));
         Ok(())
     }
 
@@ -53,7 +53,7 @@ impl File {
             return self.write(&vec![0; length], offset);
         }
         #[cfg(test)]
-        note(Step::Write(self.path.clone(), offset, vec![0; length]));
+        note(FileStep::Write(self.path.clone(), offset, vec![0; length]));
         Ok(())
     }
 
@@ -66,14 +66,14 @@ impl File {
     pub fn sync(&self) -> io::Result<()> {
         self.file.sync_data().map_err(Damage::failed("sync", &self.path, 0))?;
         #[cfg(test)]
-        note(Step::Sync(self.path.clone()));
+        note(FileStep::Sync(self.path.clone()));
         Ok(())
     }
 
     pub fn cut(&self, length: u64) -> io::Result<()> {
         self.file.set_len(length).map_err(Damage::failed("cut", &self.path, 0))?;
         #[cfg(test)]
-        note(Step::Cut(self.path.clone(), length));
+        note(FileStep::Cut(self.path.clone(), length));
         Ok(())
     }
 
@@ -121,7 +121,7 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to).map_err(Damage::failed("rename", from, 0))?;
     #[cfg(test)]
-    note(Step::Rename(from.to_owned(), to.to_owned()));
+    note(FileStep::Rename(from.to_owned(), to.to_owned()));
     Ok(())
 }
 
@@ -132,7 +132,7 @@ pub fn remove(path: &Path) -> io::Result<()> {
         removed => removed.map_err(Damage::failed("remove", path, 0))?,
     }
     #[cfg(test)]
-    note(Step::Remove(path.to_owned()));
+    note(FileStep::Remove(path.to_owned()));
     Ok(())
 }
 
@@ -140,7 +140,7 @@ pub fn remove(path: &Path) -> io::Result<()> {
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
     fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(Damage::failed("sync", dir, 0))?;
     #[cfg(test)]
-    note(Step::SyncDir);
+    note(FileStep::SyncDir);
     Ok(())
 }
 

@@ -26,8 +26,8 @@ pub fn page(shared: &SharedArchive, view: &SegmentsSnapshot, query: &RecordQuery
     let missing = shared.missing().filter(|missing| query.after.is_none_or(|after| after < (missing.upto, u32::MAX)));
     let Some(missing) = missing else { return page_of_whole(view, query) };
     // The query reaches into the gap. It can only succeed if it pages backwards and fills its page after the gap.
-    let behind = RecordQuery { after: Some((missing.upto, u32::MAX)), ..query.clone() };
-    let page = if query.backwards { page_of_whole(view, &behind)? } else { RecordPage::default() };
+    let after = RecordQuery { after: Some((missing.upto, u32::MAX)), ..query.clone() };
+    let page = if query.backwards { page_of_whole(view, &after)? } else { RecordPage::default() };
     if page.records.len() < query.max || !query.backwards {
         return Err(missing.damage.clone().into());
     }
@@ -99,7 +99,7 @@ pub fn find_record(view: &SegmentsSnapshot, owner: u64, position: Position) -> i
 }
 
 pub fn locate(view: &SegmentsSnapshot, owner: u64, position: Position) -> io::Result<Option<(Arc<ArchiveSegment>, IndexEntry)>> {
-    let behind = view.segments.partition_point(|segment| segment.first <= position.0);
-    let Some(segment) = view.segments[..behind].last().filter(|segment| segment.last() >= position) else { return Ok(None) };
+    let after = view.segments.partition_point(|segment| segment.first <= position.0);
+    let Some(segment) = view.segments[..after].last().filter(|segment| segment.last() >= position) else { return Ok(None) };
     Ok(segment.find(owner, position)?.map(|entry| (Arc::clone(segment), entry)))
 }

@@ -99,7 +99,7 @@ impl ArchiveSegment {
 
     /// Whether this segment may hold records that match the query.
     pub fn concerns(&self, query: &RecordQuery) -> bool {
-        let is_behind = query.after.is_none_or(|after| self.last() > after);
+        let is_after = query.after.is_none_or(|after| self.last() > after);
         let is_before = query.before.is_none_or(|before| (self.first, 0) < before);
         let in_time = match &self.index {
             Index::Stored(Stored { summary, .. }) => {
@@ -108,7 +108,7 @@ impl ArchiveSegment {
             }
             _ => true,
         };
-        is_behind && is_before && in_time
+        is_after && is_before && in_time
     }
 
     /// The first `max` entries that match the query, in the query's direction.

@@ -96,7 +96,7 @@ pub struct Scan {
 impl Scan {
     /// Starts at the segment's header. `first` is the segment's first index; the file may have any name.
     pub fn new(path: &Path, first: u64) -> io::Result<Self> {
-        let mut scan = Self::behind(path, first, 0)?;
+        let mut scan = Self::starting_at(path, first, 0)?;
         let header = scan.read(HEADER_BYTES)?;
         check_header(&header, first).map_err(|bad| match bad {
             BadHeader::Damaged(what) => Damage::new(path, 0, what),
@@ -107,7 +107,7 @@ impl Scan {
     }
 
     /// Starts at `offset`, which must be the start of a record.
-    pub fn behind(path: &Path, first: u64, offset: u64) -> io::Result<Self> {
+    pub fn starting_at(path: &Path, first: u64, offset: u64) -> io::Result<Self> {
         let mut file = fs::File::open(path).map_err(Damage::failed("open", path, 0))?;
         file.seek(SeekFrom::Start(offset)).map_err(Damage::failed("read", path, offset))?;
         let length = file.metadata().map_err(Damage::failed("read the length of", path, 0))?.len();

@@ -39,7 +39,7 @@ mod tests {
     use crate::disk::{self, Disk};
     use crate::log::Log;
     use crate::state::{SnapshotFile, StateStore};
-    use crate::transport::tests::{authority::Authority, settings};
+    use crate::transport::tests::{authority::TrialCa, settings};
     use crate::{NodeId, RaftSettings, Sizes, accept_loss, inspect};
 
     /// Keeps the files small enough to compare byte by byte.
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn what_a_newer_version_wrote_is_named_and_not_touched() {
-        let authority = Authority::new();
+        let authority = TrialCa::new();
         let raises = [
             ("identity", raise_identity as fn(&std::path::Path)),
             (".segment", raise_segment),

@@ -109,7 +109,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::transport::tests::{authority::Authority, settings};
+    use crate::transport::tests::{authority::TrialCa, settings};
     use crate::{Leader, RaftNode, Step, Stopped};
 
     const GROUP: GroupId = GroupId(5);
@@ -135,7 +135,7 @@ mod tests {
         assert_eq!((stopped.cluster(), stopped.faults().len()), ("new", 0));
         drop(stopped);
         for (start, first) in [(1, 701), (2, 703)] {
-            let settings = settings(&around.join("raft"), Authority::new().identity("new", NODE));
+            let settings = settings(&around.join("raft"), TrialCa::new().identity("new", NODE));
             let node = RaftNode::open(settings, TcpListener::bind("127.0.0.1:0").await.unwrap()).await.unwrap();
             assert_eq!(node.incarnation(), start);
             let (group, mut applied) = node.start(GROUP).await.unwrap();

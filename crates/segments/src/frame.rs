@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn one_behind_rubbish_is_found() {
+    fn one_after_rubbish_is_found() {
         let (written, binding) = frame(b"body", 5);
         let segment = [vec![0xff; 40], written, vec![0; 16]].concat();
         assert_eq!(find(&segment, 0, 5..=9, &binding).map(|(offset, frame)| (offset, frame.number)), Some((40, 5)));

@@ -163,11 +163,11 @@ fn a_page_that_does_not_touch_the_damage_is_served() {
     fs::remove_file(segment_path(dir.path(), &info).with_extension(names::INDEX)).unwrap();
     let archive = open(dir.path());
     let all: Vec<_> = records(COUNT).into_iter().filter(|record| record.owner == 1).collect();
-    let behind = all.iter().filter(|record| record.index > info.last).count();
-    let newest = RecordQuery { owner: 1, backwards: true, max: behind, ..RecordQuery::default() };
+    let after = all.iter().filter(|record| record.index > info.last).count();
+    let newest = RecordQuery { owner: 1, backwards: true, max: after, ..RecordQuery::default() };
     let found = page(&archive, &newest).unwrap();
-    assert_eq!((found.records.as_slice(), found.complete), (&all[all.len() - behind..], false));
-    let damage = page(&archive, &RecordQuery { max: behind + 1, ..newest }).unwrap_err();
+    assert_eq!((found.records.as_slice(), found.complete), (&all[all.len() - after..], false));
+    let damage = page(&archive, &RecordQuery { max: after + 1, ..newest }).unwrap_err();
     assert_eq!(
         damage.to_string(),
         format!("{}, byte 0: the file is truncated in its header", segment_path(dir.path(), &info).display())

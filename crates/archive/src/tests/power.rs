@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::*;
 
 #[derive(Debug, Clone)]
-pub enum Step {
+pub enum FileStep {
     Create(PathBuf),
     Write(PathBuf, u64, Vec<u8>),
     Cut(PathBuf, u64),
@@ -17,16 +17,16 @@ pub enum Step {
 }
 
 thread_local! {
-    static STEPS: RefCell<Option<Vec<Step>>> = const { RefCell::new(None) };
+    static STEPS: RefCell<Option<Vec<FileStep>>> = const { RefCell::new(None) };
 }
 
 /// `disk` says what it has done.
-pub fn note(step: Step) {
+pub fn note(step: FileStep) {
     STEPS.with_borrow_mut(|steps| steps.iter_mut().for_each(|steps| steps.push(step.clone())));
 }
 
 /// Which steps an action takes.
-fn steps_of(action: impl FnOnce()) -> Vec<Step> {
+fn steps_of(action: impl FnOnce()) -> Vec<FileStep> {
     STEPS.set(Some(Vec::new()));
     action();
     STEPS.take().unwrap()
@@ -93,24 +93,24 @@ impl Disk {
         Self { contents, synced_names: names.clone(), names }
     }
 
-    fn make(&mut self, step: &Step) {
+    fn make(&mut self, step: &FileStep) {
         match step {
-            Step::Create(path) => {
+            FileStep::Create(path) => {
                 self.names.insert(path.clone(), self.contents.len());
                 self.contents.push(Content::default());
             }
-            Step::Write(path, offset, bytes) => self.content(path).write(*offset, bytes),
-            Step::Cut(path, length) => self.content(path).now.truncate(*length as usize),
-            Step::Sync(path) => {
+            FileStep::Write(path, offset, bytes) => self.content(path).write(*offset, bytes),
+            FileStep::Cut(path, length) => self.content(path).now.truncate(*length as usize),
+            FileStep::Sync(path) => {
                 let content = self.content(path);
                 (content.synced, content.last_write) = (content.now.clone(), None);
             }
-            Step::Rename(from, to) => {
+            FileStep::Rename(from, to) => {
                 let content = self.names.remove(from).unwrap();
                 self.names.insert(to.clone(), content);
             }
-            Step::Remove(path) => drop(self.names.remove(path).unwrap()),
-            Step::SyncDir => self.synced_names = self.names.clone(),
+            FileStep::Remove(path) => drop(self.names.remove(path).unwrap()),
+            FileStep::SyncDir => self.synced_names = self.names.clone(),
         }
     }
 
@@ -128,7 +128,7 @@ impl Disk {
 }
 
 /// Cuts the power after each of the steps, in each way, and hands over what is left.
-fn each_loss(mut disk: Disk, steps: &[Step], mut check: impl FnMut(&Path, usize, &str)) {
+fn each_loss(mut disk: Disk, steps: &[FileStep], mut check: impl FnMut(&Path, usize, &str)) {
     for (count, step) in steps.iter().enumerate() {
         disk.make(step);
         for unsynced in [Unsynced::Lost, Unsynced::Kept, Unsynced::OnlyLast] {
@@ -161,20 +161,20 @@ fn closing_segments_and_syncing() {
     let (dir, mut archive) = example(3);
     let before = Disk::new(dir.path());
     // Pairs of a step count and the number of records that were synced by then.
-    let mut promised = vec![(0, 3)];
+    let mut durable = vec![(0, 3)];
     let steps = steps_of(|| {
         for number in 3..22 {
             archive.append(&record(number)).unwrap();
             if number % 4 == 0 {
                 archive.sync().unwrap();
-                promised.push((STEPS.with_borrow(|steps| steps.as_ref().unwrap().len()), number + 1));
+                durable.push((STEPS.with_borrow(|steps| steps.as_ref().unwrap().len()), number + 1));
             }
         }
     });
     assert!(archive.segments().len() > 3);
     let (_whole_dir, whole) = example(30);
     each_loss(before, &steps, |dir, count, what| {
-        let synced = promised.iter().rev().find(|(steps, _)| *steps <= count).unwrap().1;
+        let synced = durable.iter().rev().find(|(steps, _)| *steps <= count).unwrap().1;
         let last = open(dir).last();
         assert!(last >= Some((record(synced - 1).index, record(synced - 1).part)), "{what}: {last:?}");
         goes_on(dir, &records(30)[synced as usize..], &whole, what);

@@ -109,13 +109,13 @@ fn open(name: &str) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).open(name)
 }
 
-/// Steps, and what is left when the power goes behind them.
+/// Steps, and what is left when the power goes after them.
 const LEFT: &[(&str, &str, &str)] = &[
     ("nothing happens", "", "old=oldold sub/="),
     ("an unsynced write is lost", "write old 2 NEW", "old=oldold sub/="),
     ("a synced one is kept", "write old 2 NEW\nsync old", "old=olNEWd sub/="),
     ("so with data alone, and its length", "append old NEW\ndatasync old", "old=oldoldNEW sub/="),
-    ("what is written behind the sync is lost", "write old 0 1\ndatasync old\nwrite old 1 2", "old=1ldold sub/="),
+    ("what is written after the sync is lost", "write old 0 1\ndatasync old\nwrite old 1 2", "old=1ldold sub/="),
     ("growth is lost", "append old NEW", "old=oldold sub/="),
     ("a cut is undone", "truncate old 2", "old=oldold sub/="),
     ("a synced cut is kept", "truncate old 2\nsync old", "old=ol sub/="),

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Plan};
+use crate::cluster::{MapCluster, MapPlan};
 use crate::latencies::Latencies;
 use crate::{median, start_load};
 
@@ -28,7 +28,7 @@ pub fn measure() {
     println!("|---|---|---|---|---|---|---|");
     for nodes in [1, 3] {
         for groups in [1, 16] {
-            let cluster = Cluster::start(Plan { nodes, groups, ..Plan::default() });
+            let cluster = MapCluster::start(MapPlan { nodes, groups, ..MapPlan::default() });
             for clients in [1, 64] {
                 run(&cluster, clients);
                 let runs: Vec<Run> = (0..RUNS).map(|_| run(&cluster, clients)).collect();
@@ -49,7 +49,7 @@ pub fn measure() {
 }
 
 /// The clients are spread over the groups, each inside the node that leads its group.
-fn run(cluster: &Cluster, clients: usize) -> Run {
+fn run(cluster: &MapCluster, clients: usize) -> Run {
     let mut loads: Vec<(u64, Vec<String>, usize)> = cluster.ids().into_iter().map(|id| (id, Vec::new(), 0)).collect();
     for group in 1..=cluster.groups {
         let leader = cluster.leader(group);
@@ -81,7 +81,7 @@ fn run(cluster: &Cluster, clients: usize) -> Run {
 }
 
 /// Of all nodes' processes, user and system.
-fn cpu_time(cluster: &Cluster) -> Duration {
+fn cpu_time(cluster: &MapCluster) -> Duration {
     cluster.pids().into_iter().map(of_process).sum()
 }
 

@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Control, Plan, until};
+use crate::cluster::{Control, MapCluster, MapPlan, until};
 
 const GROUPS: u32 = 16;
 
@@ -12,7 +12,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 /// Prints the times, from the kill to the first commit of each group's new leader.
 pub fn measure(rounds: usize) {
-    let mut cluster = Cluster::start(Plan { groups: GROUPS, ..Plan::default() });
+    let mut cluster = MapCluster::start(MapPlan { groups: GROUPS, ..MapPlan::default() });
     let mut killed = Vec::new();
     for _ in 0..rounds {
         let (victim, times) = round(&mut cluster, |cluster, victim| cluster.kill(&[victim]));
@@ -46,7 +46,7 @@ fn print(what: &str, rounds: usize, times: &mut [Duration]) {
 }
 
 /// Every group has a leader again, and every node has heard of it.
-fn settle(cluster: &Cluster) {
+fn settle(cluster: &MapCluster) {
     for group in 1..=GROUPS {
         cluster.leader(group);
         for id in cluster.ids() {
@@ -56,7 +56,7 @@ fn settle(cluster: &Cluster) {
 }
 
 /// Moderate load on all groups, then the end of the node that leads most.
-fn round(cluster: &mut Cluster, end: impl FnOnce(&mut Cluster, u64)) -> (u64, Vec<Duration>) {
+fn round(cluster: &mut MapCluster, end: impl FnOnce(&mut MapCluster, u64)) -> (u64, Vec<Duration>) {
     let leaders: Vec<u64> = (1..=GROUPS).map(|group| cluster.leader(group)).collect();
     let led = |id: u64| leaders.iter().filter(|leader| **leader == id).count();
     let victim = cluster.ids().into_iter().max_by_key(|id| led(*id)).expect("there are nodes");
@@ -83,7 +83,7 @@ fn round(cluster: &mut Cluster, end: impl FnOnce(&mut Cluster, u64)) -> (u64, Ve
 }
 
 /// One client for each group that the node leads, for a while.
-fn load(cluster: &Cluster, id: u64, leaders: &[u64]) {
+fn load(cluster: &MapCluster, id: u64, leaders: &[u64]) {
     let groups: Vec<String> =
         (1..=GROUPS).zip(leaders).filter(|(_, leader)| **leader == id).map(|(group, _)| group.to_string()).collect();
     if groups.is_empty() {
@@ -94,7 +94,7 @@ fn load(cluster: &Cluster, id: u64, leaders: &[u64]) {
     std::thread::spawn(move || Control::connect(address, LIMIT).and_then(|mut control| control.ask(&line)));
 }
 
-fn await_takeover(cluster: &Cluster, id: u64, group: u32, done: mpsc::Sender<(u32, Instant)>) {
+fn await_takeover(cluster: &MapCluster, id: u64, group: u32, done: mpsc::Sender<(u32, Instant)>) {
     let address = cluster.control_addresses()[&id];
     std::thread::spawn(move || {
         let answer = Control::connect(address, LIMIT).and_then(|mut control| control.ask(&format!("takeover {group}")));

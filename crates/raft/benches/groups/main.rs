@@ -24,7 +24,7 @@ mod snapshot;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use cluster::{Cluster, Control};
+use cluster::{Control, MapCluster};
 use latencies::Latencies;
 
 fn main() {
@@ -39,7 +39,7 @@ fn main() {
 }
 
 /// Runs a `load` command on a node, in the background.
-fn start_load(cluster: &Cluster, node: u64, line: String, patience: Duration) -> JoinHandle<Latencies> {
+fn start_load(cluster: &MapCluster, node: u64, line: String, patience: Duration) -> JoinHandle<Latencies> {
     let address = cluster.control_addresses()[&node];
     std::thread::spawn(move || {
         let answer = Control::connect(address, patience).expect("the node answers").ask(&line).expect("the load ends");

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Control, Plan, until};
+use crate::cluster::{Control, MapCluster, MapPlan, until};
 use crate::latencies::Latencies;
 
 /// 100 MB in values of 1 KiB.
@@ -12,7 +12,7 @@ const LIMIT: Duration = Duration::from_secs(300);
 
 /// Prints the longest commit before and during the transfer.
 pub fn measure() {
-    let mut cluster = Cluster::without_groups(Plan { nodes: 2, groups: 1, ..Plan::default() });
+    let mut cluster = MapCluster::without_groups(MapPlan { nodes: 2, groups: 1, ..MapPlan::default() });
     cluster.start_all();
     cluster.create_group(1, &[1]);
     cluster.leader(1);

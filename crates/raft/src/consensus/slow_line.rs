@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::trial::Trial;
 use crate::Leader;
-use crate::transport::tests::line::Line;
+use crate::transport::tests::line::SlowLine;
 
 const MEGABIT: f64 = 125_000.0;
 
@@ -33,9 +33,9 @@ impl Trial {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_behind_a_slow_line_catches_up() {
     let lines = [
-        (Line { bytes_per_second: 100.0 * MEGABIT, delay: Duration::ZERO }, 8 * 1024),
-        (Line { bytes_per_second: 10.0 * MEGABIT, delay: Duration::ZERO }, 1024),
-        (Line { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(80) }, 1),
+        (SlowLine { bytes_per_second: 100.0 * MEGABIT, delay: Duration::ZERO }, 8 * 1024),
+        (SlowLine { bytes_per_second: 10.0 * MEGABIT, delay: Duration::ZERO }, 1024),
+        (SlowLine { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(80) }, 1),
     ];
     for (line, entry_bytes) in lines {
         let trial = Trial::start_behind(&[(4, line)]).await;
@@ -50,7 +50,7 @@ async fn a_replica_behind_a_slow_line_catches_up() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_barrier_passes_between_distant_nodes_but_not_without_a_majority() {
-    let line = Line { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(100) };
+    let line = SlowLine { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(100) };
     let trial = Trial::start_behind(&[1, 2, 3, 4].map(|node| (node, line))).await;
     let passing = async {
         // The first leader may still be deposed by a node that stood at the same time.

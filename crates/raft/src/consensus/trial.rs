@@ -7,8 +7,8 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
-use crate::transport::tests::authority::Authority;
-use crate::transport::tests::line::{Line, NearEnd};
+use crate::transport::tests::authority::TrialCa;
+use crate::transport::tests::line::{NearEnd, SlowLine};
 use crate::transport::tests::settings;
 use crate::{Applied, Group, GroupId, Leader, NodeId, RaftNode, Step};
 
@@ -31,8 +31,8 @@ impl Trial {
     }
 
     /// Starts a cluster in which the listed nodes are reached over slow links.
-    pub async fn start_behind(behind: &[(u64, Line)]) -> Trial {
-        let (root, authority) = (tempfile::tempdir().unwrap(), Authority::new());
+    pub async fn start_behind(behind: &[(u64, SlowLine)]) -> Trial {
+        let (root, authority) = (tempfile::tempdir().unwrap(), TrialCa::new());
         let (mut nodes, mut addresses) = (BTreeMap::new(), BTreeMap::new());
         for id in 1..=4 {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

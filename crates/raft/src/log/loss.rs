@@ -24,7 +24,7 @@ pub(crate) struct Report {
 
 /// A summary of the valid frames that follow the corruption.
 #[derive(Default)]
-struct Behind {
+struct LaterFrames {
     frames: u64,
     last_frame: u64,
     /// For each group, the index after the last entry that it is known to have had.
@@ -47,15 +47,15 @@ pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<
     refuse_foreign(&settings)?;
     let mut report = Report { lost: vec![format!("Log: {damage}.")] };
     let (next_frame, mut index) = (replay.next_frame.unwrap_or(1), replay.index);
-    let behind = look_behind(&settings, &mut index, next_frame)?;
+    let later = scan_later_frames(&settings, &mut index, next_frame)?;
     copy(&settings.dir, keep_copy_in)?;
-    if behind.frames > 0 {
+    if later.frames > 0 {
         report
             .lost
-            .push(format!("Log: {} later frames are readable, but unusable without the frames before them.", behind.frames));
+            .push(format!("Log: {} later frames are readable, but unusable without the frames before them.", later.frames));
     }
-    cut(&mut index, &behind, &mut report);
-    rewrite(&settings, &index, next_frame.max(behind.last_frame + 1))?;
+    cut(&mut index, &later, &mut report);
+    rewrite(&settings, &index, next_frame.max(later.last_frame + 1))?;
     Ok(report)
 }
 
@@ -90,8 +90,8 @@ fn copy(from: &Path, to: &Path) -> Result<(), LogError> {
 }
 
 /// Scans all segments for valid frames that were not replayed. Fails on a frame of a newer version, which must not be discarded.
-fn look_behind(settings: &LogSettings, index: &mut Index, next_frame: u64) -> Result<Behind, LogError> {
-    let mut behind = Behind::default();
+fn scan_later_frames(settings: &LogSettings, index: &mut Index, next_frame: u64) -> Result<LaterFrames, LogError> {
+    let mut later = LaterFrames::default();
     for number in segment::list(&settings.dir)? {
         let path = segment::path(&settings.dir, number);
         let (file, bytes) = read_file(&path)?;
@@ -105,20 +105,20 @@ fn look_behind(settings: &LogSettings, index: &mut Index, next_frame: u64) -> Re
             }
             if frame.kind != FrameKind::Seal {
                 at = frame.end;
-                behind.last_frame = behind.last_frame.max(frame.number);
-                behind.frames += u64::from(frame.kind == FrameKind::Changes);
+                later.last_frame = later.last_frame.max(frame.number);
+                later.frames += u64::from(frame.kind == FrameKind::Changes);
                 let ops = match loaded.ops(&frame) {
                     Err(newer @ LogError::Newer { .. }) => return Err(newer),
                     ops => ops.unwrap_or_default(),
                 };
-                ops.iter().for_each(|(_, op)| behind.note(op, index));
+                ops.iter().for_each(|(_, op)| later.note(op, index));
             }
         }
     }
-    Ok(behind)
+    Ok(later)
 }
 
-impl Behind {
+impl LaterFrames {
     fn note(&mut self, op: &Op, index: &mut Index) {
         match op {
             Op::Append { group, first, entries } => self.had(*group, first.saturating_add(entries.len() as u64)),
@@ -145,11 +145,11 @@ impl Behind {
 }
 
 /// Truncates each group at its first lost entry, and reports the lost range.
-fn cut(index: &mut Index, behind: &Behind, report: &mut Report) {
-    let groups: BTreeSet<u32> = index.groups.keys().chain(behind.next.keys()).copied().collect();
+fn cut(index: &mut Index, later: &LaterFrames, report: &mut Report) {
+    let groups: BTreeSet<u32> = index.groups.keys().chain(later.next.keys()).copied().collect();
     for group in groups {
         let stored = index.groups.entry(group).or_default();
-        let had = stored.span.next.max(behind.next.get(&group).copied().unwrap_or(0));
+        let had = stored.span.next.max(later.next.get(&group).copied().unwrap_or(0));
         let gone = stored.places.iter().position(|place| *place == EntryLocation::GONE).map(|at| stored.span.first + at as u64);
         let next = gone.unwrap_or(stored.span.next);
         if let Some(from) = gone {

@@ -162,15 +162,15 @@ impl<'a> Replay<'a> {
     }
 
     /// Checks the data after the last valid frame or seal. A torn frame is allowed, but a valid later frame proves corruption.
-    fn open_end(&self, loaded: &Loaded, end: usize, behind: usize) -> Result<End, LogError> {
+    fn open_end(&self, loaded: &Loaded, end: usize, valid_end: usize) -> Result<End, LogError> {
         let content_end = frame::content_end(&loaded.bytes);
         let next = self.next_frame.unwrap_or(1);
         let later = next..=next.saturating_add((loaded.bytes.len() / HEAD_BYTES) as u64);
-        if content_end > behind
-            && let Some((later, frame)) = frame::find(&loaded.bytes, behind, later, &loaded.binding)
+        if content_end > valid_end
+            && let Some((later, frame)) = frame::find(&loaded.bytes, valid_end, later, &loaded.binding)
         {
             let reason = format!("frame {next} is invalid, but a valid frame {} follows at byte {later}", frame.number);
-            return Err(loaded.damaged(behind, reason));
+            return Err(loaded.damaged(valid_end, reason));
         }
         Ok(End::Open { end, content_end })
     }

@@ -1,12 +1,12 @@
 //! Wraps the sled database, and adds the syncs and checks that make its writes durable.
 
-use std::fs::File;
 use std::convert::Infallible;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::{io, thread};
+use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use super::StateError;
 use crate::{directory, fatal};

@@ -12,12 +12,12 @@ use tokio::io::AsyncReadExt as _;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::NodeId;
 use super::connection::{self, Connection};
 use super::handshake::Failure;
 use super::local::Local;
 use super::peer::{Event, Link, Peer};
 use super::socket::{End, connect, is_broken};
+use crate::NodeId;
 use crate::node::held;
 
 /// The delays between probes of the peer's listener. A probe that is reset is repeated, because a dying process may close its

@@ -36,12 +36,12 @@ use tonic::service::Routes;
 
 pub use channel::Channel;
 pub(crate) use dialler::Death;
-pub(crate) use identity::TransportError;
 pub use identity::Identity;
+pub(crate) use identity::TransportError;
 pub(crate) use limits::TransportLimits;
 pub(crate) use memory::{Memory, Remembered};
-pub use progress::{Progress, TrackedChannel};
 pub use peer::{PeerState, PeerStatus};
+pub use progress::{Progress, TrackedChannel};
 
 use crate::NodeId;
 use crate::node::held;

@@ -10,8 +10,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 
-use super::local::Local;
 use super::Remembered;
+use super::local::Local;
 use crate::NodeId;
 
 /// The capacity of the dialler's event queue. Further events are dropped, because the queued ones already make it check the peer.

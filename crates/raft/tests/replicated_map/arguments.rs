@@ -7,13 +7,13 @@ use std::time::Duration;
 use conclave_raft::{Identity, NodeId, RaftSettings, Sizes, Timing};
 
 /// What the process was told.
-pub struct Arguments {
+pub struct MapArguments {
     pub settings: RaftSettings,
     pub peer_listen: String,
     pub control_listen: String,
 }
 
-impl Arguments {
+impl MapArguments {
     /// Reads `--name value` pairs; every name must be known and every value must be readable.
     pub fn parse(arguments: &[String]) -> Result<Self, String> {
         let mut given = BTreeMap::new();

@@ -24,7 +24,7 @@ fn main() -> ExitCode {
     if arguments.first().is_some_and(|first| first == "accept-loss") {
         return accept_loss(&arguments[1..]);
     }
-    let arguments = match arguments::Arguments::parse(&arguments) {
+    let arguments = match arguments::MapArguments::parse(&arguments) {
         Ok(arguments) => arguments,
         Err(error) => {
             eprintln!("replicated-map: {error}");

@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 
-use crate::arguments::Arguments;
+use crate::arguments::MapArguments;
 use crate::command;
 use crate::map::Shared;
 use crate::{EXIT_DATA, EXIT_IO};
@@ -38,7 +38,7 @@ impl Server {
 }
 
 /// Runs until told to quit, or until the node cannot go on.
-pub async fn serve(arguments: Arguments) -> ExitCode {
+pub async fn serve(arguments: MapArguments) -> ExitCode {
     let dir = arguments.settings.dir.clone();
     match run(arguments).await {
         Ok(code) => code,
@@ -58,7 +58,7 @@ enum Stop {
     Listen(std::io::Error),
 }
 
-async fn run(arguments: Arguments) -> Result<ExitCode, Stop> {
+async fn run(arguments: MapArguments) -> Result<ExitCode, Stop> {
     let peers = TcpListener::bind(&arguments.peer_listen).await.map_err(Stop::Listen)?;
     let control = TcpListener::bind(&arguments.control_listen).await.map_err(Stop::Listen)?;
     let node = RaftNode::open(arguments.settings, peers).await.map_err(Stop::Open)?;

@@ -2,8 +2,8 @@
 //!
 //! The long form: `CONCLAVE_ROUNDS=10 cargo test -p conclave-raft --test slow cuts::`
 
-use crate::cluster::{Cluster, Plan, until, within};
-use crate::record::Clients;
+use crate::cluster::{MapCluster, MapPlan, until, within};
+use crate::record::MapClients;
 use crate::rounds;
 use std::time::Duration;
 
@@ -11,18 +11,18 @@ use std::time::Duration;
 const ELECTION_LIMIT: Duration = Duration::from_secs(20);
 
 /// A cluster whose wires can be cut, and clients that can reach every node all the time.
-fn wired() -> (Cluster, Clients) {
-    Cluster::with_clients(Plan { groups: 3, wired: true, ..Plan::default() })
+fn wired() -> (MapCluster, MapClients) {
+    MapCluster::with_clients(MapPlan { groups: 3, wired: true, ..MapPlan::default() })
 }
 
-fn finish(cluster: &Cluster, clients: Clients) {
+fn finish(cluster: &MapCluster, clients: MapClients) {
     cluster.wires().mend_all();
     clients.await_each_group();
     cluster.finish(clients);
 }
 
 /// In each round, `isolate` cuts wires of group 1's leader and waits for the effect. Then all wires are mended.
-fn each_round(isolate: impl Fn(&Cluster, &Clients, u64)) {
+fn each_round(isolate: impl Fn(&MapCluster, &MapClients, u64)) {
     let (cluster, clients) = wired();
     for _ in 0..rounds(2) {
         clients.await_commits(40);
@@ -34,7 +34,7 @@ fn each_round(isolate: impl Fn(&Cluster, &Clients, u64)) {
 }
 
 /// Another node leads group 1, and commits.
-fn await_other(cluster: &Cluster, clients: &Clients, old: u64) {
+fn await_other(cluster: &MapCluster, clients: &MapClients, old: u64) {
     within(ELECTION_LIMIT, &format!("another leader than {old}"), || cluster.leader_now(1).filter(|leader| *leader != old));
     clients.await_each_group();
 }

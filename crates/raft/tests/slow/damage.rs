@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Plan, SMALL, within};
-use crate::record::{Append, Clients, Outcome, Record};
+use crate::cluster::{MapCluster, MapPlan, SMALL, within};
+use crate::record::{Append, AppendOutcome, MapClients, Observations};
 use conclave_preload::Orders;
 
 /// Exit code of a node whose data are damaged, or that its peers refuse.
@@ -19,8 +19,8 @@ const BEFORE: u64 = 150;
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(30);
 
 /// A cluster under load.
-fn loaded(arguments: &[&str]) -> (Cluster, Clients) {
-    let (cluster, clients) = Cluster::with_clients(Plan { groups: 2, arguments, ..Plan::default() });
+fn loaded(arguments: &[&str]) -> (MapCluster, MapClients) {
+    let (cluster, clients) = MapCluster::with_clients(MapPlan { groups: 2, arguments, ..MapPlan::default() });
     clients.await_commits(BEFORE);
     (cluster, clients)
 }
@@ -41,7 +41,7 @@ fn flip(path: &Path, at: usize) {
 }
 
 /// The node must exit, at once or when it meets its peers, with a message that contains all `parts`.
-fn assert_refused(cluster: &mut Cluster, id: u64, parts: &[&str]) {
+fn assert_refused(cluster: &mut MapCluster, id: u64, parts: &[&str]) {
     let ended = match cluster.try_start_node(id) {
         Ok(()) => cluster.node(id).ended(),
         Err(ended) => ended,
@@ -52,7 +52,7 @@ fn assert_refused(cluster: &mut Cluster, id: u64, parts: &[&str]) {
     }
 }
 
-fn finish(cluster: &Cluster, clients: Clients) {
+fn finish(cluster: &MapCluster, clients: MapClients) {
     clients.await_each_group();
     cluster.finish(clients);
 }
@@ -70,7 +70,7 @@ fn a_flipped_bit_in_the_log_keeps_the_node_out() {
 #[test]
 fn a_deleted_state_comes_back_from_the_log() {
     let arguments = &["--checkpoint-ms", "100", "--keep-entries", "1000000"];
-    let (mut cluster, clients) = Cluster::with_clients(Plan { nodes: 1, groups: 2, arguments, ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { nodes: 1, groups: 2, arguments, ..MapPlan::default() });
     clients.await_commits(BEFORE);
     for group in 1..=2 {
         cluster.ask(1, &format!("checkpoint {group}"));
@@ -106,7 +106,7 @@ fn a_damaged_state_is_set_aside() {
     finish(&cluster, clients);
 }
 
-fn await_purge(cluster: &Cluster, id: u64) {
+fn await_purge(cluster: &MapCluster, id: u64) {
     for group in 1..=cluster.groups {
         within(CATCH_UP_LIMIT, "the log is purged", || cluster.status_number(id, group, "purged"));
     }
@@ -154,11 +154,11 @@ fn an_old_backup_is_refused() {
 /// It has less than it said to have, and its peers remember.
 #[test]
 fn a_node_whose_disk_lied_is_refused() {
-    let mut cluster = Cluster::start(Plan { groups: 2, forgetful: true, ..Plan::default() });
+    let mut cluster = MapCluster::start(MapPlan { groups: 2, forgetful: true, ..MapPlan::default() });
     cluster.kill(&[3]);
     cluster.node(3).orders = Orders::lie("sync@/log/");
     cluster.start_node(3);
-    let clients = Clients::start(&cluster);
+    let clients = MapClients::start(&cluster);
     clients.await_commits(BEFORE);
     cluster.lose_power(&[3], None);
     cluster.node(3).orders = Orders::default();
@@ -181,7 +181,7 @@ fn copy_tree(from: &Path, to: &Path) {
 
 #[test]
 fn a_node_alone_stops_until_a_person_accepts_the_loss() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan { nodes: 1, groups: 1, arguments: &[], ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { nodes: 1, groups: 1, arguments: &[], ..MapPlan::default() });
     clients.await_commits(BEFORE);
     let record = clients.stop();
     cluster.kill(&[1]);
@@ -246,12 +246,12 @@ fn copies(dir: &Path, name: &std::ffi::OsStr) -> Vec<PathBuf> {
 }
 
 /// Something is lost, but nothing is wrong: what is left of each list is how it began.
-fn assert_a_beginning_is_left(cluster: &Cluster, record: &Record) {
-    let problems = cluster.try_verify(record).expect_err("what stood behind the damage is lost");
+fn assert_a_beginning_is_left(cluster: &MapCluster, record: &Observations) {
+    let problems = cluster.try_verify(record).expect_err("what stood after the damage is lost");
     let is_loss = |line: &str| line.starts_with("Lost(") || line.starts_with("ReadOfAnotherPast(") || line.ends_with(" in all");
     assert!(problems.lines().all(is_loss), "{problems}");
     let committed = |append: &&Append| match append.outcome {
-        Outcome::Committed(index) => Some(index),
+        AppendOutcome::Committed(index) => Some(index),
         _ => None,
     };
     let first = record.appends.iter().filter(|append| committed(append).is_some()).min_by_key(committed).expect("a commit");

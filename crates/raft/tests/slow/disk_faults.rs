@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Ended, Plan, SMALL, within};
-use crate::record::{Append, Clients, Outcome, Record};
+use crate::cluster::{Ended, MapCluster, MapPlan, SMALL, within};
+use crate::record::{Append, AppendOutcome, MapClients, Observations};
 use conclave_preload::Orders;
 
 /// Exit code of a disk that fails.
@@ -27,7 +27,7 @@ const EIO: (&str, i32) = ("EIO", 5);
 const ENOSPC: (&str, i32) = ("ENOSPC", 28);
 
 /// A run's disk.
-const ALONE: Plan<'_> = Plan { nodes: 1, groups: 1, arguments: SMALL, forgetful: true, wired: false };
+const ALONE: MapPlan<'_> = MapPlan { nodes: 1, groups: 1, arguments: SMALL, forgetful: true, wired: false };
 
 /// Which calls fail, in turn: all, or all of the first and then ever fewer.
 fn calls() -> Vec<u64> {
@@ -90,7 +90,7 @@ fn each_of(all: impl Iterator<Item = Orders>, number: i32) -> Vec<String> {
         };
         println!("{order}: {hit}");
         assert_eq!(ended.code, Some(EXIT_IO), "{order}, {hit}: {}", ended.said);
-        // Not always the call that was met: what closes behind it meets the same. The second form of the number is sled's.
+        // Not always the call that was met: what closes after it meets the same. The second form of the number is sled's.
         let named = [format!("os error {number}"), format!("code: {number},")].iter().any(|form| ended.said.contains(form));
         assert!(named && ended.said.contains("/node-1"), "{order}, {hit}: {}", ended.said);
         // The disk has the only word: a group that hears of it would end the process as well, with another code.
@@ -103,9 +103,9 @@ fn each_of(all: impl Iterator<Item = Orders>, number: i32) -> Vec<String> {
 /// How the node ended, and what failed; `None` if all went well. Then its power goes as well, and it must come back with all that it acknowledged.
 fn run(orders: Orders) -> Option<(Ended, String)> {
     let order = orders.fail.clone();
-    let mut cluster = Cluster::without_groups(ALONE);
+    let mut cluster = MapCluster::without_groups(ALONE);
     cluster.node(1).orders = orders;
-    let mut record = Record::default();
+    let mut record = Observations::default();
     let ended = live(&mut cluster, &mut record);
     let hit = cluster.node(1).disk.clone().expect("its disk is forgetful").hit();
     let Some(ended) = ended else {
@@ -124,7 +124,7 @@ fn run(orders: Orders) -> Option<(Ended, String)> {
 }
 
 /// A whole life with all that a disk is used for. Gives how it ended, if it did not reach its own end.
-fn live(cluster: &mut Cluster, record: &mut Record) -> Option<Ended> {
+fn live(cluster: &mut MapCluster, record: &mut Observations) -> Option<Ended> {
     if let Err(ended) = cluster.try_start_node(1) {
         return Some(ended);
     }
@@ -148,7 +148,7 @@ fn live(cluster: &mut Cluster, record: &mut Record) -> Option<Ended> {
 }
 
 /// One append, repeated while nobody leads yet.
-fn append(cluster: &mut Cluster, number: u64, record: &mut Record) -> Option<Ended> {
+fn append(cluster: &mut MapCluster, number: u64, record: &mut Observations) -> Option<Ended> {
     let key = (1, "k".to_owned());
     let item = number.to_string();
     let asked = std::time::Instant::now();
@@ -157,7 +157,7 @@ fn append(cluster: &mut Cluster, number: u64, record: &mut Record) -> Option<End
         answer => Some(answer),
     });
     let committed = answer.as_deref().and_then(|answer| answer.strip_prefix("committed "));
-    let outcome = committed.map_or(Outcome::Unknown, |index| Outcome::Committed(index.parse().expect("an index")));
+    let outcome = committed.map_or(AppendOutcome::Unknown, |index| AppendOutcome::Committed(index.parse().expect("an index")));
     record.appends.push(Append { key, item, asked, answered: std::time::Instant::now(), outcome });
     answer.is_none().then(|| cluster.node(1).ended())
 }
@@ -166,13 +166,14 @@ fn append(cluster: &mut Cluster, number: u64, record: &mut Record) -> Option<End
 #[test]
 fn the_others_go_on() {
     for order in ["fdatasync@/log/:150:EIO", "write@/log/:150:ENOSPC", "write@/state/db:20:EIO"] {
-        let mut cluster = Cluster::without_groups(Plan { groups: 3, arguments: SMALL, forgetful: true, ..Plan::default() });
+        let mut cluster =
+            MapCluster::without_groups(MapPlan { groups: 3, arguments: SMALL, forgetful: true, ..MapPlan::default() });
         cluster.node(1).orders = Orders::fail(order);
         cluster.start_all();
         for group in 1..=3 {
             cluster.create_group(group, &[1, 2, 3]);
         }
-        let clients = Clients::start(&cluster);
+        let clients = MapClients::start(&cluster);
         let ended = cluster.node(1).ended();
         assert_eq!(ended.code, Some(EXIT_IO), "{order}: {}", ended.said);
         clients.await_each_group();

@@ -2,7 +2,7 @@
 //!
 //! The long form: `CONCLAVE_ROUNDS=20 cargo test -p conclave-raft --test slow kill::`
 
-use crate::cluster::{Cluster, Plan, SMALL};
+use crate::cluster::{MapCluster, MapPlan, SMALL};
 use crate::rounds;
 use conclave_preload::Dice;
 
@@ -11,7 +11,7 @@ const BETWEEN: u64 = 60;
 
 #[test]
 fn one_node_after_the_other() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan { arguments: SMALL, ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { arguments: SMALL, ..MapPlan::default() });
     let mut dice = Dice::new(7);
     for round in 0..rounds(4) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -26,7 +26,7 @@ fn one_node_after_the_other() {
 
 #[test]
 fn all_nodes_at_once() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan { arguments: SMALL, ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { arguments: SMALL, ..MapPlan::default() });
     let mut dice = Dice::new(8);
     for round in 0..rounds(3) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));

@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Plan, SMALL, seen_within, until, within};
-use crate::record::Clients;
+use crate::cluster::{MapCluster, MapPlan, SMALL, seen_within, until, within};
+use crate::record::MapClients;
 use crate::rounds;
 
 /// For a node that was away to have what the others have.
@@ -21,30 +21,30 @@ const EMPTY_MAJORITY_WAIT: Duration = Duration::from_secs(4);
 const BEHIND: u64 = 100_000;
 
 /// A cluster of so many nodes, started and introduced, and no group yet.
-fn nodes(nodes: u64, groups: u32, arguments: &[&str]) -> Cluster {
-    let mut cluster = Cluster::without_groups(Plan { nodes, groups, arguments, ..Plan::default() });
+fn nodes(nodes: u64, groups: u32, arguments: &[&str]) -> MapCluster {
+    let mut cluster = MapCluster::without_groups(MapPlan { nodes, groups, arguments, ..MapPlan::default() });
     cluster.start_all();
     cluster
 }
 
 /// A node joins a group as a learner, and votes once it has everything.
-fn join(cluster: &Cluster, group: u32, id: u64) {
+fn join(cluster: &MapCluster, group: u32, id: u64) {
     assert_eq!(cluster.ask(id, &format!("start {group}")), "ok");
     change(cluster, group, &format!("learner {group} {id}"));
     change(cluster, group, &format!("promote {group} {id}"));
 }
 
 /// A change of membership is asked for until it is done: one that is unknown may have been.
-fn change(cluster: &Cluster, group: u32, line: &str) {
+fn change(cluster: &MapCluster, group: u32, line: &str) {
     cluster.ask_leader_until(group, line, |answer| answer == "ok");
 }
 
 /// Entries of a key, a count and a size. A leader that is replaced meanwhile leaves them to the next one, who begins again.
-fn fill(cluster: &Cluster, group: u32, what: &str) {
+fn fill(cluster: &MapCluster, group: u32, what: &str) {
     cluster.ask_leader_until(group, &format!("fill {group} {what}"), |answer| answer == "ok");
 }
 
-fn voters(cluster: &Cluster, group: u32) -> String {
+fn voters(cluster: &MapCluster, group: u32) -> String {
     cluster.status(cluster.leader(group), group, "voters")
 }
 
@@ -55,10 +55,10 @@ fn a_snapshot_is_installed_while_clients_write() {
         cluster.create_group(group, &[1, 2, 3]);
         fill(&cluster, group, "f 2000 1000");
     }
-    let clients = Clients::start(&cluster);
+    let clients = MapClients::start(&cluster);
     clients.await_each_group();
     for group in 1..=2 {
-        // It purges behind a checkpoint, which comes when it comes.
+        // It purges after a checkpoint, which comes when it comes.
         let purged =
             within(CATCH_UP_LIMIT, "the log is purged", || cluster.status_number(cluster.leader_now(group)?, group, "purged"));
         join(&cluster, group, 4);
@@ -82,7 +82,7 @@ fn a_follower_far_behind_gets_the_log() {
 }
 
 fn catch_up(arguments: &[&str], snapshot: bool) {
-    let mut cluster = Cluster::start(Plan { groups: 1, arguments, ..Plan::default() });
+    let mut cluster = MapCluster::start(MapPlan { groups: 1, arguments, ..MapPlan::default() });
     let leader = cluster.leader(1);
     let follower = if leader == 3 { 2 } else { 3 };
     cluster.kill(&[follower]);
@@ -92,7 +92,7 @@ fn catch_up(arguments: &[&str], snapshot: bool) {
     cluster.patience = patience;
     println!("{BEHIND} entries in {:?}", start.elapsed());
     if snapshot {
-        // Whoever leads when the follower is back. It purges behind a checkpoint, which comes when it comes.
+        // Whoever leads when the follower is back. It purges after a checkpoint, which comes when it comes.
         for id in cluster.answering() {
             until(CATCH_UP_LIMIT, "the log is purged", || cluster.status_number(id, 1, "purged") >= Some(BEHIND / 2));
         }
@@ -102,14 +102,14 @@ fn catch_up(arguments: &[&str], snapshot: bool) {
     until(CATCH_UP_LIMIT, "the follower has everything", || cluster.status_number(follower, 1, "applied") >= Some(BEHIND));
     println!("caught up in {:?}", start.elapsed());
     assert_eq!(cluster.status_number(follower, 1, "purged") >= Some(BEHIND / 2), snapshot);
-    cluster.verify(&crate::record::Record::default());
+    cluster.verify(&crate::record::Observations::default());
 }
 
 #[test]
 fn one_node_grows_to_three_and_five_and_shrinks_to_three() {
     let mut cluster = nodes(5, 1, SMALL);
     cluster.create_group(1, &[1]);
-    let clients = Clients::start(&cluster);
+    let clients = MapClients::start(&cluster);
     clients.await_commits(50);
     for id in 2..=5 {
         join(&cluster, 1, id);
@@ -134,7 +134,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_to_three() {
 }
 
 /// Takes the leader out of group 1. Whoever leads then knows whether it is done.
-fn change_or_gone(cluster: &Cluster, leader: u64) {
+fn change_or_gone(cluster: &MapCluster, leader: u64) {
     let line = format!("remove 1 {leader}");
     within(CATCH_UP_LIMIT, &format!("node {leader} is no voter"), || {
         let now = cluster.leader_now(1)?;
@@ -153,7 +153,7 @@ fn a_node_is_replaced_by_another() {
     for group in 1..=3 {
         cluster.create_group(group, &[1, 2, 3]);
     }
-    let clients = Clients::start(&cluster);
+    let clients = MapClients::start(&cluster);
     clients.await_each_group();
     for group in 1..=3 {
         assert_eq!(cluster.ask(4, &format!("start {group}")), "ok");
@@ -167,7 +167,7 @@ fn a_node_is_replaced_by_another() {
 
 #[test]
 fn leaders_hand_over_under_load() {
-    let (cluster, clients) = Cluster::with_clients(Plan::default());
+    let (cluster, clients) = MapCluster::with_clients(MapPlan::default());
     for round in 0..rounds(6) {
         for group in 1..=cluster.groups {
             let leader = cluster.leader(group);
@@ -184,7 +184,7 @@ fn leaders_hand_over_under_load() {
 
 #[test]
 fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan { groups: 1, ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { groups: 1, ..MapPlan::default() });
     clients.await_commits(20);
     let answer = cluster.ask(cluster.leader(1), "transfer 1 any 1 2 3");
     assert!(answer.contains("no other node is eligible"), "{answer}");
@@ -217,7 +217,7 @@ fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
 /// Nobody can take it: that is said in time as well, and the group goes on when the others are back.
 #[test]
 fn a_transfer_that_nobody_can_take_is_refused() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan { groups: 1, ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { groups: 1, ..MapPlan::default() });
     clients.await_commits(20);
     let leader = cluster.leader(1);
     let others = cluster.others(leader);

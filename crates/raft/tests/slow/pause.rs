@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Plan, within};
+use crate::cluster::{MapCluster, MapPlan, within};
 use crate::rounds;
 
 /// For others to be elected, all groups of a node at once, on a busy machine.
@@ -12,7 +12,7 @@ const ELECTION_LIMIT: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_paused_leader_comes_back_and_does_no_harm() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan::default());
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan::default());
     for round in 0..rounds(3) {
         clients.await_commits(50);
         let victim = cluster.leader(1);
@@ -36,13 +36,13 @@ fn a_paused_leader_comes_back_and_does_no_harm() {
 }
 
 /// The groups that a node leads, with the token of its leadership.
-fn led_by(cluster: &Cluster, id: u64) -> Vec<(u32, String)> {
+fn led_by(cluster: &MapCluster, id: u64) -> Vec<(u32, String)> {
     let token = |group| cluster.ask(id, &format!("lead {group}")).strip_prefix("us ").map(|token| (group, token.to_owned()));
     (1..=cluster.groups).filter_map(token).collect()
 }
 
 /// From its first answer on, a leader that another one followed does not say that it leads as it did, and commits nothing under that leadership.
-fn assert_deposed(cluster: &Cluster, id: u64, group: u32, token: &str) {
+fn assert_deposed(cluster: &MapCluster, id: u64, group: u32, token: &str) {
     assert_ne!(cluster.ask(id, &format!("lead {group}")), format!("us {token}"), "node {id}, group {group}");
     let answer = cluster.ask(id, &format!("putif {group} {token} stale-{token} 1"));
     assert!(answer.starts_with("refused ") || answer.starts_with("unknown "), "node {id}, group {group}: {answer}");
@@ -51,7 +51,7 @@ fn assert_deposed(cluster: &Cluster, id: u64, group: u32, token: &str) {
         assert_ne!(answer, format!("us {token}"), "node {id}, group {group}");
         (answer != "nobody").then_some(())
     });
-    // Behind a barrier: a refused proposal is nowhere.
+    // After a barrier: a refused proposal is nowhere.
     if answer.starts_with("refused ") {
         let seen = cluster.ask_leader_until(group, &format!("get {group} stale-{token}"), |answer| {
             answer.starts_with("none ") || answer.starts_with("value ")
@@ -63,7 +63,7 @@ fn assert_deposed(cluster: &Cluster, id: u64, group: u32, token: &str) {
 /// A proposal that reaches a paused leader lies there until it wakes; it must not be answered as committed unless it is.
 #[test]
 fn what_a_paused_leader_was_asked_is_not_committed_behind_the_back_of_another() {
-    let mut cluster = Cluster::start(Plan { groups: 1, ..Plan::default() });
+    let mut cluster = MapCluster::start(MapPlan { groups: 1, ..MapPlan::default() });
     let victim = cluster.leader(1);
     cluster.node(victim).pause();
     let address = cluster.node(victim).control_address;
@@ -88,7 +88,7 @@ fn what_a_paused_leader_was_asked_is_not_committed_behind_the_back_of_another() 
 /// Prints how long it takes; how long it may take is for the benchmark.
 #[test]
 fn the_leader_of_all_groups_dies() {
-    let (mut cluster, clients) = Cluster::with_clients(Plan { groups: 8, ..Plan::default() });
+    let (mut cluster, clients) = MapCluster::with_clients(MapPlan { groups: 8, ..MapPlan::default() });
     let mut all = Vec::new();
     for round in 0..rounds(3) {
         let victim = 1 + round % 3;
@@ -106,7 +106,7 @@ fn the_leader_of_all_groups_dies() {
 }
 
 /// Has a node lead a group.
-fn gather(cluster: &Cluster, group: u32, to: u64) {
+fn gather(cluster: &MapCluster, group: u32, to: u64) {
     within(ELECTION_LIMIT, &format!("node {to} leads group {group}"), || {
         let leader = cluster.leader_now(group)?;
         if leader != to {

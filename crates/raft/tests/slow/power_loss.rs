@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Plan, SMALL, within};
-use crate::record::Clients;
+use crate::cluster::{MapCluster, MapPlan, SMALL, within};
+use crate::record::MapClients;
 use crate::rounds;
 use conclave_preload::{Dice, Orders};
 
@@ -20,11 +20,11 @@ const PURGE_LIMIT: Duration = Duration::from_secs(30);
 /// A cluster that is well answers far sooner.
 const SHORT_PATIENCE: Duration = Duration::from_secs(8);
 
-const FORGETFUL: Plan<'_> = Plan { nodes: 3, groups: 3, arguments: SMALL, forgetful: true, wired: false };
+const FORGETFUL: MapPlan<'_> = MapPlan { nodes: 3, groups: 3, arguments: SMALL, forgetful: true, wired: false };
 
 #[test]
 fn of_all_nodes() {
-    let (mut cluster, clients) = Cluster::with_clients(FORGETFUL);
+    let (mut cluster, clients) = MapCluster::with_clients(FORGETFUL);
     let mut dice = Dice::new(21);
     for round in 0..rounds(4) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -39,7 +39,7 @@ fn of_all_nodes() {
 
 #[test]
 fn of_one_node() {
-    let (mut cluster, clients) = Cluster::with_clients(FORGETFUL);
+    let (mut cluster, clients) = MapCluster::with_clients(FORGETFUL);
     let mut dice = Dice::new(22);
     for round in 0..rounds(4) {
         clients.await_commits(BETWEEN + dice.below(BETWEEN));
@@ -58,7 +58,7 @@ fn whim(dice: &mut Dice, round: u64) -> Option<u64> {
 }
 
 /// Every group on every node has thrown away a part of its log.
-fn await_purge(cluster: &Cluster) {
+fn await_purge(cluster: &MapCluster) {
     for group in 1..=cluster.groups {
         for id in cluster.ids() {
             let what = format!("the log of group {group} on node {id} is purged");
@@ -84,12 +84,12 @@ fn with_a_state_that_is_not_synced_it_is_seen() {
 /// What is found wrong after all nodes lost their power, when their disks lied about these syncs.
 fn lie(order: &str) -> String {
     for round in 0..3 {
-        let mut cluster = Cluster::start(FORGETFUL);
+        let mut cluster = MapCluster::start(FORGETFUL);
         let all = cluster.ids();
         cluster.kill(&all);
         all.iter().for_each(|id| cluster.node(*id).orders = Orders::lie(order));
         cluster.start_all();
-        let clients = Clients::with_seed(&cluster, round);
+        let clients = MapClients::with_seed(&cluster, round);
         clients.await_commits(BETWEEN);
         await_purge(&cluster);
         let record = clients.stop();

@@ -65,7 +65,7 @@ fn every_byte_flipped_in_turn() {
             flipped[at] ^= 1 << (at % 8);
             write(&file, &flipped);
             let result = content_of(dir.path());
-            // The seal has nothing to lose, nor have the zeros behind it.
+            // The seal has nothing to lose, nor have the zeros after it.
             if file == last && at >= sealed {
                 assert_eq!(result.unwrap(), expected, "byte {at} of {}", file.display());
             } else {

@@ -106,7 +106,7 @@ fn what_is_lost_is_told_and_what_was_purged_later_is_not_missed() {
     let kept = content_of(dir.path()).unwrap();
     assert!(report.lost[0].contains("0000000000000001.segment is corrupt at byte"), "{report}");
     assert!(report.lost.iter().any(|line| line.ends_with(" to 11.")), "{report}");
-    // Slots have their newest readable value, and group 3 goes on behind its purge.
+    // Slots have their newest readable value, and group 3 goes on after its purge.
     assert_eq!(kept[&1].2, expected[&1].2);
     assert_eq!(kept[&3].0.purged, expected[&3].0.purged);
     assert_eq!(kept[&3].0.first, 11);

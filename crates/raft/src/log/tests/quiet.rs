@@ -62,10 +62,10 @@ fn what_is_purged_truncated_or_forgotten_leaves_one_segment() {
         synced(|done| log.append(group, many(), done));
     }
     assert!(segments(dir.path()).len() > 20);
-    log.purge(1, 1000, entry("far behind the last"), None).unwrap();
+    log.purge(1, 1000, entry("far after the last"), None).unwrap();
     log.truncate(2, 0, None).unwrap();
     log.forget(3, None);
-    // Segments are removed behind the sync, and before the next one.
+    // Segments are removed after the sync, and before the next one.
     settled(&log);
     settled(&log);
     assert_eq!(log.stats().segments, 1);
@@ -76,7 +76,7 @@ fn what_is_purged_truncated_or_forgotten_leaves_one_segment() {
     let log = open(dir.path()).unwrap();
     assert_eq!(log.groups(), [1, 2]);
     assert_eq!(all(&log, 1), entries(1001, &["next"]));
-    assert_eq!(log.extent(1).purged, Some((1000, entry("far behind the last"))));
+    assert_eq!(log.extent(1).purged, Some((1000, entry("far after the last"))));
 }
 
 #[test]

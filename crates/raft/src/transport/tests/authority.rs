@@ -10,12 +10,12 @@ use super::{Identity, NodeId};
 static NUMBER: AtomicUsize = AtomicUsize::new(1);
 
 #[derive(Debug)]
-pub struct Authority {
+pub struct TrialCa {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
-impl Authority {
+impl TrialCa {
     pub fn new() -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tonic::Code;
 
-use super::authority::Authority;
+use super::authority::TrialCa;
 use super::{House, LIMIT, ONE, THREE, TWO, houses, open_both, pair, until};
 use crate::transport::limits::{CALLS_PER_GROUP, GROUPS_MAX};
 use crate::transport::{PeerState, Progress, TransportLimits};
@@ -39,7 +39,7 @@ async fn a_call_waits_for_the_first_connection() {
 
 #[tokio::test]
 async fn a_call_to_nobody_fails_at_once_and_says_why() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let mut one = House::new(&authority, ONE);
     // Whoever waited for a connection would wait longer than the test does.
     one.limits.wait_max = 2 * LIMIT;

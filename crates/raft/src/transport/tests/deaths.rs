@@ -7,7 +7,7 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
 use tonic::Code;
 
-use super::authority::Authority;
+use super::authority::TrialCa;
 use super::process::Process;
 use super::proxy::{Mode, Proxy};
 use super::{House, LIMIT, Node, ONE, THREE, TWO, houses, until};
@@ -67,7 +67,7 @@ async fn a_killed_process_that_had_lasted_is_dead() {
 
 #[tokio::test]
 async fn all_survivors_know_it() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let mut houses = [ONE, TWO, THREE].map(|node| House::new(&authority, node));
     let (first, third) = (houses[0].open().await, houses[2].open().await);
     let others = [(ONE, houses[0].address), (THREE, houses[2].address)];
@@ -164,7 +164,7 @@ async fn silence_closes_the_connection_but_proves_nothing() {
 }
 
 #[tokio::test]
-async fn a_refused_connection_behind_silence_proves_nothing() {
+async fn a_refused_connection_after_silence_proves_nothing() {
     let (first, _second, mut proxy, _) = behind_a_proxy(impatient()).await;
     let mut deaths = first.transport.deaths();
     proxy.set(Mode::Hold);

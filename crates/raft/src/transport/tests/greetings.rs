@@ -2,15 +2,15 @@
 
 use std::sync::atomic::Ordering;
 
-use super::authority::Authority;
-use super::hearing::Hearing;
+use super::authority::TrialCa;
 use super::proxy::Proxy;
+use super::warnings::CapturedWarnings;
 use super::{CLUSTER, House, ONE, THREE, TWO, houses, open_both, pair, until};
 use crate::transport::peer::Link;
 
 #[tokio::test]
 async fn a_node_of_another_cluster_is_refused() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let (mut one, mut two) = (House::new(&authority, ONE), House::new(&authority, TWO));
     two.identity = authority.identity("other.invalid", TWO);
     let (first, second) = open_both(&mut one, &mut two).await;
@@ -21,8 +21,8 @@ async fn a_node_of_another_cluster_is_refused() {
 
 #[tokio::test]
 async fn a_node_of_a_foreign_authority_is_refused() {
-    let (mut one, mut two) = (House::new(&Authority::new(), ONE), House::new(&Authority::new(), TWO));
-    let heard = Hearing::begin();
+    let (mut one, mut two) = (House::new(&TrialCa::new(), ONE), House::new(&TrialCa::new(), TWO));
+    let heard = CapturedWarnings::begin();
     let (first, second) = open_both(&mut one, &mut two).await;
     for reason in [first.refused(TWO).await, second.refused(ONE).await] {
         assert!(reason.contains("UnknownIssuer"), "{reason}");
@@ -33,7 +33,7 @@ async fn a_node_of_a_foreign_authority_is_refused() {
 #[tokio::test]
 async fn a_node_that_is_not_in_the_table_is_refused_and_both_say_so() {
     let (mut one, mut two) = houses();
-    let heard = Hearing::begin();
+    let heard = CapturedWarnings::begin();
     let (first, second) = (one.open().await, two.open().await);
     second.meets(&[(ONE, one.address)]);
     let reason = second.refused(ONE).await;
@@ -54,7 +54,7 @@ async fn a_node_that_is_not_in_the_table_is_refused_and_both_say_so() {
 
 #[tokio::test]
 async fn a_wrong_address_is_noticed() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let (mut one, mut two, mut three) = (House::new(&authority, ONE), House::new(&authority, TWO), House::new(&authority, THREE));
     let (first, _second, _third) = (one.open().await, two.open().await, three.open().await);
     first.meets(&[(TWO, three.address)]);
@@ -78,7 +78,7 @@ async fn a_new_address_is_used_at_once() {
 
 #[tokio::test]
 async fn an_address_that_is_none_is_told() {
-    let mut one = House::new(&Authority::new(), ONE);
+    let mut one = House::new(&TrialCa::new(), ONE);
     let first = one.open().await;
     first.transport.set_peers([(TWO, "nowhere".to_owned())].into(), None);
     let is_told = |why: &str| why.starts_with("nowhere is not host:port");

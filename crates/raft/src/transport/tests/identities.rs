@@ -2,7 +2,7 @@
 
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
 
-use super::authority::Authority;
+use super::authority::TrialCa;
 use super::{CLUSTER, ONE, TWO};
 use crate::transport::Identity;
 use crate::transport::identity::{Credentials, name};
@@ -21,7 +21,7 @@ fn starts(identity: &Identity, expected: &str) {
 
 #[test]
 fn files_that_are_no_pem() {
-    let good = Authority::new().identity(CLUSTER, ONE);
+    let good = TrialCa::new().identity(CLUSTER, ONE);
     assert!(Credentials::new(&good).is_ok());
     let none = "is not valid PEM: it contains no PEM section of the expected type. Use the file that starts with -----BEGIN.";
     assert_eq!(error(&Identity { ca: b"nonsense".to_vec(), ..good.clone() }), format!("the cluster CA {none}"));
@@ -33,7 +33,7 @@ fn files_that_are_no_pem() {
 
 #[test]
 fn certificates_that_say_something_else() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let wrong = Identity { node: ONE, ..authority.identity(CLUSTER, TWO) };
     starts(&wrong, "the node's certificate does not list node-1.test.invalid as a subject alternative name");
     let wrong = Identity { cluster: CLUSTER.to_owned(), ..authority.identity("other.invalid", ONE) };
@@ -44,7 +44,7 @@ fn certificates_that_say_something_else() {
 
 #[test]
 fn certificates_that_no_peer_would_take() {
-    let (authority, good) = (Authority::new(), Authority::new().identity(CLUSTER, ONE));
+    let (authority, good) = (TrialCa::new(), TrialCa::new().identity(CLUSTER, ONE));
     let foreign = Identity { ca: authority.identity(CLUSTER, ONE).ca, ..good.clone() };
     let invalid = "the node's certificate, as peers will see it cannot be used: invalid peer certificate: ";
     starts(&foreign, &format!("{invalid}UnknownIssuer"));
@@ -64,6 +64,6 @@ fn certificates_that_no_peer_would_take() {
 
 #[test]
 fn the_key_is_not_shown() {
-    let identity = Authority::new().identity(CLUSTER, ONE);
+    let identity = TrialCa::new().identity(CLUSTER, ONE);
     assert_eq!(format!("{identity:?}"), format!("Identity {{ cluster: {CLUSTER:?}, node: NodeId(1), .. }}"));
 }

@@ -15,7 +15,7 @@ const HELD_BYTES: u32 = 64 * 1024;
 
 /// Of one direction; the other is the same.
 #[derive(Debug, Clone, Copy)]
-pub struct Line {
+pub struct SlowLine {
     pub bytes_per_second: f64,
     /// From one end to the other.
     pub delay: Duration,
@@ -27,7 +27,7 @@ pub struct NearEnd {
     accepting: JoinHandle<()>,
 }
 
-impl Line {
+impl SlowLine {
     /// Lays it to this address.
     pub fn to(self, target: SocketAddr) -> NearEnd {
         let socket = TcpSocket::new_v4().unwrap();

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::timeout;
 
-use super::hearing::Hearing;
+use super::warnings::CapturedWarnings;
 use super::{House, LIMIT, ONE, TWO, houses, open_both, pair, until};
 use crate::transport::{Memory as _, PeerState, Remembered};
 
@@ -57,7 +57,7 @@ async fn a_wiped_node_is_refused_when_it_is_called_and_when_it_calls() {
     for wiped_calls in [true, false] {
         let (mut one, mut two) = houses();
         one.memory.peers.lock().unwrap().insert(TWO, Remembered { storage: [9; 16], incarnation: 1, life: [1; 16], synced: 0 });
-        let heard = Hearing::begin();
+        let heard = CapturedWarnings::begin();
         let (first, second) = (one.open().await, two.open().await);
         // Port 1 is nobody's.
         let nowhere = ([127, 0, 0, 1], 1).into();
@@ -132,7 +132,7 @@ async fn a_node_is_reached_where_it_calls_from_while_its_name_leads_elsewhere() 
 
 #[tokio::test]
 async fn a_node_that_stops_does_not_complain_of_its_peers() {
-    let heard = Hearing::begin();
+    let heard = CapturedWarnings::begin();
     for _ in 0..20 {
         let (first, _, second, _) = pair().await;
         first.transport.stop().await;

@@ -4,7 +4,6 @@ pub(crate) mod authority;
 mod calls;
 mod deaths;
 mod greetings;
-mod hearing;
 mod identities;
 pub(crate) mod line;
 mod lives;
@@ -13,6 +12,7 @@ mod proxy;
 mod revocation;
 mod rules;
 mod strangers;
+mod warnings;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -29,7 +29,7 @@ use tonic::{Request, Response, Status};
 use super::peer::{Link, PeerCondition};
 use super::{Caller, Identity, Life, Memory, PeerState, Remembered, Transport, TransportLimits};
 use crate::{NodeId, RaftSettings, Sizes, Timing, wire};
-use authority::Authority;
+use authority::TrialCa;
 
 /// The cluster's name.
 const CLUSTER: &str = "test.invalid";
@@ -126,7 +126,7 @@ struct House {
 }
 
 impl House {
-    fn new(authority: &Authority, node: NodeId) -> Self {
+    fn new(authority: &TrialCa, node: NodeId) -> Self {
         let life = Life { storage: [node.0 as u8; 16], incarnation: 1, life: [1; 16] };
         let address = SocketAddr::from((a_host(), 0));
         let (memory, limits) = (Arc::default(), TransportLimits::default());
@@ -227,7 +227,7 @@ async fn until(what: &str, holds: impl Fn() -> bool) {
 
 /// The houses of nodes 1 and 2, with certificates from one CA.
 fn houses() -> (House, House) {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     (House::new(&authority, ONE), House::new(&authority, TWO))
 }
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tonic::Code;
 
-use super::hearing::Hearing;
+use super::warnings::CapturedWarnings;
 use super::{LIMIT, ONE, TWO, pair};
 use crate::transport::PeerState;
 use crate::wire;
 
 #[tokio::test]
 async fn a_revoked_peer_is_cut_off_at_once_and_both_say_why() {
-    let heard = Hearing::begin();
+    let heard = CapturedWarnings::begin();
     let (first, _one, second, two) = pair().await;
     let mut deaths = (first.transport.deaths(), second.transport.deaths());
     // A call in each direction that would never be answered.

@@ -116,10 +116,10 @@ fn the_first_fault_is_told() {
     ];
     for first in 0..faults.len() {
         let alone = verdict(faults[first]);
-        let with_all_behind = verdict(|hello, expected| faults[first..].iter().for_each(|fault| fault(hello, expected)));
+        let with_all_later = verdict(|hello, expected| faults[first..].iter().for_each(|fault| fault(hello, expected)));
         // The texts name the cluster and the protocol as they are said.
         assert_eq!(
-            with_all_behind.split_whitespace().take(5).collect::<Vec<_>>(),
+            with_all_later.split_whitespace().take(5).collect::<Vec<_>>(),
             alone.split_whitespace().take(5).collect::<Vec<_>>()
         );
     }

@@ -12,8 +12,8 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::authority::Authority;
-use super::hearing::Hearing;
+use super::authority::TrialCa;
+use super::warnings::CapturedWarnings;
 use super::{CLUSTER, House, LIMIT, Node, ONE, THREE, TWO};
 use crate::transport::hello::{read_frame, write_frame};
 use crate::transport::identity::{Credentials, name, server_name};
@@ -31,7 +31,7 @@ async fn enter_as(identity: &Identity, address: SocketAddr) -> TlsStream<TcpStre
 }
 
 /// Node 1 that knows 2 and 3, and a correct greeting of node 2.
-async fn door(authority: &Authority, limits: TransportLimits) -> (House, Node, Hello) {
+async fn door(authority: &TrialCa, limits: TransportLimits) -> (House, Node, Hello) {
     let mut one = House::new(authority, ONE);
     one.limits = limits;
     let first = one.open().await;
@@ -42,7 +42,7 @@ async fn door(authority: &Authority, limits: TransportLimits) -> (House, Node, H
     (one, first, hello)
 }
 
-async fn answer_to(authority: &Authority, change: impl FnOnce(&mut Hello)) -> Answer {
+async fn answer_to(authority: &TrialCa, change: impl FnOnce(&mut Hello)) -> Answer {
     let (one, _first, mut hello) = door(authority, TransportLimits::default()).await;
     change(&mut hello);
     let mut stream = enter_as(&authority.identity(CLUSTER, TWO), one.address).await;
@@ -52,7 +52,7 @@ async fn answer_to(authority: &Authority, change: impl FnOnce(&mut Hello)) -> An
 
 #[tokio::test]
 async fn a_correct_greeting_is_welcome() {
-    let answer = answer_to(&Authority::new(), |_| {}).await;
+    let answer = answer_to(&TrialCa::new(), |_| {}).await;
     assert_eq!((answer.refusal.as_str(), answer.unfit), ("", false));
     let hello = answer.hello.unwrap();
     assert_eq!((hello.node, hello.to, hello.cluster.as_str()), (1, 2, CLUSTER));
@@ -60,17 +60,17 @@ async fn a_correct_greeting_is_welcome() {
 
 #[tokio::test]
 async fn a_greeting_for_another_protocol_cluster_or_node_is_refused() {
-    let answer = answer_to(&Authority::new(), |hello| hello.protocol = 7).await;
+    let answer = answer_to(&TrialCa::new(), |hello| hello.protocol = 7).await;
     assert!(answer.refusal.starts_with("node 2 uses peer protocol version 7, but this node uses 1"), "{answer:?}");
-    let answer = answer_to(&Authority::new(), |hello| hello.cluster = "other".to_owned()).await;
+    let answer = answer_to(&TrialCa::new(), |hello| hello.cluster = "other".to_owned()).await;
     assert!(answer.refusal.starts_with("node 2 belongs to cluster \"other\""), "{answer:?}");
-    let answer = answer_to(&Authority::new(), |hello| hello.to = 9).await;
+    let answer = answer_to(&TrialCa::new(), |hello| hello.to = 9).await;
     assert!(answer.refusal.starts_with("node 2 tried to connect to node 9, but reached node 1"), "{answer:?}");
 }
 
 #[tokio::test]
 async fn the_certificate_of_one_node_does_not_speak_for_another() {
-    let answer = answer_to(&Authority::new(), |hello| hello.node = THREE.0).await;
+    let answer = answer_to(&TrialCa::new(), |hello| hello.node = THREE.0).await;
     let expected = format!("the peer claims to be node 3, but its certificate is not valid for {}", name(CLUSTER, THREE));
     assert!(answer.refusal.starts_with(&expected), "{answer:?}");
     // What is remembered of node 3 is nobody's business.
@@ -79,7 +79,7 @@ async fn the_certificate_of_one_node_does_not_speak_for_another() {
 
 #[tokio::test]
 async fn a_malformed_greeting_is_refused() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let answer = answer_to(&authority, |hello| hello.storage = Bytes::from_static(b"short")).await;
     assert!(answer.refusal.starts_with("invalid handshake: the storage id has 5 bytes"), "{answer:?}");
     let (one, _first, _) = door(&authority, TransportLimits::default()).await;
@@ -100,9 +100,9 @@ async fn closes(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> bool {
 
 #[tokio::test]
 async fn without_a_certificate_nobody_gets_in() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let (one, _first, hello) = door(&authority, TransportLimits::default()).await;
-    let heard = Hearing::begin();
+    let heard = CapturedWarnings::begin();
     let identity = authority.identity(CLUSTER, TWO);
     let mut config = ClientConfig::clone(&Credentials::new(&identity).unwrap().client);
     config.client_auth_cert_resolver = Arc::new(NoCertificate);
@@ -115,8 +115,8 @@ async fn without_a_certificate_nobody_gets_in() {
 
 #[tokio::test]
 async fn noise_is_closed() {
-    let (one, first, _) = door(&Authority::new(), TransportLimits::default()).await;
-    let heard = Hearing::begin();
+    let (one, first, _) = door(&TrialCa::new(), TransportLimits::default()).await;
+    let heard = CapturedWarnings::begin();
     for noise in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0; 100], b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"] {
         let mut stream = TcpStream::connect(one.address).await.unwrap();
         stream.write_all(noise).await.unwrap();
@@ -128,7 +128,7 @@ async fn noise_is_closed() {
 
 #[tokio::test]
 async fn who_says_nothing_is_cut_off() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let limits = TransportLimits { handshake_max: Duration::from_secs(2), ..TransportLimits::default() };
     let (one, _first, hello) = door(&authority, limits).await;
     let since = Instant::now();
@@ -146,10 +146,10 @@ async fn who_says_nothing_is_cut_off() {
 
 #[tokio::test]
 async fn who_greets_slowly_leaves_room_for_others_but_only_so_much() {
-    let authority = Authority::new();
+    let authority = TrialCa::new();
     let limits = TransportLimits { handshakes_max: 2, handshake_max: Duration::from_secs(4), ..TransportLimits::default() };
     let (one, first, _) = door(&authority, limits).await;
-    let heard = Hearing::begin();
+    let heard = CapturedWarnings::begin();
     let mut two = House::new(&authority, TWO);
     let second = two.open().await;
     let mut slow = [TcpStream::connect(one.address).await.unwrap(), TcpStream::connect(one.address).await.unwrap()];

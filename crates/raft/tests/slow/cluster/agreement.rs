@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Cluster, seen_within};
-use crate::record::{Key, Lists, Record, check, items};
+use super::{MapCluster, seen_within};
+use crate::record::{ListKey, Lists, Observations, check, items};
 
 /// Violations that are printed of a test that fails.
 const SHOWN_MAX: usize = 20;
 
-impl Cluster {
+impl MapCluster {
     /// Compares what clients saw with what each answering node has. No client may write meanwhile.
-    pub fn verify(&self, record: &Record) {
+    pub fn verify(&self, record: &Observations) {
         self.try_verify(record).unwrap_or_else(|problems| panic!("{} of {}:\n{problems}", "violations", record.summary()));
     }
 
     /// The same, where something may be wrong. The answer says what.
-    pub fn try_verify(&self, record: &Record) -> Result<(), String> {
+    pub fn try_verify(&self, record: &Observations) -> Result<(), String> {
         let mut keys: BTreeMap<u32, BTreeSet<&str>> = (1..=self.groups).map(|group| (group, BTreeSet::new())).collect();
         for (group, key) in record.appends.iter().map(|append| &append.key) {
             keys.entry(*group).or_default().insert(key);
@@ -66,13 +66,13 @@ impl Cluster {
         for key in keys {
             let (at, list) = self.read(group, key)?;
             index = index.max(at);
-            let key: Key = (group, (*key).to_owned());
+            let key: ListKey = (group, (*key).to_owned());
             lists.insert(key, list);
         }
         Ok((index, lists))
     }
 
-    /// Behind a barrier, wherever one can be had.
+    /// After a barrier, wherever one can be had.
     fn read(&self, group: u32, key: &str) -> Result<(u64, Vec<String>), String> {
         let key = if key.is_empty() { "nothing" } else { key };
         let mut last = String::new();

@@ -12,14 +12,14 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use authority::Authority;
+use authority::TrialCa;
 use conclave_raft::{Identity, NodeId};
 use tempfile::TempDir;
 use wires::Wires;
 
-use crate::record::Clients;
+use crate::record::MapClients;
 pub use control::Control;
-pub use node::{Ended, Node};
+pub use node::{Ended, MapNode};
 pub use waiting::{seen_within, until, within};
 
 /// The cluster's name.
@@ -30,7 +30,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 /// What a cluster is made of.
 #[derive(Debug, Clone, Copy)]
-pub struct Plan<'a> {
+pub struct MapPlan<'a> {
     /// Nodes 1 to so many.
     pub nodes: u64,
     /// Groups 1 to so many; all nodes vote in each.
@@ -43,7 +43,7 @@ pub struct Plan<'a> {
     pub wired: bool,
 }
 
-impl Default for Plan<'_> {
+impl Default for MapPlan<'_> {
     fn default() -> Self {
         Self { nodes: 3, groups: 4, arguments: &[], forgetful: false, wired: false }
     }
@@ -55,22 +55,22 @@ pub const SMALL: &[&str] =
 
 /// The processes end with it.
 #[derive(Debug)]
-pub struct Cluster {
+pub struct MapCluster {
     pub groups: u32,
     /// How long it may take until a node answers, or a group has a leader.
     pub patience: Duration,
-    nodes: BTreeMap<u64, Node>,
-    authority: Authority,
+    nodes: BTreeMap<u64, MapNode>,
+    authority: TrialCa,
     arguments: Vec<String>,
     forgetful: bool,
     wires: Option<Wires>,
-    // Behind the nodes: it goes when they are gone.
+    // After the nodes: it goes when they are gone.
     root: TempDir,
 }
 
-impl Cluster {
+impl MapCluster {
     /// Starts all nodes, makes the groups, and waits until each has a leader.
-    pub fn start(plan: Plan<'_>) -> Self {
+    pub fn start(plan: MapPlan<'_>) -> Self {
         let mut cluster = Self::without_groups(plan);
         cluster.start_all();
         for group in 1..=plan.groups {
@@ -83,27 +83,27 @@ impl Cluster {
     }
 
     /// Starts a cluster, and clients that write to it.
-    pub fn with_clients(plan: Plan<'_>) -> (Self, Clients) {
+    pub fn with_clients(plan: MapPlan<'_>) -> (Self, MapClients) {
         let cluster = Self::start(plan);
-        let clients = Clients::start(&cluster);
+        let clients = MapClients::start(&cluster);
         (cluster, clients)
     }
 
     /// Stops the clients, and verifies what they saw.
-    pub fn finish(&self, clients: Clients) {
+    pub fn finish(&self, clients: MapClients) {
         let record = clients.stop();
         println!("{}", record.summary());
         self.verify(&record);
     }
 
     /// The nodes alone, none of them started.
-    pub fn without_groups(plan: Plan<'_>) -> Self {
+    pub fn without_groups(plan: MapPlan<'_>) -> Self {
         let root = tempfile::tempdir().expect("a temporary directory");
         let mut cluster = Self {
             groups: plan.groups,
             patience: PATIENCE,
             nodes: BTreeMap::new(),
-            authority: Authority::new(),
+            authority: TrialCa::new(),
             arguments: plan.arguments.iter().map(|&argument| argument.to_owned()).collect(),
             forgetful: plan.forgetful,
             wires: None,
@@ -119,7 +119,7 @@ impl Cluster {
     /// One more node, with an empty directory; not started.
     pub fn add_node(&mut self, id: u64) {
         let identity = self.authority.identity(CLUSTER, NodeId(id));
-        let node = Node::new(identity, self.root.path(), self.arguments.clone(), self.forgetful);
+        let node = MapNode::new(identity, self.root.path(), self.arguments.clone(), self.forgetful);
         self.nodes.insert(id, node);
     }
 
@@ -132,7 +132,7 @@ impl Cluster {
 
     /// Where a node reaches the others.
     fn peers_line(&self, of: u64) -> String {
-        let address = |node: &Node| match &self.wires {
+        let address = |node: &MapNode| match &self.wires {
             Some(wires) if node.id != of => wires.address(of, node.id),
             _ => node.peer_address,
         };
@@ -155,14 +155,14 @@ impl Cluster {
         assert_eq!(self.ask(maker, &format!("create {group} {list}")), "ok");
     }
 
-    pub fn node(&mut self, id: u64) -> &mut Node {
+    pub fn node(&mut self, id: u64) -> &mut MapNode {
         self.nodes.get_mut(&id).unwrap_or_else(|| panic!("there is no node {id}"))
     }
 
     /// Of all processes that run.
     #[allow(dead_code)] // the benchmark asks
     pub fn pids(&self) -> Vec<u32> {
-        self.nodes.values().filter_map(Node::pid).collect()
+        self.nodes.values().filter_map(MapNode::pid).collect()
     }
 
     pub fn ids(&self) -> Vec<u64> {
@@ -288,10 +288,10 @@ impl Cluster {
     }
 }
 
-impl Drop for Cluster {
+impl Drop for MapCluster {
     fn drop(&mut self) {
         // A paused process would end as well, but one that runs says more.
-        self.nodes.values_mut().for_each(Node::kill);
+        self.nodes.values_mut().for_each(MapNode::kill);
         if std::thread::panicking() {
             for node in self.nodes.values() {
                 eprintln!("---- node {} said last ----\n{}", node.id, node.last_words());

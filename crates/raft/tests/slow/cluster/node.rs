@@ -34,7 +34,7 @@ pub struct Ended {
 }
 
 #[derive(Debug)]
-pub struct Node {
+pub struct MapNode {
     pub id: u64,
     pub dir: PathBuf,
     pub peer_address: SocketAddr,
@@ -50,7 +50,7 @@ pub struct Node {
     paused: bool,
 }
 
-impl Node {
+impl MapNode {
     pub fn new(identity: Identity, root: &Path, mut arguments: Vec<String>, forgetful: bool) -> Self {
         let id = identity.node.0;
         let place = root.join(format!("node-{id}"));
@@ -190,7 +190,7 @@ impl Node {
     }
 }
 
-impl Drop for Node {
+impl Drop for MapNode {
     fn drop(&mut self) {
         self.kill();
     }

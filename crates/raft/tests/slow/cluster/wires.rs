@@ -1,6 +1,6 @@
 //! Wires between nodes that can be cut in one direction: every node reaches every other through a listener here.
 //!
-//! What is cut is held back and arrives when the wire is mended, as TCP does it behind lost packets. A new connection needs both directions.
+//! What is cut is held back and arrives when the wire is mended, as TCP does it after lost packets. A new connection needs both directions.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};

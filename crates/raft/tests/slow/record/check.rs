@@ -3,40 +3,40 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-use super::{Append, Key, Lists, Outcome, Read, Record};
+use super::{Append, AppendOutcome, ListKey, Lists, Observations, Read};
 
 /// Something that must not happen.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Violation {
     /// Acknowledged, and not there.
-    Lost(Key, String),
+    Lost(ListKey, String),
     /// There more than once.
-    Twice(Key, String),
+    Twice(ListKey, String),
     /// Refused, and there all the same.
-    RefusedButThere(Key, String),
+    RefusedButThere(ListKey, String),
     /// Nobody appended it.
-    FromNowhere(Key, String),
-    /// The first is behind the second, although it was acknowledged before the second was asked for.
-    OutOfOrder(Key, String, String),
-    /// The first is behind the second, although its index is lower.
-    IndexOutOfOrder(Key, String, String),
+    FromNowhere(ListKey, String),
+    /// The first is after the second, although it was acknowledged before the second was asked for.
+    OutOfOrder(ListKey, String, String),
+    /// The first is after the second, although its index is lower.
+    IndexOutOfOrder(ListKey, String, String),
     /// A read saw something else than a beginning of the list.
-    ReadOfAnotherPast(Key, String),
+    ReadOfAnotherPast(ListKey, String),
     /// A read did not see what was acknowledged before it began.
-    StaleRead(Key, String),
+    StaleRead(ListKey, String),
     /// A read saw what was asked for only after its answer.
-    ReadOfTheFuture(Key, String),
+    ReadOfTheFuture(ListKey, String),
 }
 
 /// All violations, in no order that matters.
-pub fn check(record: &Record, lists: &Lists) -> Vec<Violation> {
-    let mut appends: BTreeMap<&Key, BTreeMap<&str, &Append>> = BTreeMap::new();
+pub fn check(record: &Observations, lists: &Lists) -> Vec<Violation> {
+    let mut appends: BTreeMap<&ListKey, BTreeMap<&str, &Append>> = BTreeMap::new();
     for append in &record.appends {
         appends.entry(&append.key).or_default().insert(&append.item, append);
     }
     let mut violations = Vec::new();
     let (none, empty) = (BTreeMap::new(), Vec::new());
-    let keys: BTreeSet<&Key> = appends.keys().copied().chain(lists.keys()).collect();
+    let keys: BTreeSet<&ListKey> = appends.keys().copied().chain(lists.keys()).collect();
     for key in keys {
         let appends = appends.get(key).unwrap_or(&none);
         let list = lists.get(key).unwrap_or(&empty);
@@ -50,7 +50,7 @@ pub fn check(record: &Record, lists: &Lists) -> Vec<Violation> {
     violations
 }
 
-fn check_presence(key: &Key, appends: &BTreeMap<&str, &Append>, list: &[String], violations: &mut Vec<Violation>) {
+fn check_presence(key: &ListKey, appends: &BTreeMap<&str, &Append>, list: &[String], violations: &mut Vec<Violation>) {
     let mut there = BTreeSet::new();
     for item in list {
         if !there.insert(item.as_str()) {
@@ -58,19 +58,19 @@ fn check_presence(key: &Key, appends: &BTreeMap<&str, &Append>, list: &[String],
         }
         match appends.get(item.as_str()).map(|append| append.outcome) {
             None => violations.push(Violation::FromNowhere(key.clone(), item.clone())),
-            Some(Outcome::Refused) => violations.push(Violation::RefusedButThere(key.clone(), item.clone())),
-            Some(Outcome::Committed(_) | Outcome::Unknown) => (),
+            Some(AppendOutcome::Refused) => violations.push(Violation::RefusedButThere(key.clone(), item.clone())),
+            Some(AppendOutcome::Committed(_) | AppendOutcome::Unknown) => (),
         }
     }
     for (item, append) in appends {
-        if matches!(append.outcome, Outcome::Committed(_)) && !there.contains(item) {
+        if matches!(append.outcome, AppendOutcome::Committed(_)) && !there.contains(item) {
             violations.push(Violation::Lost(key.clone(), (*item).to_owned()));
         }
     }
 }
 
 /// What was acknowledged before something else was asked for stands before it.
-fn check_order(key: &Key, appends: &BTreeMap<&str, &Append>, list: &[String], violations: &mut Vec<Violation>) {
+fn check_order(key: &ListKey, appends: &BTreeMap<&str, &Append>, list: &[String], violations: &mut Vec<Violation>) {
     let mut latest: Option<&Append> = None;
     for append in list.iter().filter_map(|item| appends.get(item.as_str())) {
         if let Some(before) = latest.filter(|before| acknowledged_by(append, before.asked)) {
@@ -82,10 +82,10 @@ fn check_order(key: &Key, appends: &BTreeMap<&str, &Append>, list: &[String], vi
     }
 }
 
-fn check_indexes(key: &Key, appends: &BTreeMap<&str, &Append>, list: &[String], violations: &mut Vec<Violation>) {
+fn check_indexes(key: &ListKey, appends: &BTreeMap<&str, &Append>, list: &[String], violations: &mut Vec<Violation>) {
     let mut last: Option<(u64, &str)> = None;
     for append in list.iter().filter_map(|item| appends.get(item.as_str())) {
-        let Outcome::Committed(index) = append.outcome else { continue };
+        let AppendOutcome::Committed(index) = append.outcome else { continue };
         if let Some((_, before)) = last.filter(|(before, _)| *before >= index) {
             violations.push(Violation::IndexOutOfOrder(key.clone(), append.item.clone(), before.to_owned()));
         }
@@ -112,7 +112,7 @@ fn check_read(read: &Read, appends: &BTreeMap<&str, &Append>, list: &[String], v
 }
 
 fn acknowledged_by(append: &Append, instant: Instant) -> bool {
-    matches!(append.outcome, Outcome::Committed(_)) && append.answered < instant
+    matches!(append.outcome, AppendOutcome::Committed(_)) && append.answered < instant
 }
 
 #[cfg(test)]
@@ -128,7 +128,7 @@ mod tests {
         let start = Instant::now();
         let key = (1, "k".to_owned());
         let at = |ms: &str| start + Duration::from_millis(ms.parse().expect("milliseconds"));
-        let mut seen = Record::default();
+        let mut seen = Observations::default();
         for line in record.split("; ").filter(|line| !line.is_empty()) {
             let words: Vec<&str> = line.split(' ').collect();
             let span = |text: &str| text.split_once('-').map(|(a, b)| (at(a), at(b))).expect("a span");
@@ -140,9 +140,9 @@ mod tests {
                 [item, times, outcome] => {
                     let (asked, answered) = span(times);
                     let outcome = match *outcome {
-                        "x" => Outcome::Refused,
-                        "?" => Outcome::Unknown,
-                        index => Outcome::Committed(index.parse().expect("an index")),
+                        "x" => AppendOutcome::Refused,
+                        "?" => AppendOutcome::Unknown,
+                        index => AppendOutcome::Committed(index.parse().expect("an index")),
                     };
                     seen.appends.push(Append { key: key.clone(), item: (*item).to_owned(), asked, answered, outcome });
                 }

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::{Append, Key, Outcome, Read, Record, items};
-use crate::cluster::{Cluster, Control, within};
+use super::{Append, AppendOutcome, ListKey, Observations, Read, items};
+use crate::cluster::{Control, MapCluster, within};
 use conclave_preload::Dice;
 
 /// After this long without an answer nobody knows.
@@ -29,9 +29,9 @@ const KEYS_PER_GROUP: u64 = 4;
 
 /// Running clients.
 #[derive(Debug)]
-pub struct Clients {
+pub struct MapClients {
     shared: Arc<Shared>,
-    threads: Vec<JoinHandle<Record>>,
+    threads: Vec<JoinHandle<Observations>>,
 }
 
 #[derive(Debug)]
@@ -42,12 +42,12 @@ struct Shared {
     commits: Vec<AtomicU64>,
 }
 
-impl Clients {
-    pub fn start(cluster: &Cluster) -> Self {
+impl MapClients {
+    pub fn start(cluster: &MapCluster) -> Self {
         Self::with_seed(cluster, 1)
     }
 
-    pub fn with_seed(cluster: &Cluster, seed: u64) -> Self {
+    pub fn with_seed(cluster: &MapCluster, seed: u64) -> Self {
         let commits = (0..cluster.groups).map(|_| AtomicU64::new(0)).collect();
         let shared = Arc::new(Shared { addresses: cluster.control_addresses(), stop: AtomicBool::new(false), commits });
         let client = |number| {
@@ -58,7 +58,7 @@ impl Clients {
                 connections: BTreeMap::new(),
                 leaders: BTreeMap::new(),
                 silent: None,
-                record: Record::default(),
+                record: Observations::default(),
             };
             std::thread::spawn(move || client.run())
         };
@@ -94,9 +94,9 @@ impl Clients {
     }
 
     /// Ends them; each finishes what it has asked.
-    pub fn stop(mut self) -> Record {
+    pub fn stop(mut self) -> Observations {
         self.shared.stop.store(true, Ordering::Relaxed);
-        let mut record = Record::default();
+        let mut record = Observations::default();
         for thread in self.threads.drain(..) {
             record.add(thread.join().expect("a client ends"));
         }
@@ -104,7 +104,7 @@ impl Clients {
     }
 }
 
-impl Drop for Clients {
+impl Drop for MapClients {
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
     }
@@ -118,11 +118,11 @@ struct Client {
     leaders: BTreeMap<u32, u64>,
     /// Who did not answer last time: not asked unless others say that it leads.
     silent: Option<u64>,
-    record: Record,
+    record: Observations,
 }
 
 impl Client {
-    fn run(mut self) -> Record {
+    fn run(mut self) -> Observations {
         let mut number = 0;
         while !self.shared.stop.load(Ordering::Relaxed) {
             let group = 1 + self.dice.below(self.shared.commits.len() as u64) as u32;
@@ -137,24 +137,24 @@ impl Client {
         self.record
     }
 
-    fn append(&mut self, key: Key, item: String) {
+    fn append(&mut self, key: ListKey, item: String) {
         let asked = Instant::now();
         let Some(answer) = self.ask(key.0, &format!("append {} {} {item}", key.0, key.1)) else { return };
         let outcome = match answer.as_deref().map(|answer| answer.split_once(' ').unwrap_or((answer, ""))) {
             Ok(("committed", index)) => {
                 self.shared.commits[key.0 as usize - 1].fetch_add(1, Ordering::Relaxed);
-                Outcome::Committed(index.parse().unwrap_or_else(|_| panic!("an index, not {index:?}")))
+                AppendOutcome::Committed(index.parse().unwrap_or_else(|_| panic!("an index, not {index:?}")))
             }
             // An error stands for a group that does not run there.
-            Ok(("refused" | "error", _)) => Outcome::Refused,
-            Ok(("unknown", _)) | Err(_) => Outcome::Unknown,
+            Ok(("refused" | "error", _)) => AppendOutcome::Refused,
+            Ok(("unknown", _)) | Err(_) => AppendOutcome::Unknown,
             Ok(other) => panic!("an answer that is none: {other:?}"),
         };
         self.learn(key.0, answer.as_deref().unwrap_or_default());
         self.record.appends.push(Append { key, item, asked, answered: Instant::now(), outcome });
     }
 
-    fn read(&mut self, key: Key) {
+    fn read(&mut self, key: ListKey) {
         let asked = Instant::now();
         let Some(answer) = self.ask(key.0, &format!("get {} {}", key.0, key.1)) else { return };
         let answer = answer.unwrap_or_default();
@@ -198,7 +198,7 @@ impl Client {
         *self.leaders.entry(group).or_insert(anybody)
     }
 
-    /// Follows a refusal that names the leader; asks anybody else behind one that does not.
+    /// Follows a refusal that names the leader; asks anybody else after one that does not.
     fn learn(&mut self, group: u32, answer: &str) {
         let Some(why) = answer.strip_prefix("refused ") else {
             if answer.starts_with("error ") {

@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 pub use check::check;
-pub use clients::Clients;
+pub use clients::MapClients;
 
 /// A list in the cluster that clients append to.
-pub type Key = (u32, String);
+pub type ListKey = (u32, String);
 
 /// What became of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum AppendOutcome {
     /// Acknowledged as committed at this index.
     Committed(u64),
     /// Surely not in the log.
@@ -28,19 +28,19 @@ pub enum Outcome {
 /// One append, as its client saw it.
 #[derive(Debug, Clone)]
 pub struct Append {
-    pub key: Key,
+    pub key: ListKey,
     /// Unlike all others.
     pub item: String,
     pub asked: Instant,
     /// When the answer came, if one came.
     pub answered: Instant,
-    pub outcome: Outcome,
+    pub outcome: AppendOutcome,
 }
 
-/// One read behind a barrier, as its client saw it.
+/// One read after a barrier, as its client saw it.
 #[derive(Debug, Clone)]
 pub struct Read {
-    pub key: Key,
+    pub key: ListKey,
     pub asked: Instant,
     pub answered: Instant,
     pub items: Vec<String>,
@@ -48,31 +48,31 @@ pub struct Read {
 
 /// All that was seen.
 #[derive(Debug, Clone, Default)]
-pub struct Record {
+pub struct Observations {
     pub appends: Vec<Append>,
     pub reads: Vec<Read>,
 }
 
-impl Record {
-    pub fn add(&mut self, other: Record) {
+impl Observations {
+    pub fn add(&mut self, other: Observations) {
         self.appends.extend(other.appends);
         self.reads.extend(other.reads);
     }
 
     pub fn committed(&self) -> usize {
-        self.appends.iter().filter(|append| matches!(append.outcome, Outcome::Committed(_))).count()
+        self.appends.iter().filter(|append| matches!(append.outcome, AppendOutcome::Committed(_))).count()
     }
 
     /// How many appends were committed, refused, unknown.
     pub fn summary(&self) -> String {
-        let count = |wanted: fn(&Outcome) -> bool| self.appends.iter().filter(|append| wanted(&append.outcome)).count();
-        let (refused, unknown) = (count(|o| *o == Outcome::Refused), count(|o| *o == Outcome::Unknown));
+        let count = |wanted: fn(&AppendOutcome) -> bool| self.appends.iter().filter(|append| wanted(&append.outcome)).count();
+        let (refused, unknown) = (count(|o| *o == AppendOutcome::Refused), count(|o| *o == AppendOutcome::Unknown));
         format!("{} committed, {refused} refused, {unknown} unknown, {} reads", self.committed(), self.reads.len())
     }
 }
 
 /// The lists as they are in the end, on one node.
-pub type Lists = BTreeMap<Key, Vec<String>>;
+pub type Lists = BTreeMap<ListKey, Vec<String>>;
 
 /// An item list from a value of the map.
 pub fn items(value: &str) -> Vec<String> {

@@ -9,7 +9,7 @@ use tracing::subscriber::DefaultGuard;
 use crate::transport::complaints::Complaints;
 
 /// Everything that this thread logs as a warning while it exists.
-pub struct Hearing {
+pub struct CapturedWarnings {
     heard: Log,
     _guard: DefaultGuard,
 }
@@ -17,7 +17,7 @@ pub struct Hearing {
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 
-impl Hearing {
+impl CapturedWarnings {
     pub fn begin() -> Self {
         let heard = Log::default();
         let writer = Mutex::new(heard.clone());
@@ -49,7 +49,7 @@ impl io::Write for Log {
 
 #[test]
 fn a_complaint_is_heard_once_in_an_interval() {
-    let heard = Hearing::begin();
+    let heard = CapturedWarnings::begin();
     let (seldom, always) = (Complaints::new(Duration::from_secs(60)), Complaints::new(Duration::ZERO));
     for _ in 0..3 {
         seldom.warn("node 1", "is late");
