@@ -1,13 +1,13 @@
-//! The complete state of a room, as callers store and load it.
+//! The state of a room. Callers store and load a [`RoomState`]. The rules work on `Existing`, which adds derived indexes.
 
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Nick, Timestamp};
+use conclave_xmpp::{BareJid, FullJid, Nick, Timestamp, keyed_hash};
 use rpds::{QueueSync, RedBlackTreeMapSync};
 
 use crate::affiliates::AffiliateIndex;
-use crate::affiliation::Affiliate;
+use crate::affiliation::{Affiliate, Affiliation, covers};
 use crate::change::InviteToken;
 use crate::config::RoomConfig;
 use crate::effect::GroupchatMessage;
@@ -19,7 +19,9 @@ use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
 use crate::occupant::Occupant;
-use crate::room::{Existing, Room};
+use crate::request::Context;
+use crate::role::Role;
+use crate::room::{Generations, Room};
 
 /// The complete state of an existing room. It shares unchanged parts with later versions of the room. It omits derived data, such
 /// as the nick of each session.
@@ -148,5 +150,168 @@ impl From<RoomState> for Room {
         let mut room = Room::absent(state.jid);
         room.existing = Some(Box::new(existing));
         room
+    }
+}
+
+/// The state of a room that exists.
+#[derive(Clone, Debug)]
+pub(crate) struct Existing {
+    pub config: Arc<RoomConfig>,
+    pub affiliates: RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
+    pub index: AffiliateIndex,
+    /// Each reserved nick, with the account that it is reserved for (§7.10).
+    pub reserved: RedBlackTreeMapSync<Nick, BareJid>,
+    pub occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
+    /// The nick of each session in the room.
+    pub sessions: RedBlackTreeMapSync<FullJid, Nick>,
+    pub subject: Option<Subject>,
+    pub history: QueueSync<Arc<GroupchatMessage>>,
+    /// Bytes of content of all messages in `history`.
+    pub history_bytes: usize,
+    /// The creation time, while the room has its initial lock; `None` once the lock is cleared (§10.1.1).
+    pub locked: Option<Timestamp>,
+    /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
+    pub locked_until: Option<Timestamp>,
+    pub occupant_key: [u8; 32],
+    /// The ids of the latest announcements, to detect retries.
+    pub announced: QueueSync<CompactString>,
+    /// When the room was last used, accurate to an hour; `None` if it has not been used since feature level 3.
+    pub used: Option<Timestamp>,
+    /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
+    pub archive: Option<u64>,
+    /// The invite tokens, the oldest first (XEP-0488).
+    pub invite_tokens: Arc<Vec<InviteToken>>,
+    /// The invitations that the room remembers, to route declines (§7.8.2).
+    pub invitations: Remembered,
+    /// When the room was created; `None` in rooms from before feature level 4.
+    pub created: Option<Timestamp>,
+    /// The account whose budgets the room is charged to, if any.
+    pub creator: Option<BareJid>,
+    pub vcard: Option<Arc<VCard>>,
+    pub hats: Hats,
+    /// In slow mode, the senders who must wait before their next message, oldest first.
+    pub speakers: QueueSync<SlowedSender>,
+    /// The accounts that are under a timed mute.
+    pub muted: RedBlackTreeMapSync<BareJid, Muted>,
+    /// The moderation log, oldest first.
+    pub moderated: QueueSync<Arc<Moderated>>,
+    /// The version state of the affiliation and presence lists; `None` until a client requests versioning.
+    pub versions: Option<Arc<Versions>>,
+    /// A copy of the generations in [`Room`]. It is not stored with the room's state.
+    pub generations: Generations,
+}
+
+impl Existing {
+    /// The affiliation of an account: its own, or else that of its whole domain (§9.1).
+    pub fn affiliation(&self, jid: &BareJid) -> Affiliation {
+        self.affiliate_of(jid).map_or(Affiliation::None, |affiliate| affiliate.affiliation)
+    }
+
+    /// The record that determines an account's affiliation: its own, or else that of its domain.
+    pub(crate) fn affiliate_of(&self, jid: &BareJid) -> Option<&Arc<Affiliate>> {
+        self.affiliates.get(jid).or_else(|| self.affiliates.get(&BareJid::parse(jid.domain()).ok()?))
+    }
+
+    /// Stores the affiliation of an account and updates the reserved nicks. The affiliation `None` deletes the account's record.
+    pub(crate) fn set_affiliate(&mut self, jid: &BareJid, affiliate: Affiliate) {
+        if let Some(versions) = &mut self.versions {
+            let former = self.affiliates.get(jid).map_or(Affiliation::None, |former| former.affiliation);
+            Arc::make_mut(versions).affiliations.note(&self.occupant_key, jid, former, affiliate.affiliation);
+        }
+        self.index.changed.push_front_mut(jid.clone());
+        let former =
+            self.affiliates.get(jid).inspect(|former| self.index.remove(jid, former)).and_then(|former| former.nick.clone());
+        if let Some(nick) = former.filter(|nick| self.reserved.get(nick) == Some(jid)) {
+            self.reserved.remove_mut(&nick);
+        }
+        if affiliate.affiliation == Affiliation::None {
+            self.affiliates.remove_mut(jid);
+            return;
+        }
+        if let Some(nick) = &affiliate.nick {
+            self.reserved.insert_mut(nick.clone(), jid.clone());
+        }
+        self.index.add(jid, &affiliate);
+        self.affiliates.insert_mut(jid.clone(), Arc::new(affiliate));
+    }
+
+    /// The role that an occupant of this affiliation has when it enters (§5.1.2).
+    pub fn default_role(&self, affiliation: Affiliation) -> Role {
+        match affiliation {
+            Affiliation::Owner | Affiliation::Admin => Role::Moderator,
+            Affiliation::Member => Role::Participant,
+            Affiliation::None if self.config.members_only => Role::None,
+            Affiliation::None if self.config.moderated => Role::Visitor,
+            Affiliation::None => Role::Participant,
+            Affiliation::Outcast => Role::None,
+        }
+    }
+
+    /// Whether occupants of this role see the real JIDs of the others (§7.2.3, §7.2.4).
+    pub fn shows_jids_to(&self, role: Role) -> bool {
+        role == Role::Moderator || self.config.non_anonymous
+    }
+
+    /// Whether the room still waits for its creator to configure it (§10.1.1). After a timeout, it unlocks with its current
+    /// configuration.
+    pub fn is_locked(&self, context: &Context) -> bool {
+        if self.locked_until.is_some() {
+            return self.is_locked_at(context.now);
+        }
+        // A room created at feature level 1 does not store its unlock time. The service's timeout applies, but that may have
+        // changed since the room was created. Only owners can join a locked room, so any other occupant proves that it is
+        // unlocked.
+        let is_young = |since: Timestamp| since > context.now.minus(context.service.lock_milliseconds);
+        let is_owner = |occupant: &Arc<Occupant>| self.authority(&occupant.jid, &context.service) == Affiliation::Owner;
+        let owners_only = || self.occupants.values().all(is_owner);
+        self.locked.is_some_and(is_young) && owners_only()
+    }
+
+    /// Whether the room is still locked: it was neither configured nor unlocked by its timeout. This ignores the service's
+    /// timeout setting, so a room created at feature level 1 counts as locked until it is configured.
+    pub fn is_locked_at(&self, now: Timestamp) -> bool {
+        self.locked.is_some() && self.locked_until.is_none_or(|until| now < until)
+    }
+
+    /// Whether the room is still locked, and will be destroyed if its creator leaves now (§10.1.3). False for a room that is
+    /// persistent from the start.
+    pub fn awaits_configuration(&self, now: Timestamp) -> bool {
+        self.is_locked_at(now) && !self.config.persistent
+    }
+
+    /// The occupants whose affiliation `jid` determines. For an account, these are its own nicks. For a domain, they are the
+    /// domain's occupants that have no affiliation of their own.
+    pub fn occupants_of(&self, jid: &BareJid) -> Vec<Arc<Occupant>> {
+        let governed = |occupant: &&Arc<Occupant>| {
+            occupant.jid == *jid || (covers(jid, &occupant.jid) && !self.affiliates.contains_key(&occupant.jid))
+        };
+        self.occupants.values().filter(governed).cloned().collect()
+    }
+
+    /// Stores an occupant under its nick, or removes it if it has no session left.
+    pub fn put(&mut self, occupant: Occupant) {
+        if occupant.seats.is_empty() {
+            self.occupants.remove_mut(&occupant.nick);
+        } else {
+            self.occupants.insert_mut(occupant.nick.clone(), Arc::new(occupant));
+        }
+    }
+
+    /// Removes an occupant with all its sessions.
+    pub fn remove(&mut self, occupant: &Occupant) {
+        self.occupants.remove_mut(&occupant.nick);
+        for jid in occupant.jids() {
+            self.sessions.remove_mut(jid);
+        }
+    }
+
+    /// The occupant id (XEP-0421): a keyed hash that is stable for an account as long as the room exists. A later account with
+    /// the same name gets a different id.
+    pub fn occupant_id(&self, jid: &BareJid) -> Arc<str> {
+        let hash = match self.generations.get(jid) {
+            Some(generation) => keyed_hash(&self.occupant_key, &format!("{jid} {generation}")),
+            None => keyed_hash(&self.occupant_key, jid.as_str()),
+        };
+        hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect::<String>().into()
     }
 }
