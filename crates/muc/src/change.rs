@@ -1,16 +1,12 @@
 //! Changes to a room, as stored in the log. A change records decisions that are already made, so applying it checks no rules.
 
-mod by_service;
 mod hats;
-mod invitations;
-mod invite_tokens;
 mod moderation;
-mod private;
 
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, MessageKind, Nick, Session, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::clock::ClockTime;
@@ -19,12 +15,8 @@ use crate::features::avatar::VCard;
 use crate::features::versions::NamedVersions;
 use crate::occupant::Seat;
 use crate::role::Role;
-pub use by_service::{Announcement, WholeRoom};
 pub use hats::{Execution, HatChange, HatStep};
-pub use invitations::{Invitations, Invited};
-pub use invite_tokens::{Admission, InviteToken, TokenChange};
 pub use moderation::{Actor, Item, Moderation, Mute, Unmute};
-pub use private::Private;
 
 /// One committed change of one room.
 #[derive(Clone, PartialEq, Debug)]
@@ -316,4 +308,102 @@ pub struct Destruction {
     pub reason: Option<String>,
     /// When the room tombstone expires; `None` if the room leaves no tombstone, as a temporary room does. Since feature level 4.
     pub tombstone_until: Option<Timestamp>,
+}
+
+/// A private message (§7.5).
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Private {
+    /// The nick of the sender.
+    pub from: Nick,
+    /// The nick of the receiver.
+    pub to: Nick,
+    /// `chat`, `normal` or `headline`.
+    pub kind: MessageKind,
+    /// The sender's id for the message. The room preserves it.
+    pub id: Option<CompactString>,
+    /// `xml:lang`.
+    pub lang: Option<CompactString>,
+    /// The content, without elements that only a room may send.
+    pub content: Fragment,
+}
+
+/// A room that the service creates fully configured, so that it is never locked.
+#[derive(Clone, PartialEq, Debug)]
+pub struct WholeRoom {
+    /// Its configuration.
+    pub config: RoomConfig,
+    /// The key from which the room derives occupant ids.
+    pub occupant_key: [u8; 32],
+    /// The initial affiliations, in the order in which they are applied.
+    pub items: Vec<Item>,
+    /// Whether the room records its creation time. False in entries from before feature level 4.
+    pub notes_time: bool,
+}
+
+/// A groupchat message from the room itself.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Announcement {
+    /// The id that the author assigned. The room remembers it, so that a retry is not broadcast again.
+    pub id: Option<CompactString>,
+    /// The content.
+    pub content: Fragment,
+}
+
+/// An invitation that an occupant has sent through the room.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Invited {
+    /// The invitation's key in the room. A new invitation gets a higher number than all remembered ones.
+    pub number: u64,
+    /// The account that invited.
+    pub inviter: BareJid,
+    /// The nick that the inviter had then.
+    pub nick: Nick,
+    /// The account that was invited.
+    pub invitee: BareJid,
+    /// When it expires.
+    pub until: Timestamp,
+}
+
+/// The room remembers or forgets invitations.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Invitations {
+    /// The memberships that the new invitations grant in a members-only room.
+    pub memberships: Option<Moderation>,
+    /// The new invitations.
+    pub remembered: Vec<Invited>,
+    /// The numbers of the invitations to forget, after the new ones are added.
+    pub forgotten: Vec<u64>,
+}
+
+/// A token that lets users join a room and become members.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct InviteToken {
+    /// The secret that a user sends as the room password.
+    pub token: CompactString,
+    /// The account that has issued it.
+    pub creator: BareJid,
+    /// When it expires.
+    pub until: Timestamp,
+    /// The number of remaining uses; `None` means unlimited.
+    pub left: Option<u32>,
+}
+
+/// A change of the room's tokens.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TokenChange {
+    /// A token is valid from now on.
+    Issued(InviteToken),
+    /// A token is no longer valid.
+    Revoked(CompactString),
+}
+
+/// A session joins with an invite token.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Admission {
+    /// The token.
+    pub token: CompactString,
+    /// The membership that the token grants.
+    pub membership: Item,
+    /// The join itself.
+    pub join: Join,
 }

@@ -10,7 +10,6 @@ pub mod chat_states;
 pub mod client_state;
 pub mod contacts;
 pub mod data_form;
-pub mod data_table;
 pub mod delay;
 pub mod element;
 pub mod encoded;
@@ -37,8 +36,7 @@ pub mod timestamp;
 pub mod web_socket;
 
 pub use contacts::Contacts;
-pub use data_form::{DataForm, Field, FieldKind, FormError, FormKind};
-pub use data_table::DataTable;
+pub use data_form::{DataForm, DataTable, Field, FieldKind, FormError, FormKind};
 pub use element::{Child, Element};
 pub use encoded::{Encoded, Fragment, StanzaName, StanzaWriter};
 pub use jid::{BareJid, FullJid, Jid, JidError};

@@ -21,8 +21,6 @@ mod bind;
 mod features;
 mod header;
 mod inline;
-mod installation;
-mod login_delay;
 mod management;
 mod nonces;
 mod session;
@@ -45,7 +43,7 @@ use crate::web_socket::{Frames, Framing};
 pub use action::Action;
 use bind::PendingBind;
 use inline::Inline;
-pub use installation::Installation;
+pub use inline::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 

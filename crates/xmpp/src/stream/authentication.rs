@@ -14,7 +14,31 @@ use crate::stream_error::{StreamCondition, StreamError};
 /// `Err` ends the stream. A failed login that the client may retry is `Ok`.
 type Done = Result<(), StreamError>;
 
+const TOO_MANY_FAILURES: Failure = Failure {
+    condition: FailureCondition::TemporaryAuthFailure,
+    text: Some("too many logins have failed from this address or for this account; try again in five minutes"),
+};
+
 impl Stream {
+    /// Makes the stream emit [`Action::Admit`] after each password check, and withhold the result until the
+    /// [brake](crate::sasl::Brake) admits it.
+    #[must_use]
+    pub fn with_brake(mut self) -> Stream {
+        self.negotiation.iter_mut().for_each(|negotiation| negotiation.has_brake = true);
+        self
+    }
+
+    /// Answers [`Action::Admit`]. A client that is not admitted is told to try later, whatever its password was.
+    pub fn admitted(&mut self, is_admitted: bool, out: &mut Vec<Action>) {
+        if self.stage == Stage::Waiting(Question::Admit)
+            && let Some(result) = self.negotiation.as_mut().and_then(|negotiation| negotiation.withheld.take())
+        {
+            self.stage = Stage::Elements;
+            let told = self.take_step(if is_admitted { result } else { Err(TOO_MANY_FAILURES) }, out);
+            self.go_on(told, out);
+        }
+    }
+
     /// Handles an element from an unauthenticated client.
     pub(super) fn of_stranger(&mut self, element: Element, out: &mut Vec<Action>) -> Done {
         match element.namespace() {
@@ -106,7 +130,7 @@ impl Stream {
         Ok(())
     }
 
-    pub(super) fn take_step(&mut self, result: Result<SaslStep, Failure>, out: &mut Vec<Action>) -> Done {
+    fn take_step(&mut self, result: Result<SaslStep, Failure>, out: &mut Vec<Action>) -> Done {
         match result {
             Ok(SaslStep::Challenge(data)) => {
                 out.push(send(&Element::new("challenge", self.profile()).with_text(&STANDARD.encode(data))));

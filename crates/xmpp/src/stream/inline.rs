@@ -3,12 +3,12 @@
 //! restart.
 
 use super::management::Managing;
-use super::{Action, Installation, Question, Stage, Stream, features, send};
+use super::{Action, Question, Stage, Stream, features, send};
 use crate::element::Element;
-use crate::jid::FullJid;
-use crate::ns;
+use crate::jid::{BareJid, FullJid};
 use crate::sasl::{Failure, FailureCondition};
 use crate::stream_error::StreamError;
+use crate::{keyed_hash, ns};
 
 /// An `<authenticate/>` that is not answered yet.
 pub(super) struct Inline {
@@ -135,5 +135,30 @@ impl Stream {
 
     fn inline(&mut self) -> Option<&mut Inline> {
         self.negotiation.as_mut()?.inline.as_deref_mut()
+    }
+}
+
+/// The length of the hash: long enough that two installations of an account do not collide by chance.
+const HASH_BYTES: usize = 9;
+
+/// One client installation of one account. All its resources end in the same hash, whatever their tags. The hash does not reveal
+/// the user agent id (XEP-0386 §3.2.1).
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Installation(String);
+
+impl Installation {
+    fn of(secret: &[u8; 32], account: &BareJid, agent: &str) -> Installation {
+        let hash = keyed_hash(secret, &format!("resource {account} {agent}"));
+        Installation(hash[..HASH_BYTES].iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+
+    /// The installation's resource, without a tag.
+    fn into_resource(self) -> String {
+        self.0
+    }
+
+    /// Whether a resource of the account was made for this installation.
+    pub fn owns(&self, resource: &str) -> bool {
+        resource.rsplit('/').next() == Some(self.0.as_str())
     }
 }
