@@ -1,12 +1,14 @@
 //! Requests to a room, and the context in which the room decides them.
 
-use conclave_xmpp::{Attachment, Condition, Element, Session, Stanza, Timestamp};
+use conclave_xmpp::{Attachment, Condition, Element, Iq, Session, Stanza, Timestamp};
 
 use crate::archive::Revision;
 use crate::budgets::Budgets;
 use crate::clock::ClockTime;
 use crate::config::RoomDefaults;
+use crate::features::admin::{self, Asker};
 use crate::refusal::Refusal;
+use crate::room::{Existing, Outcome, Room, answer};
 
 /// One request of a session to a room.
 #[derive(Clone, Debug)]
@@ -35,6 +37,30 @@ pub enum RequestBody {
         /// The content of the unavailable presence.
         presence: Vec<Element>,
     },
+}
+
+/// An IQ get or set to the bare JID of a room that the sender may see, with everything that a feature needs to decide it.
+#[derive(Clone, Copy)]
+pub(crate) struct RoomIq<'a> {
+    pub room: &'a Room,
+    pub existing: &'a Existing,
+    pub stanza: &'a Iq,
+    /// The only child of `stanza`.
+    pub payload: &'a Element,
+    pub request: &'a RoomRequest,
+    pub context: &'a Context,
+}
+
+impl RoomIq<'_> {
+    /// The sender, with its rights in the room.
+    pub fn asker(&self) -> Asker<'_> {
+        admin::asker(self.room, self.existing, self.request, &self.context.service)
+    }
+
+    /// The outcome that sends the IQ result and logs nothing.
+    pub fn result(&self, payload: Option<&Element>) -> Outcome {
+        answer(self.request, self.stanza.result(payload))
+    }
 }
 
 /// The inputs of `decide` that come from outside the room. The change records the decision, so `apply` needs no context.

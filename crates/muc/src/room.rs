@@ -22,7 +22,7 @@ use crate::features::{
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
 use crate::refusal::Refusal;
-use crate::request::{Context, RequestBody, RoomRequest};
+use crate::request::{Context, RequestBody, RoomIq, RoomRequest};
 use crate::service_request;
 pub(crate) use crate::state::Existing;
 
@@ -180,19 +180,20 @@ impl Room {
             return by_service::decide(self, iq, payload, request, context);
         }
         let existing = self.visible_to(&request.session, context)?;
+        let iq = &RoomIq { room: self, existing, stanza: iq, payload, request, context };
         match (payload.name(), payload.namespace()) {
-            ("query", ns::MUC_ADMIN) => admin::decide(self, existing, iq, payload, request, context),
-            ("query", ns::MUC_OWNER) => configure::decide(self, existing, iq, payload, request, context),
-            ("query", ns::REGISTER) => register::decide(existing, iq, payload, request, context),
-            ("query", ns::DISCO_INFO) => disco::info(self, existing, iq, payload, request, context),
-            (_, ns::INVITE_TOKENS) => invite_token::decide(self, existing, iq, payload, request, context),
-            ("moderate", ns::MODERATE) | ("apply-to", ns::FASTEN) => retraction::decide(self, iq, payload, request, context),
-            (_, ns::MAM) => archive::decide(self, existing, iq, payload, request, context),
-            ("query", ns::DISCO_ITEMS) => disco::items(self, existing, iq, payload, request, context),
-            ("vCard", ns::VCARD) => avatar::decide(existing, iq, payload, request, context),
-            ("command", ns::COMMANDS) => commands::decide(self, existing, iq, payload, request, context),
-            ("ping", ns::PING) => Ok(answer(request, iq.result(None))),
-            ("moderations", ns::MODERATION) => audit::decide(existing, iq, request, context),
+            ("query", ns::MUC_ADMIN) => admin::decide(iq),
+            ("query", ns::MUC_OWNER) => configure::decide(iq),
+            ("query", ns::REGISTER) => register::decide(iq),
+            ("query", ns::DISCO_INFO) => disco::info(iq),
+            (_, ns::INVITE_TOKENS) => invite_token::decide(iq),
+            ("moderate", ns::MODERATE) | ("apply-to", ns::FASTEN) => retraction::decide(iq),
+            (_, ns::MAM) => archive::decide(iq),
+            ("query", ns::DISCO_ITEMS) => disco::items(iq),
+            ("vCard", ns::VCARD) => avatar::decide(iq),
+            ("command", ns::COMMANDS) => commands::decide(iq),
+            ("ping", ns::PING) => Ok(iq.result(None)),
+            ("moderations", ns::MODERATION) => audit::decide(iq),
             _ => Err(Refusal::service_unavailable("the room does not support this request")),
         }
     }

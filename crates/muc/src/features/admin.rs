@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_xmpp::{BareJid, Element, ErrorKind, Iq, IqKind, Limit, Nick, ns, result_set};
+use conclave_xmpp::{BareJid, Element, ErrorKind, IqKind, Limit, Nick, ns, result_set};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
@@ -11,9 +11,9 @@ use crate::effect::Effect;
 use crate::features::{affiliation_change, role_change, timed};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest, Service};
+use crate::request::{RoomIq, RoomRequest, Service};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
 /// All items of a request must fit into one log entry.
@@ -65,29 +65,22 @@ pub(crate) fn asker<'a>(room: &'a Room, existing: &Existing, request: &RoomReque
     Asker { authority: existing.authority(&jid, service), jid, occupant, is_the_service, service }
 }
 
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    query: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    let asker = asker(room, existing, request, &context.service);
-    let items: Vec<&Element> = query.children().filter(|child| child.is("item", ns::MUC_ADMIN)).collect();
-    if iq.kind == IqKind::Get {
-        return Ok(answer(request, iq.result(Some(&list(existing, &asker, &items, query.child("set", ns::RSM))?))));
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let asker = iq.asker();
+    let items: Vec<&Element> = iq.payload.children().filter(|child| child.is("item", ns::MUC_ADMIN)).collect();
+    if iq.stanza.kind == IqKind::Get {
+        return Ok(iq.result(Some(&list(iq.existing, &asker, &items, iq.payload.child("set", ns::RSM))?)));
     }
     if items.is_empty() {
         return Err(bad_item("the request must have at least one item"));
     }
-    let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: request.session.jid.clone() };
-    let ends = items.iter().map(|item| timed::end_of(item, context)).collect::<Result<Vec<_>, _>>()?;
+    let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: iq.request.session.jid.clone() };
+    let ends = items.iter().map(|item| timed::end_of(item, iq.context)).collect::<Result<Vec<_>, _>>()?;
     let items: Vec<_> = items.into_iter().zip(ends).collect();
-    let Judged { news, repeated } = judge(room, &asker, actor, &items).map_err(RefusedSet::repeating_items)?;
+    let Judged { news, repeated } = judge(iq.room, &asker, actor, &items).map_err(RefusedSet::repeating_items)?;
     Ok(Outcome::Log(if !news.items.is_empty() {
         Change::Moderate(news)
-    } else if context.service.feature_level >= REAFFIRM_SINCE {
+    } else if iq.context.service.feature_level >= REAFFIRM_SINCE {
         Change::Reaffirm(repeated)
     } else {
         Change::Moderate(Moderation { items: repeated, ..news })

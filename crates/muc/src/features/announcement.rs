@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Element, Fragment, Iq, Limit, ns};
+use conclave_xmpp::{Element, Fragment, Limit, ns};
 
 use crate::change::{Announcement, Change, Entry};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::{by_service, history, message};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::request::RoomIq;
+use crate::room::{Outcome, Room};
 
 /// How many announcement ids a room remembers to detect retries. Programs retry within seconds or minutes.
 const REMEMBERED_MAX: usize = 64;
@@ -18,25 +18,19 @@ const REMEMBERED_MAX: usize = 64;
 pub const ID: Limit = Limit::chars("a message id", 255);
 
 /// An announcement with a remembered id is a retry: it succeeds without being broadcast again.
-pub(crate) fn decide(
-    existing: &Existing,
-    iq: &Iq,
-    asked: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    by_service::check_level(context)?;
-    let id = asked.attribute("id").filter(|id| !id.is_empty());
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    by_service::check_level(iq.context)?;
+    let id = iq.payload.attribute("id").filter(|id| !id.is_empty());
     ID.check(id.unwrap_or_default())?;
-    if id.is_some_and(|id| existing.announced.iter().any(|said| said == id)) {
-        return Ok(answer(request, iq.result(None)));
+    if id.is_some_and(|id| iq.existing.announced.iter().any(|said| said == id)) {
+        return Ok(iq.result(None));
     }
-    let text = asked.text();
+    let text = iq.payload.text();
     if text.trim().is_empty() {
         return Err(Refusal::bad_request("the message has no text"));
     }
     let content = Fragment::of([&Element::new("body", ns::CLIENT).with_text(&text)]);
-    message::check_size(&content, context)?;
+    message::check_size(&content, iq.context)?;
     Ok(Outcome::Log(Change::Announce(Announcement { id: id.map(Into::into), content })))
 }
 

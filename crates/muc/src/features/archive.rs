@@ -14,9 +14,9 @@ use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{message, retention, retraction};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomIq};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Existing, Outcome, Room};
 
 /// The feature level since which rooms have archives.
 pub const SINCE_LEVEL: u32 = 4;
@@ -37,21 +37,15 @@ pub(crate) fn is_there(existing: &Existing, context: &Context) -> bool {
     context.service.feature_level >= SINCE_LEVEL && (existing.config.archiving || existing.archive.is_some())
 }
 
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    payload: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { room, existing, payload, request, context, .. } = *iq;
     if !is_there(existing, context) {
         return Err(Refusal::service_unavailable("this room has no archive"));
     }
     access::check(existing, Viewer::of(room, existing, request, context))?;
-    let asked = match (payload.name(), iq.kind) {
+    let asked = match (payload.name(), iq.stanza.kind) {
         ("metadata", IqKind::Get) => ArchiveRequest::Metadata,
-        ("query", IqKind::Get) => return Ok(answer(request, iq.result(Some(&offered())))),
+        ("query", IqKind::Get) => return Ok(iq.result(Some(&offered()))),
         ("query", IqKind::Set) => ArchiveRequest::Messages(Box::new(selection(existing, payload)?)),
         _ => {
             return Err(Refusal::bad_request(
@@ -66,8 +60,8 @@ pub(crate) fn decide(
         room: room.jid().clone(),
         archive: existing.archive.unwrap_or_default(),
         iq: Iq {
-            head: Head { from: Some(request.session.jid.clone().into()), ..iq.head.clone() },
-            kind: iq.kind,
+            head: Head { from: Some(request.session.jid.clone().into()), ..iq.stanza.head.clone() },
+            kind: iq.stanza.kind,
             payloads: Vec::new(),
         },
         asker: existing.occupant_id(&jid),

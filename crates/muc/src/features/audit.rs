@@ -3,16 +3,16 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Element, Iq, IqKind, Nick, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, IqKind, Nick, Timestamp, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Entry, Item, Moderation};
 use crate::effect::Effect;
 use crate::features::{admin, timed};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::RoomIq;
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Existing, Outcome, Room};
 
 /// The maximum length of the moderation log, which equals the maximum number of items in one request. The log stays in memory
 /// while the room exists.
@@ -48,15 +48,16 @@ pub enum Granted {
     Affiliation(Affiliation),
 }
 
-pub(crate) fn decide(existing: &Existing, iq: &Iq, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
-    if iq.kind != IqKind::Get {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    if iq.stanza.kind != IqKind::Get {
         return Err(Refusal::bad_request("the moderation log is read-only"));
     }
-    if existing.authority(&request.session.jid.to_bare(), &context.service) < Affiliation::Admin {
+    if iq.asker().authority < Affiliation::Admin {
         return Err(Refusal::forbidden("only admins and owners may read the moderation log"));
     }
-    let list = Element::new("moderations", ns::MODERATION).with_children(existing.moderated.iter().map(|one| one.to_element()));
-    Ok(answer(request, iq.result(Some(&list))))
+    let list =
+        Element::new("moderations", ns::MODERATION).with_children(iq.existing.moderated.iter().map(|one| one.to_element()));
+    Ok(iq.result(Some(&list)))
 }
 
 impl Moderated {

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    BareJid, Element, Encoded, Field, FieldKind, Fragment, Iq, IqKind, Photo, PhotoError, Presence, StanzaName, StanzaWriter, ns,
+    BareJid, Element, Encoded, Field, FieldKind, Fragment, IqKind, Photo, PhotoError, Presence, StanzaName, StanzaWriter, ns,
 };
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomIq};
 use crate::room::{Existing, Outcome, Room, answer};
 use crate::status::StatusCode;
 
@@ -37,28 +37,23 @@ pub struct VCard {
     pub hashes: Vec<String>,
 }
 
-pub(crate) fn decide(
-    existing: &Existing,
-    iq: &Iq,
-    vcard: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    if iq.kind == IqKind::Get {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { existing, payload: vcard, request, context, .. } = *iq;
+    if iq.stanza.kind == IqKind::Get {
         let result = match &existing.vcard {
-            Some(kept) => iq.result_of(&kept.content),
+            Some(kept) => iq.stanza.result_of(&kept.content),
             // XEP-0054 §3.1 also allows an error, but an owner who has emptied the vCard expects to read it back.
-            None => iq.result(Some(&Element::new("vCard", ns::VCARD))),
+            None => iq.stanza.result(Some(&Element::new("vCard", ns::VCARD))),
         };
         return Ok(answer(request, result));
     }
-    if existing.authority(&request.session.jid.to_bare(), &context.service) != Affiliation::Owner {
+    if iq.asker().authority != Affiliation::Owner {
         return Err(Refusal::forbidden("only owners may change the room's vCard"));
     }
     context.check_level(SINCE)?;
     let vcard = read(vcard)?.map(Arc::new);
     if vcard == existing.vcard {
-        return Ok(answer(request, iq.result(None)));
+        return Ok(iq.result(None));
     }
     Ok(Outcome::Log(Change::VCard(vcard)))
 }

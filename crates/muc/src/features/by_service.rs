@@ -4,11 +4,11 @@
 use conclave_xmpp::{Element, Iq, ns};
 
 use crate::affiliation::Affiliation;
-use crate::features::{admin, affiliation_change, announcement, create, idle, invitation, role_change};
+use crate::features::{affiliation_change, announcement, create, idle, invitation, role_change};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Outcome, Room};
 
 /// The feature level from which nodes can read the log entries of these requests.
 const SINCE: u32 = 3;
@@ -24,35 +24,27 @@ pub(crate) fn decide(
         return create::decide_whole(room, asked, request, context);
     }
     let existing = room.visible_to(&request.session, context)?;
+    let iq = &RoomIq { room, existing, stanza: iq, payload: asked, request, context };
     match asked.name() {
-        "affiliations" | "occupants" => {
-            let items = list(room, existing, asked, request, context)?;
-            Ok(answer(request, iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(items)))))
-        }
-        "say" => announcement::decide(existing, iq, asked, request, context),
-        "invite" => invitation::decide(room, existing, iq, asked, request, context),
+        "affiliations" | "occupants" => Ok(iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(list(iq)?)))),
+        "say" => announcement::decide(iq),
+        "invite" => invitation::decide(iq),
         "destroy" => idle::destroy(room, asked, context),
         _ => Err(Refusal::service_unavailable("the room does not support this request")),
     }
 }
 
 /// Lists all affiliations, or all occupants, in one consistent reply.
-fn list(
-    room: &Room,
-    existing: &Existing,
-    asked: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Vec<Element>, Refusal> {
-    let asker = admin::asker(room, existing, request, &context.service);
-    let lists: Result<Vec<_>, _> = match asked.name() {
+fn list(iq: &RoomIq) -> Result<Vec<Element>, Refusal> {
+    let asker = iq.asker();
+    let lists: Result<Vec<_>, _> = match iq.payload.name() {
         "occupants" => {
             let roles = [Role::Moderator, Role::Participant, Role::Visitor];
-            roles.into_iter().map(|role| role_change::list(existing, &asker, role)).collect()
+            roles.into_iter().map(|role| role_change::list(iq.existing, &asker, role)).collect()
         }
         _ => {
             let ranks = [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast];
-            ranks.into_iter().map(|rank| affiliation_change::list(existing, &asker, rank)).collect()
+            ranks.into_iter().map(|rank| affiliation_change::list(iq.existing, &asker, rank)).collect()
         }
     };
     Ok(lists?.into_iter().flatten().collect())

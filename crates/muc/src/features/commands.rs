@@ -4,16 +4,16 @@
 //! The room keeps no state between the two steps. So a client may submit the form with its first request, and an execution
 //! survives a failover.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Iq, IqKind, Limit, StanzaName, StanzaWriter, keyed_hash, ns};
+use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, IqKind, Limit, StanzaName, StanzaWriter, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Execution};
 use crate::effect::Effect;
-use crate::features::admin::{self, Asker};
+use crate::features::admin::Asker;
 use crate::features::hat_commands;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::request::{RoomIq, RoomRequest};
+use crate::room::{Existing, Outcome, Room};
 
 /// A `sessionid` is limited because the client may choose it and the log stores it.
 const SESSION_ID: Limit = Limit::chars("a sessionid", 200);
@@ -76,23 +76,17 @@ fn find(node: &str, asker: &Asker) -> Result<&'static Command, Refusal> {
     Ok(command)
 }
 
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    asked: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    if iq.kind != IqKind::Set {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { existing, payload: asked, request, .. } = *iq;
+    if iq.stanza.kind != IqKind::Set {
         return Err(Refusal::bad_request("a command must be sent in an IQ set"));
     }
-    let asker = admin::asker(room, existing, request, &context.service);
+    let asker = iq.asker();
     let node = asked.attribute("node").ok_or_else(|| Refusal::bad_request("the command has no node attribute"))?;
     let command = find(node, &asker)?;
     let execution = Execution { node: node.to_owned(), session_id: session_id(existing, asked, request)? };
     if is_cancelled(asked)? {
-        return Ok(answer(request, iq.result(Some(&execution.to_element("canceled")))));
+        return Ok(iq.result(Some(&execution.to_element("canceled"))));
     }
     // §3.5.1: only the action cancels a command. A form of type `cancel` counts as submitted.
     let form = asked.child("x", ns::DATA).map(|x| DataForm::submitted(x, command.form_type)).transpose();
@@ -111,7 +105,7 @@ pub(crate) fn decide(
         Step::Show(shown) => element("completed").with_child(shown),
         Step::Nothing => element("completed"),
     };
-    Ok(answer(request, iq.result(Some(&result))))
+    Ok(iq.result(Some(&result)))
 }
 
 fn is_cancelled(asked: &Element) -> Result<bool, Refusal> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormError, FormKind, Iq, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Configuration, Destruction, Entry, Moderation};
@@ -10,9 +10,9 @@ use crate::config::{ConfigField, PresenceBroadcast, RoomConfig, fully_named, sho
 use crate::effect::{Audience, Effect, SeatChange, What};
 use crate::features::{admin, audit, destroy, history, members_only, presence, rank_lists, role_change, room_tombstone};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest, Service};
+use crate::request::{Context, RoomIq, Service};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
 /// The maximum length of a room's name, which must fit into lists.
@@ -114,27 +114,21 @@ pub(crate) const LOGGING: ConfigField = ConfigField {
     },
 };
 
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    query: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    if existing.authority(&request.session.jid.to_bare(), &context.service) != Affiliation::Owner {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { room, existing, payload: query, request, context, .. } = *iq;
+    if iq.asker().authority != Affiliation::Owner {
         return Err(Refusal::forbidden("§10: only owners may configure or destroy the room"));
     }
-    if let Some(element) = query.child("destroy", ns::MUC_OWNER).filter(|_| iq.kind == IqKind::Set) {
+    if let Some(element) = query.child("destroy", ns::MUC_OWNER).filter(|_| iq.stanza.kind == IqKind::Set) {
         return destroy::decide(existing, element, context);
     }
-    if iq.kind == IqKind::Get {
+    if iq.stanza.kind == IqKind::Get {
         let mut form = existing.config.form(&context.service);
         if !room.is_asked_by_its_service(request) {
             // Operators have separate commands for affiliations, so only clients get these fields.
             form.fields.extend(rank_lists::fields(existing, context));
         }
-        return Ok(answer(request, iq.result(Some(&Element::new("query", ns::MUC_OWNER).with_child(form.to_element())))));
+        return Ok(iq.result(Some(&Element::new("query", ns::MUC_OWNER).with_child(form.to_element()))));
     }
     let x = query.child("x", ns::DATA).ok_or_else(|| Refusal::bad_request("§10.2: the form is missing"))?;
     let mut form = DataForm::submitted(x, ns::MUC_ROOMCONFIG)?;
@@ -142,11 +136,11 @@ pub(crate) fn decide(
         form = fully_named(form, &context.service)?;
     }
     if form.kind == FormKind::Cancel {
-        return Ok(cancelled(existing, iq, request, context));
+        return Ok(cancelled(iq));
     }
     let config = existing.config.with(&form, &context.service)?;
     check_kind(&existing.config, &config, &request.session.jid.to_bare(), &context.service)?;
-    let ranks = rank_lists::decide(room, existing, &form, request, context)?;
+    let ranks = rank_lists::decide(iq, &form)?;
     Ok(Outcome::Log(Change::Configure(with_consequences(room, config, ranks, context))))
 }
 
@@ -184,7 +178,8 @@ fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nic
 
 /// §10.1.3: if an owner cancels the first configuration of a new room, the room is destroyed. It stays if a service admin who is
 /// not an owner cancels. An unlocked room also stays, because it may have other occupants.
-fn cancelled(existing: &Existing, iq: &Iq, request: &RoomRequest, context: &Context) -> Outcome {
+fn cancelled(iq: &RoomIq) -> Outcome {
+    let RoomIq { existing, request, context, .. } = *iq;
     let is_its_own = existing.affiliation(&request.session.jid.to_bare()) == Affiliation::Owner;
     if is_its_own && existing.is_locked(context) {
         // The room may have inherited a destroyed room's archive. Only a room tombstone preserves that for the next room.
@@ -192,7 +187,7 @@ fn cancelled(existing: &Existing, iq: &Iq, request: &RoomRequest, context: &Cont
         let tombstone_until = room_tombstone::until(existing, context).filter(|_| keeps_archive);
         Outcome::Log(Change::Destroy(Destruction { tombstone_until, ..Destruction::default() }))
     } else {
-        answer(request, iq.result(None))
+        iq.result(None)
     }
 }
 

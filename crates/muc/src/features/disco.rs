@@ -4,10 +4,10 @@ use conclave_xmpp::{Element, Iq, IqKind, ns, result_set};
 
 use crate::config::{ConfigField, show_boolean};
 use crate::features::access::Viewer;
-use crate::features::{admin, archive, commands, nickname, room_info};
+use crate::features::{archive, commands, nickname, room_info};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest, Service};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::request::{RoomIq, RoomRequest, Service};
+use crate::room::{Existing, Outcome, Room};
 
 /// §7.12: the disco node that returns the client's own reserved nick.
 const OWN_NICK: &str = "x-roomuser-item";
@@ -27,26 +27,19 @@ pub(crate) const OCCUPANTS: ConfigField = ConfigField {
     },
 };
 
-pub(crate) fn info(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    query: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    check_get(iq)?;
-    let payload = match query.attribute("node") {
-        None => of_room(room, existing, request, context),
-        Some(OWN_NICK) => own_nick(existing, request),
+pub(crate) fn info(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    check_get(iq.stanza)?;
+    let payload = match iq.payload.attribute("node") {
+        None => of_room(iq),
+        Some(OWN_NICK) => own_nick(iq.existing, iq.request),
         Some(node) => {
-            let of_command = commands::info(node, &admin::asker(room, existing, request, &context.service));
+            let of_command = commands::info(node, &iq.asker());
             // §18.1.1: a client may query a node for the room's allowable traffic. This exact error means that all traffic is
             // allowed.
             of_command.ok_or_else(|| Refusal::service_unavailable("the room has no such node"))??
         }
     };
-    Ok(answer(request, iq.result(Some(&payload))))
+    Ok(iq.result(Some(&payload)))
 }
 
 /// §6.6: refuses a non-occupant's discovery request to an occupant. XEP-0045 prescribes `bad-request` for it.
@@ -60,21 +53,14 @@ pub(crate) fn check_occupant(iq: &Iq, is_occupant: bool) -> Result<(), Refusal> 
 
 /// §6.5: answers disco#items with the occupants whose presence the room broadcasts. The list is empty unless an owner has enabled
 /// it. The commands node lists the commands instead.
-pub(crate) fn items(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    query: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    check_get(iq)?;
-    let items = match query.attribute("node") {
-        None => occupants(room, existing, query)?,
-        Some(ns::COMMANDS) => commands::items(room, &admin::asker(room, existing, request, &context.service)),
+pub(crate) fn items(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    check_get(iq.stanza)?;
+    let items = match iq.payload.attribute("node") {
+        None => occupants(iq.room, iq.existing, iq.payload)?,
+        Some(ns::COMMANDS) => commands::items(iq.room, &iq.asker()),
         Some(_) => return Err(Refusal::service_unavailable("the room has no such node")),
     };
-    Ok(answer(request, iq.result(Some(&items))))
+    Ok(iq.result(Some(&items)))
 }
 
 fn occupants(room: &Room, existing: &Existing, query: &Element) -> Result<Element, Refusal> {
@@ -102,7 +88,8 @@ fn own_nick(existing: &Existing, request: &RoomRequest) -> Element {
     query.with_children(nick.map(|nick| identity(nick.as_str())))
 }
 
-fn of_room(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> Element {
+fn of_room(iq: &RoomIq) -> Element {
+    let RoomIq { room, existing, request, context, .. } = *iq;
     let archive: &[&str] = if archive::is_there(existing, context) { &archive::FEATURES } else { &[] };
     let identity = Element::new("identity", ns::DISCO_INFO)
         .with("category", "conference")

@@ -1,31 +1,25 @@
 //! Direct invitations (XEP-0249) that the room builds on behalf of operators. The service delivers them. [`membership`] applies
 //! both to these and to the invitations of occupants.
 
-use conclave_xmpp::{BareJid, Condition, Element, Iq, ns};
+use conclave_xmpp::{BareJid, Condition, Element, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change};
 use crate::features::admin;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest, Service};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::request::{RoomIq, Service};
+use crate::room::{Existing, Outcome};
 
 /// Returns the invitation in the IQ result. If the invitee could not join a members-only room, this first grants membership and
 /// returns an empty result. The service then repeats the request to get the invitation.
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    asked: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { room, existing, payload: asked, request, context, .. } = *iq;
     let jid = BareJid::parse(asked.attribute("jid").unwrap_or_default());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     admin::REASON.check(asked.attribute("reason").unwrap_or_default())?;
     match membership(existing, &jid, &context.service)? {
         Some(item) => {
-            let asker = admin::asker(room, existing, request, &context.service);
+            let asker = iq.asker();
             let actor = Actor { nick: None, jid: request.session.jid.clone() };
             Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &[&item])?)))
         }
@@ -34,7 +28,7 @@ pub(crate) fn decide(
                 .with("jid", room.jid().as_str())
                 .with_some("password", existing.config.secret.as_deref())
                 .with_some("reason", asked.attribute("reason").filter(|reason| !reason.is_empty()));
-            Ok(answer(request, iq.result(Some(&invitation))))
+            Ok(iq.result(Some(&invitation)))
         }
     }
 }

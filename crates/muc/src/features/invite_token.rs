@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, StanzaName, StanzaWriter, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{Condition, Element, IqKind, Presence, StanzaName, StanzaWriter, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, TokenChange};
@@ -14,9 +14,9 @@ use crate::effect::{Effect, What};
 use crate::features::admin::{self, Asker};
 use crate::features::{affiliation_change, join, password};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomIq};
 use crate::role::Role;
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::room::{Existing, Outcome, Room};
 
 /// The feature level from which nodes can read tokens.
 pub(crate) const SINCE: u32 = 4;
@@ -29,16 +29,10 @@ const DELAY_MAX: u32 = 31 * 86_400;
 /// The size of a token before it is encoded, large enough that it cannot be guessed.
 const TOKEN_BYTES: usize = 16;
 
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    iq: &Iq,
-    asked: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
-    let asker = admin::asker(room, existing, request, &context.service);
-    let kind = (iq.kind, asked.name());
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { existing, payload: asked, context, .. } = *iq;
+    let asker = iq.asker();
+    let kind = (iq.stanza.kind, asked.name());
     if context.service.feature_level < SINCE || !matches!(kind, (IqKind::Set, "request" | "revoke") | (IqKind::Get, "tokens")) {
         return Err(Refusal::service_unavailable("the room does not support this request"));
     }
@@ -46,9 +40,9 @@ pub(crate) fn decide(
         return Err(Refusal::forbidden("you may not add members to this room, so you may not issue tokens"));
     }
     match kind.1 {
-        "request" => issue(existing, &asker, asked, request, context),
+        "request" => issue(iq, &asker),
         "revoke" => revoke(existing, &asker, &asked.text(), context),
-        _ => Ok(answer(request, iq.result(Some(&list(existing, &asker, context))))),
+        _ => Ok(iq.result(Some(&list(existing, &asker, context)))),
     }
 }
 
@@ -58,13 +52,8 @@ fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
     authority >= Affiliation::Admin || (authority == Affiliation::Member && existing.config.allow_invites)
 }
 
-fn issue(
-    existing: &Existing,
-    asker: &Asker,
-    asked: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
+    let RoomIq { existing, payload: asked, request, context, .. } = *iq;
     if existing.config.secret.is_some() {
         return Err(Refusal::not_allowed("a token cannot replace this room's password; send an invitation instead"));
     }

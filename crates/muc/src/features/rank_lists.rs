@@ -9,8 +9,8 @@ use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
 use crate::features::admin;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Room};
+use crate::request::{Context, RoomIq};
+use crate::room::Existing;
 
 /// The feature level from which nodes can read a configuration that changes affiliations.
 const SINCE: u32 = 4;
@@ -32,23 +32,17 @@ pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
 
 /// The affiliation changes that turn the current lists into the submitted ones; `None` if the lists are equal. They are checked
 /// like the items of an admin request.
-pub(crate) fn decide(
-    room: &Room,
-    existing: &Existing,
-    form: &DataForm,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Option<Moderation>, Refusal> {
-    if context.service.feature_level < SINCE {
+pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>, Refusal> {
+    if iq.context.service.feature_level < SINCE {
         return Ok(None);
     }
-    let items = items(existing, submitted(form, OWNERS_VAR)?, submitted(form, ADMINS_VAR)?);
+    let items = items(iq.existing, submitted(form, OWNERS_VAR)?, submitted(form, ADMINS_VAR)?);
     if items.is_empty() {
         return Ok(None);
     }
-    let asker = admin::asker(room, existing, request, &context.service);
-    let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: request.session.jid.clone() };
-    admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>()).map(Some)
+    let asker = iq.asker();
+    let actor = Actor { nick: asker.occupant.map(|occupant| occupant.nick.clone()), jid: iq.request.session.jid.clone() };
+    admin::decide_items(iq.room, &asker, actor, &items.iter().collect::<Vec<_>>()).map(Some)
 }
 
 fn bearers(existing: &Existing, affiliation: Affiliation) -> BTreeSet<BareJid> {

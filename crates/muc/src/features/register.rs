@@ -1,6 +1,6 @@
 //! §7.10, registering with a room: an account that has an affiliation reserves a nick.
 
-use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, Iq, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
@@ -8,8 +8,8 @@ use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
 use crate::features::{admin, affiliation_change, nickname, presence};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
-use crate::room::{Existing, Outcome, Room, answer};
+use crate::request::{Context, RoomIq};
+use crate::room::{Existing, Outcome, Room};
 
 const NICK_VAR: &str = "muc#register_roomnick";
 const ENFORCE_VAR: &str = "muc#roomconfig_reservednick";
@@ -24,28 +24,23 @@ pub(crate) const ENFORCE: ConfigField = ConfigField {
     },
 };
 
-pub(crate) fn decide(
-    existing: &Existing,
-    iq: &Iq,
-    query: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { existing, payload: query, request, context, .. } = *iq;
     let jid = request.session.jid.to_bare();
     match existing.affiliation(&jid) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.10: you are banned from this room")),
         Affiliation::None => return Err(Refusal::registration_required("§7.10: only affiliated users may register here")),
         _ => {}
     }
-    if iq.kind == IqKind::Get {
-        return Ok(answer(request, iq.result(Some(&form(existing, &jid)))));
+    if iq.stanza.kind == IqKind::Get {
+        return Ok(iq.result(Some(&form(existing, &jid))));
     }
     if query.child("remove", ns::REGISTER).is_some() {
         return Ok(Outcome::Log(removal(existing, jid, context)));
     }
-    let Some(nick) = submitted_nick(query)? else { return Ok(answer(request, iq.result(None))) };
+    let Some(nick) = submitted_nick(query)? else { return Ok(iq.result(None)) };
     if nickname::own_reserved(existing, &jid) == Some(&nick) {
-        return Ok(answer(request, iq.result(None)));
+        return Ok(iq.result(None));
     }
     nickname::check_length(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, Fragment, Iq, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{Condition, Element, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
 
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
@@ -16,7 +16,7 @@ use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::occupant_id;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
@@ -155,17 +155,12 @@ pub(crate) fn forget(existing: &mut Existing, id: &str, revisions: &[Retracted])
 }
 
 /// Decides a moderator's retraction request, in either version of XEP-0425.
-pub(crate) fn decide(
-    room: &Room,
-    iq: &Iq,
-    payload: &Element,
-    request: &RoomRequest,
-    context: &Context,
-) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
+    let RoomIq { room, payload, request, context, .. } = *iq;
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let asked = if payload.name() == "apply-to" { payload.child("moderate", ns::MODERATE_OLD) } else { Some(payload) };
     let asked = asked.filter(|asked| asked.children().any(|child| child.name() == "retract"));
-    let (Some(asked), IqKind::Set) = (asked, iq.kind) else {
+    let (Some(asked), IqKind::Set) = (asked, iq.stanza.kind) else {
         return Err(Refusal::bad_request("a moderation request must be an IQ set with the message id and a retract element"));
     };
     if context.service.feature_level < archive::SINCE_LEVEL {
