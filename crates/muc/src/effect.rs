@@ -216,18 +216,20 @@ pub struct GroupchatMessage {
     pub dated: bool,
 }
 
-impl Effect {
-    /// The effect that seats a session under its occupant's nick.
-    pub(crate) fn taken(occupant: &Occupant, seat: &Seat) -> Effect {
-        Effect::Seat(SeatChange::Taken {
+impl SeatChange {
+    /// The change that seats a session under its occupant's nick.
+    pub(crate) fn taken(occupant: &Occupant, seat: &Seat) -> SeatChange {
+        SeatChange::Taken {
             session: seat.session.clone(),
             attachment: seat.attachment,
             nick: occupant.nick.clone(),
             moderator: occupant.role == Role::Moderator,
             versioned: seat.follows.presences,
-        })
+        }
     }
+}
 
+impl Effect {
     /// Sends something to one session.
     pub fn to_session(session: &Session, what: What) -> Effect {
         Effect::Send { to: Audience::Session(session.clone()), what }

@@ -32,6 +32,6 @@ impl Seated {
         let occupant = self.sessions.get(&session.jid).and_then(|nick| self.occupants.get(nick));
         let seat = occupant.and_then(|occupant| occupant.seat(&session.jid)).filter(|seat| seat.session == *session);
         let Some((occupant, seat)) = occupant.zip(seat) else { return Vec::new() };
-        vec![Effect::Seat(SeatChange::RealJidsForAll(self.real_jids_for_all)), Effect::taken(occupant, seat)]
+        vec![Effect::Seat(SeatChange::RealJidsForAll(self.real_jids_for_all)), Effect::Seat(SeatChange::taken(occupant, seat))]
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    Attachment, BareJid, Encoded, Iq, Jid, Message as MessageStanza, Nick, Presence, PresenceKind, Session, Stanza, ns, unescaped,
+    Attachment, BareJid, Element, Encoded, Iq, Jid, Message as MessageStanza, Nick, Presence, PresenceKind, Session, Stanza,
+    StanzaName, StanzaWriter, ns, unescaped,
 };
 use rpds::RedBlackTreeMapSync;
 
@@ -294,6 +295,13 @@ impl Room {
         let origin = entry.origin.as_ref()?;
         let id = origin.iq.clone()?;
         Some(Effect::to_session(&origin.session, What::Result { room: self.jid.clone(), id }))
+    }
+
+    /// Like [`Room::result`], with a payload.
+    pub(crate) fn result_with(&self, entry: &Entry, payload: &Element) -> Option<Effect> {
+        let origin = entry.origin.as_ref()?;
+        let head = StanzaWriter::new(StanzaName::Iq).attribute("from", self.jid.as_str()).attribute("id", origin.iq.as_deref()?);
+        Some(Effect::answer(&origin.session, head.attribute("type", "result").element(payload).finish()))
     }
 
     /// §10.1: a temporary room ends when its last occupant has left.

@@ -154,7 +154,7 @@ impl From<RoomState> for Room {
 }
 
 /// The state of a room that exists.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Existing {
     pub config: Arc<RoomConfig>,
     pub affiliates: RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,

@@ -4,7 +4,6 @@ use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::effect::SeatChange;
-use crate::role::Role;
 use crate::room::Room;
 
 /// The notable properties of a room, for operators.
@@ -56,14 +55,7 @@ impl Room {
         let Some(existing) = self.existing.as_deref() else { return Vec::new() };
         let mut changes = vec![SeatChange::RealJidsForAll(existing.config.non_anonymous)];
         for occupant in existing.occupants.values() {
-            let moderator = occupant.role == Role::Moderator;
-            changes.extend(occupant.seats.iter().map(|seat| SeatChange::Taken {
-                session: seat.session.clone(),
-                attachment: seat.attachment,
-                nick: occupant.nick.clone(),
-                moderator,
-                versioned: seat.follows.presences,
-            }));
+            changes.extend(occupant.seats.iter().map(|seat| SeatChange::taken(occupant, seat)));
         }
         changes
     }

@@ -89,6 +89,9 @@ pub enum TlsPolicy {
     Unavailable,
 }
 
+/// The result of one step. `Err` ends the stream; a failure that the client may retry, such as a wrong password, is `Ok`.
+type Done = Result<(), StreamError>;
+
 /// One client's stream.
 pub struct Stream {
     settings: Arc<StreamSettings>,
@@ -279,14 +282,14 @@ impl Stream {
         }
     }
 
-    fn go_on(&mut self, done: Result<(), StreamError>, out: &mut Vec<Action>) {
+    fn go_on(&mut self, done: Done, out: &mut Vec<Action>) {
         match done {
             Ok(()) => self.proceed(out),
             Err(error) => self.fail(error, out),
         }
     }
 
-    fn event(&mut self, event: XmlEvent, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    fn event(&mut self, event: XmlEvent, out: &mut Vec<Action>) -> Done {
         match (event, self.stage) {
             (XmlEvent::StreamOpen(header), Stage::Header) => self.open(header, out),
             (XmlEvent::Element(element), Stage::Elements) => self.element(element, out),
@@ -301,7 +304,7 @@ impl Stream {
         }
     }
 
-    fn open(&mut self, header: StreamHeader, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    fn open(&mut self, header: StreamHeader, out: &mut Vec<Action>) -> Done {
         let greeting = header::check(&header, &self.settings.domain, self.account())?;
         self.lang = greeting.lang;
         let header = self.header(greeting.from.as_ref());
@@ -323,7 +326,7 @@ impl Stream {
         features::limits(self.parser.next_bytes_max(), self.idle_seconds.filter(|_| self.is_authenticated()))
     }
 
-    fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    fn element(&mut self, element: Element, out: &mut Vec<Action>) -> Done {
         if self.is_inline() && element.namespace() != ns::SASL2 {
             // XEP-0388 §2.4 forbids other traffic during authentication.
             return Err(error(StreamCondition::PolicyViolation, "no other element is allowed during authentication"));
@@ -349,7 +352,7 @@ impl Stream {
     }
 
     /// Handles `<starttls/>` (RFC 6120 §5.4.2).
-    fn start_tls(&mut self, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    fn start_tls(&mut self, out: &mut Vec<Action>) -> Done {
         let offered = self.settings.tls != TlsPolicy::Unavailable
             && self.negotiation.as_ref().is_some_and(|n| n.tls.is_none() && n.exchange.is_none() && n.account.is_none());
         if !offered {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::element::escape_text;
+use crate::element::{Element, escape_text};
 use crate::ns;
 
 macro_rules! conditions {
@@ -96,7 +96,7 @@ pub struct StreamError {
     /// A human-readable explanation.
     pub text: Option<String>,
     /// An application-specific condition (RFC 6120 §4.9.4).
-    pub specific: Option<Box<crate::Element>>,
+    pub specific: Option<Box<Element>>,
 }
 
 impl StreamError {
@@ -115,18 +115,15 @@ impl StreamError {
     /// Adds `<stanza-too-big/>`, which distinguishes an oversized stanza from other policy violations (RFC 6120 §4.9.3.14).
     #[must_use]
     pub(crate) fn stanza_too_big(mut self) -> StreamError {
-        self.specific = Some(Box::new(crate::Element::new("stanza-too-big", ns::ERRORS)));
+        self.specific = Some(Box::new(Element::new("stanza-too-big", ns::ERRORS)));
         self
     }
 
     /// Writes `<stream:error>…</stream:error>`.
     pub fn write(&self, out: &mut String) {
         let namespace = ns::STREAM_ERRORS;
-        out.push_str("<stream:error><");
-        out.push_str(self.condition.as_str());
-        out.push_str(" xmlns='");
-        out.push_str(namespace);
-        out.push_str("'/>");
+        out.push_str("<stream:error>");
+        Element::new(self.condition.as_str(), namespace).write(out, ns::CLIENT);
         if let Some(text) = &self.text {
             out.push_str("<text xmlns='");
             out.push_str(namespace);

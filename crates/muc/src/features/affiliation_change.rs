@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Condition, Element, Jid, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
-use crate::change::{Actor, Item};
+use crate::change::{Actor, Change, Item, Moderation};
 use crate::config::RoomConfig;
 use crate::effect::{Audience, Effect, Shown, What};
 use crate::features::admin::{self, Asker};
@@ -79,6 +79,13 @@ pub(crate) fn with_consequences(
     };
     let roles = existing.occupants_of(&jid).into_iter().map(role).collect();
     Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None }
+}
+
+/// The change by which the service itself removes an affiliation or a ban. `roles` are the new roles of the affected occupants.
+pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) -> Change {
+    let (jid, reason) = (jid.clone(), Some(reason.to_owned()));
+    let item = Item::Affiliation { jid, affiliation: Affiliation::None, nick: None, reason, evicted: None, roles, until: None };
+    Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
 /// The role after a change of affiliation (§5.1.2). A demotion resets the role to the new affiliation's default. A promotion
@@ -207,7 +214,7 @@ pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, fo
     let gone = former.filter(shown).filter(is_gone).map(|former| (left_with, former.nick.clone()));
     let now = now.map(|now| (now.affiliation, now.nick.clone()));
     let show = |(affiliation, nick)| {
-        let what = What::Absent { room: room.clone(), jid: jid.clone(), id: existing.occupant_id(jid), affiliation, nick };
+        let what = presence::absent(room, existing, jid, affiliation, nick);
         Effect::Send { to: presence::absent_audience(&what), what }
     };
     gone.into_iter().chain(now).map(show).collect()

@@ -1,11 +1,10 @@
 //! §7.2.9, rooms that are full.
 
-use conclave_xmpp::{BareJid, Field, FieldKind, Nick};
+use conclave_xmpp::{BareJid, Condition, ErrorKind, Field, FieldKind, Nick};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, number_of};
-use crate::features::join;
-use crate::refusal::Refusal;
+use crate::refusal::{By, Refusal};
 use crate::request::Service;
 use crate::room::Existing;
 
@@ -46,7 +45,8 @@ pub(crate) fn check(existing: &Existing, jid: &BareJid, nick: &Nick, service: &S
         max => max.min(service.occupants_max),
     };
     if existing.occupants.size() >= max as usize {
-        return Err(join::full("§7.2.9: the room is full; try again later"));
+        let text = "§7.2.9: the room is full; try again later";
+        return Err(Refusal::new(Condition::ServiceUnavailable, text).kind(ErrorKind::Wait).by(By::Room));
     }
     Ok(())
 }

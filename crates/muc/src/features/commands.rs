@@ -4,7 +4,7 @@
 //! The room keeps no state between the two steps. So a client may submit the form with its first request, and an execution
 //! survives a failover.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, IqKind, Limit, StanzaName, StanzaWriter, keyed_hash, ns};
+use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, IqKind, Limit, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Execution};
@@ -30,9 +30,11 @@ pub(crate) struct Command {
     pub for_whom: Affiliation,
     /// The FORM_TYPE of its form.
     pub form_type: &'static str,
-    /// Runs one step. The form is `None` in a first request, unless the client already knows the fields.
-    pub run: fn(&Call, Option<&DataForm>) -> Result<Step, Refusal>,
+    pub run: Run,
 }
+
+/// Runs one step of a command. The form is `None` in a first request, unless the client already knows the fields.
+pub(crate) type Run = fn(&Call, Option<&DataForm>) -> Result<Step, Refusal>;
 
 /// All commands, in the order of the list.
 const COMMANDS: &[Command] = &[
@@ -154,13 +156,7 @@ impl Execution {
 
 /// The result for the client whose command led to this change.
 pub(crate) fn completed(room: &Room, execution: &Execution, entry: &Entry) -> Option<Effect> {
-    let origin = entry.origin.as_ref()?;
-    let result = StanzaWriter::new(StanzaName::Iq)
-        .attribute("from", room.jid().as_str())
-        .attribute("id", origin.iq.as_deref()?)
-        .attribute("type", "result")
-        .element(&execution.to_element("completed"));
-    Some(Effect::answer(&origin.session, result.finish()))
+    room.result_with(entry, &execution.to_element("completed"))
 }
 
 /// §2.2: the commands that this account may run, as items of the room.

@@ -223,25 +223,15 @@ pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entr
 /// §10.2.1: the status codes that announce a change of configuration. 104 covers only changes that have no code of their own. 102
 /// and 103 are sent only without 104: other servers send 104 alone, and test scripts expect the same codes.
 fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<StatusCode> {
-    let anonymity = match (old.non_anonymous, new.non_anonymous) {
-        (false, true) => Some(StatusCode::NonAnonymous),
-        (true, false) => Some(StatusCode::SemiAnonymous),
-        _ => None,
-    };
+    let switched = |(was_on, is_on): (bool, bool), on, off| (was_on != is_on).then_some(if is_on { on } else { off });
+    let anonymity = switched((old.non_anonymous, new.non_anonymous), StatusCode::NonAnonymous, StatusCode::SemiAnonymous);
     // For 170 and 171, public logs take precedence over the archive: the room must not announce 171 while public logs continue.
     let published = (!old.logs.is_empty(), !new.logs.is_empty());
     let tells_of_archive = published == (false, false) || (!published.1 && !old.archiving && new.archiving);
     let logged = if tells_of_archive { (old.archiving, new.archiving) } else { published };
-    let logging = match logged {
-        (false, true) => Some(StatusCode::Logging),
-        (true, false) => Some(StatusCode::NoLogging),
-        _ => None,
-    };
-    let absent = match (old.presence_broadcast.none, new.presence_broadcast.none) {
-        (false, true) => Some(StatusCode::AbsentShown),
-        (true, false) => Some(StatusCode::AbsentHidden),
-        _ => None,
-    };
+    let logging = switched(logged, StatusCode::Logging, StatusCode::NoLogging);
+    let absent =
+        switched((old.presence_broadcast.none, new.presence_broadcast.none), StatusCode::AbsentShown, StatusCode::AbsentHidden);
     let with_codes = RoomConfig {
         non_anonymous: new.non_anonymous,
         archiving: if tells_of_archive { new.archiving } else { old.archiving },

@@ -3,17 +3,18 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, DataForm, Element, ErrorKind, Nick, Presence, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, Element, ErrorKind, Limit, Nick, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
-use crate::change::{Actor, Change, Creation, Entry, Join, Moderation, WholeRoom};
+use crate::change::{Actor, Change, Creation, Entry, HistoryWish, Join, Moderation, WholeRoom};
 use crate::config::{RoomConfig, fully_named};
 use crate::effect::Effect;
-use crate::features::hats::Hats;
-use crate::features::{admin, by_service, join, nickname, password};
+use crate::features::versions::NamedVersions;
+use crate::features::{admin, by_service, nickname, password};
 use crate::occupant::Seat;
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
+use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
 pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, context: &Context) -> Result<Join, Refusal> {
@@ -25,11 +26,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     check_not_full(context)?;
     // If the creator enters with a password, the room has this password from the start.
     let secret = password::given(stanza).filter(|secret| !secret.is_empty());
-    if secret.as_ref().is_some_and(|secret| secret.chars().count() > password::SECRET_CHARS_MAX) {
-        return Err(
-            Refusal::too_much(format!("a password may have at most {} characters", password::SECRET_CHARS_MAX)).by(By::Service)
-        );
-    }
+    let limit = Limit::chars("a password", password::SECRET_CHARS_MAX);
+    limit.check(secret.as_deref().unwrap_or_default()).map_err(|long| Refusal::from(long).by(By::Service))?;
     let mut config = RoomConfig { secret, ..first_config(room, &creator, context) };
     if config.lang.is_empty() {
         config.lang = stanza.head.lang.as_deref().unwrap_or_default().to_owned();
@@ -38,11 +36,9 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     let locked_until = Some(context.now.plus(service.lock_milliseconds));
     let nick = asked.as_read();
     let renamed = nickname::is_changed(stanza, &nick);
-    Ok(join::creation(
-        (nick, renamed),
-        seat,
-        Creation { config, occupant_key, locked_until, notes_time: true, notes_creator: true },
-    ))
+    let creation = Some(Box::new(Creation { config, occupant_key, locked_until, notes_time: true, notes_creator: true }));
+    let (history, known) = (HistoryWish::default(), NamedVersions::default());
+    Ok(Join { seat, nick, role: Role::Moderator, renamed, replaces: None, history, known, creation })
 }
 
 /// The initial configuration. A room that inherits a destroyed room's archive must not expose it, nor wipe it when the creator
@@ -110,34 +106,7 @@ pub(crate) fn apply_whole(room: &mut Room, whole: &WholeRoom, entry: &Entry) -> 
 
 /// An unlocked room with this configuration and no other state.
 fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
-    Existing {
-        config: Arc::new(config.clone()),
-        affiliates: Default::default(),
-        index: Default::default(),
-        reserved: Default::default(),
-        occupants: Default::default(),
-        sessions: Default::default(),
-        subject: None,
-        history: Default::default(),
-        history_bytes: 0,
-        locked: None,
-        locked_until: None,
-        occupant_key,
-        announced: Default::default(),
-        used: None,
-        archive: None,
-        invite_tokens: Default::default(),
-        invitations: Default::default(),
-        created: None,
-        creator: None,
-        vcard: None,
-        hats: Hats::default(),
-        speakers: Default::default(),
-        muted: Default::default(),
-        moderated: Default::default(),
-        generations: Default::default(),
-        versions: None,
-    }
+    Existing { config: Arc::new(config.clone()), occupant_key, ..Existing::default() }
 }
 
 /// The new room: locked, with one owner.

@@ -3,9 +3,8 @@
 
 use conclave_xmpp::BareJid;
 
-use crate::affiliation::Affiliation;
-use crate::change::{Change, Item, Moderation};
-use crate::features::{hats, inviters, timed};
+use crate::change::Change;
+use crate::features::{affiliation_change, hats, inviters, timed};
 use crate::role::Role;
 use crate::room::Room;
 
@@ -23,16 +22,6 @@ impl Room {
         if roles.is_empty() && !existing.affiliates.contains_key(account) {
             return hats::forgetting(existing, account).or_else(|| inviters::forgetting(existing, account));
         }
-        let reason = Some("the account was deleted".to_owned());
-        let item = Item::Affiliation {
-            jid: account.clone(),
-            affiliation: Affiliation::None,
-            nick: None,
-            reason,
-            evicted: None,
-            roles,
-            until: None,
-        };
-        Some(Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false }))
+        Some(affiliation_change::revocation(account, "the account was deleted", roles))
     }
 }

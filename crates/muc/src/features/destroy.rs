@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Element, Jid, ns};
+use conclave_xmpp::{Condition, Element, Jid, Limit, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Destruction};
@@ -13,28 +13,19 @@ use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::room::{Existing, Outcome, Room};
 
-/// The maximum length of the reason, and of the alternate room's password.
-const TEXT_CHARS_MAX: usize = 1000;
+/// The reason and the alternate room's password are limited because every occupant gets them.
+const TEXT: Limit = Limit::chars("a reason or a password", 1000);
 
 /// Decides a request to destroy the room. The caller must have checked that the sender is an owner.
 pub(crate) fn decide(existing: &Existing, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
-    let text = |name| bounded(element.child(name, ns::MUC_OWNER).map(Element::text).filter(|text| !text.is_empty()));
+    let text = |name| element.child(name, ns::MUC_OWNER).map(Element::text).filter(|text| !text.is_empty());
     // Clients send an empty `jid` if the user names no alternate room, and some clients append a nick.
     let alternate = element.attribute("jid").filter(|jid| !jid.is_empty()).map(Jid::parse).transpose();
     let alternate = alternate.map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()))?.map(|jid| jid.to_bare());
-    let (password, reason) = (text("password")?, text("reason")?);
+    let (password, reason) = (text("password"), text("reason"));
+    password.iter().chain(&reason).try_for_each(|text| TEXT.check(text))?;
     let tombstone_until = room_tombstone::until(existing, context);
     Ok(Outcome::Log(Change::Destroy(Destruction { alternate, password, reason, tombstone_until })))
-}
-
-/// Limits the length of a text, because every occupant gets it.
-fn bounded(text: Option<String>) -> Result<Option<String>, Refusal> {
-    match text {
-        Some(text) if text.chars().count() > TEXT_CHARS_MAX => {
-            Err(Refusal::too_much(format!("a reason or a password may have at most {TEXT_CHARS_MAX} characters")))
-        }
-        text => Ok(text),
-    }
 }
 
 impl Destruction {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_xmpp::{Attachment, BareJid, FullJid, Nick, Session};
 
 use crate::change::{Entry, Join};
-use crate::effect::{Effect, Shown};
+use crate::effect::{Effect, SeatChange, Shown};
 use crate::features::leave::{self, Parting};
 use crate::features::presence;
 use crate::occupant::Occupant;
@@ -39,7 +39,7 @@ pub(crate) fn reattach(room: &mut Room, session: &Session, attachment: Attachmen
     if moved == **occupant {
         return Vec::new();
     }
-    let effects = moved.seat(&session.jid).map(|seat| Effect::taken(&moved, seat));
+    let effects = moved.seat(&session.jid).map(|seat| Effect::Seat(SeatChange::taken(&moved, seat)));
     if let Some(existing) = room.existing.as_deref_mut() {
         existing.put(moved);
     }

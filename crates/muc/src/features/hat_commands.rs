@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, F
 use crate::affiliation::Affiliation;
 use crate::change::{Change, HatChange, HatStep};
 use crate::config::text_of;
-use crate::features::commands::{Call, Command, Step};
+use crate::features::commands::{Call, Command, Run, Step};
 use crate::features::hats::Hat;
 use crate::refusal::Refusal;
 
@@ -34,64 +34,28 @@ const URI: &str = "hats#uri";
 const HUE: &str = "hats#hue";
 const JID: &str = "hats#jid";
 
-pub(crate) const CREATE: Command = Command {
-    node: "urn:xmpp:hats:commands:create",
-    name: "Create or change a hat",
-    since: SINCE,
-    for_whom: Affiliation::Admin,
-    form_type: ns::HATS_COMMANDS,
-    run: create,
-};
+pub(crate) const CREATE: Command = for_admins("urn:xmpp:hats:commands:create", "Create or change a hat", create);
 
-pub(crate) const DESTROY: Command = Command {
-    node: "urn:xmpp:hats:commands:destroy",
-    name: "Destroy a hat",
-    since: SINCE,
-    for_whom: Affiliation::Admin,
-    form_type: ns::HATS_COMMANDS,
-    run: destroy,
-};
+pub(crate) const DESTROY: Command = for_admins("urn:xmpp:hats:commands:destroy", "Destroy a hat", destroy);
 
-pub(crate) const LIST: Command = Command {
-    node: "urn:xmpp:hats:commands:list",
-    name: "List the hats",
-    since: SINCE,
-    for_whom: Affiliation::None,
-    form_type: ns::HATS_COMMANDS,
-    run: list,
-};
+pub(crate) const LIST: Command =
+    Command { for_whom: Affiliation::None, ..for_admins("urn:xmpp:hats:commands:list", "List the hats", list) };
 
-pub(crate) const ASSIGN: Command = Command {
-    node: "urn:xmpp:hats:commands:assign",
-    name: "Give somebody a hat",
-    since: SINCE,
-    for_whom: Affiliation::Admin,
-    form_type: ns::HATS_COMMANDS,
-    run: assign,
-};
+pub(crate) const ASSIGN: Command = for_admins("urn:xmpp:hats:commands:assign", "Give somebody a hat", assign);
 
-pub(crate) const UNASSIGN: Command = Command {
-    node: "urn:xmpp:hats:commands:unassign",
-    name: "Take somebody's hat",
-    since: SINCE,
-    for_whom: Affiliation::Admin,
-    form_type: ns::HATS_COMMANDS,
-    run: unassign,
-};
+pub(crate) const UNASSIGN: Command = for_admins("urn:xmpp:hats:commands:unassign", "Take somebody's hat", unassign);
 
 /// Only for admins, because the list shows real JIDs, even those of non-occupants.
-pub(crate) const LIST_ASSIGNED: Command = Command {
-    node: "urn:xmpp:hats:commands:list-assigned",
-    name: "List who wears which hat",
-    since: SINCE,
-    for_whom: Affiliation::Admin,
-    form_type: ns::HATS_COMMANDS,
-    run: list_assigned,
-};
+pub(crate) const LIST_ASSIGNED: Command =
+    for_admins("urn:xmpp:hats:commands:list-assigned", "List who wears which hat", list_assigned);
+
+const fn for_admins(node: &'static str, name: &'static str, run: Run) -> Command {
+    Command { node, name, since: SINCE, for_whom: Affiliation::Admin, form_type: ns::HATS_COMMANDS, run }
+}
 
 fn create(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
     let Some(form) = form else {
-        let text = |var, label| Field { values: Vec::new(), ..Field::new(FieldKind::TextSingle, var, "") }.label(label);
+        let text = |var, label| Field::multi(FieldKind::TextSingle, var, []).label(label);
         let fields = vec![
             text(TITLE, "Title").required(),
             text(URI, "URI that identifies the hat").required(),
@@ -182,12 +146,12 @@ fn choice(call: &Call) -> Result<Field, Refusal> {
     if call.existing.hats.is_empty() {
         return Err(Refusal::item_not_found("the room has no hats; create one first"));
     }
-    let field = Field { values: Vec::new(), ..Field::new(FieldKind::ListSingle, URI, "") }.label("Hat").required();
+    let field = Field::multi(FieldKind::ListSingle, URI, []).label("Hat").required();
     Ok(call.existing.hats.iter().fold(field, |field, (uri, hat)| field.option(&hat.title, uri)))
 }
 
 fn person() -> Field {
-    Field { values: Vec::new(), ..Field::new(FieldKind::JidSingle, JID, "") }.label("Address (JID)").required()
+    Field::multi(FieldKind::JidSingle, JID, []).label("Address (JID)").required()
 }
 
 fn hue_of(hat: &Hat) -> String {

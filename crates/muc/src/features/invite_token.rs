@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, IqKind, Presence, StanzaName, StanzaWriter, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{Condition, Element, IqKind, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, TokenChange};
-use crate::effect::{Effect, What};
+use crate::effect::Effect;
 use crate::features::admin::{self, Asker};
 use crate::features::{affiliation_change, join, password};
 use crate::refusal::Refusal;
@@ -128,7 +128,7 @@ pub(crate) fn admitted(existing: &Existing, token: &InviteToken, join: Join, con
 /// Applies a change of the tokens, and drops the expired ones.
 pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec<Effect> {
     let result = match change {
-        TokenChange::Issued(token) => issued(room, token, entry),
+        TokenChange::Issued(token) => room.result_with(entry, &to_element(token, entry.time)),
         TokenChange::Revoked(_) => room.result(entry),
     };
     if let Some(existing) = room.existing.as_deref_mut() {
@@ -140,18 +140,6 @@ pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec
         }
     }
     result.into_iter().collect()
-}
-
-/// The result for the session that asked for the token.
-fn issued(room: &Room, token: &InviteToken, entry: &Entry) -> Option<Effect> {
-    let origin = entry.origin.as_ref()?;
-    let result = StanzaWriter::new(StanzaName::Iq)
-        .attribute("from", room.jid().as_str())
-        .attribute("id", origin.iq.as_deref()?)
-        .attribute("type", "result")
-        .element(&to_element(token, entry.time))
-        .finish();
-    Some(Effect::to_session(&origin.session, What::Stanza(result)))
 }
 
 /// Grants the membership before the join, so that the newcomer's presence already shows it as a member.

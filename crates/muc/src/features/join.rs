@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Condition, ErrorKind, FullJid, Limit, Nick, Presence, Session, ns};
+use conclave_xmpp::{BareJid, Condition, FullJid, Limit, Nick, Presence, Session, ns};
 
 use crate::affiliation::Affiliation;
-use crate::change::{Change, Creation, Entry, Join};
+use crate::change::{Change, Entry, Join};
 use crate::effect::{Audience, Effect, SeatChange, Shown, What};
 use crate::features::detached_sessions::{self, News};
 use crate::features::leave::Parting;
@@ -18,7 +18,6 @@ use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
 use crate::render::cleaned;
 use crate::request::{Context, RoomRequest};
-use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, addressed_nick};
 use crate::status::StatusCode;
 
@@ -140,7 +139,7 @@ pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> 
     effects.extend(former.iter().flat_map(|former| detached_sessions::give_way(&jid, existing, former, join)));
     let occupant = take_seat(existing, join);
     effects.push(Effect::Seat(SeatChange::RealJidsForAll(existing.config.non_anonymous)));
-    effects.push(Effect::taken(&occupant, &join.seat));
+    effects.push(Effect::Seat(SeatChange::taken(&occupant, &join.seat)));
 
     let newcomer = &join.seat.session;
     effects.extend(occupant_list(&jid, existing, &join.nick, newcomer));
@@ -221,24 +220,4 @@ fn own_presence(shown: &Shown, newcomer: &Session, id: Option<CompactString>, co
         return presence::to_itself(shown, newcomer, id, codes);
     }
     vec![Effect::to_session(newcomer, What::Presence(Box::new(Shown { id, codes, ..shown.clone() })))]
-}
-
-/// §10.1: the join that creates a room.
-pub(crate) fn creation((nick, renamed): (Nick, bool), seat: Seat, creation: Creation) -> Join {
-    let creation = Some(Box::new(creation));
-    Join {
-        seat,
-        nick,
-        role: Role::Moderator,
-        renamed,
-        replaces: None,
-        history: Default::default(),
-        known: NamedVersions::default(),
-        creation,
-    }
-}
-
-/// The refusal of a join because the room is full.
-pub(crate) fn full(text: &'static str) -> Refusal {
-    Refusal::new(Condition::ServiceUnavailable, text).kind(ErrorKind::Wait).by(By::Room)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Condition, ErrorKind, Limit, Nick, NickError, Presence, Session};
 
 use crate::change::{Change, Entry, Rename};
-use crate::effect::{Effect, Shown, What};
+use crate::effect::{Effect, SeatChange, Shown, What};
 use crate::features::{capacity, join, presence};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
@@ -124,7 +124,7 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
     let mut effects = leave_for(&jid, existing, &before, &seat.session, &rename.to);
     let former_role = existing.occupants.get(&rename.to).map(|occupant| occupant.role);
     let after = arrive(existing, &before, rename, &seat);
-    effects.push(Effect::taken(&after, &seat));
+    effects.push(Effect::Seat(SeatChange::taken(&after, &seat)));
     effects.extend(new_sights(&jid, existing, &before, &after, &seat.session));
     let shown = Shown::of(&jid, existing, &after);
     effects.extend(presence::to_others(existing, shown.clone(), former_role));

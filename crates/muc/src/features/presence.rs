@@ -192,13 +192,12 @@ pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -
         .filter(move |(jid, affiliate)| shown && affiliate.affiliation > Affiliation::None && !present.contains(jid))
         // A domain may have an affiliation, but it cannot join, so it has no presence.
         .filter(|(jid, _)| jid.local().is_some())
-        .map(|(jid, affiliate)| What::Absent {
-            room: room.clone(),
-            jid: jid.clone(),
-            id: existing.occupant_id(jid),
-            affiliation: affiliate.affiliation,
-            nick: affiliate.nick.clone(),
-        })
+        .map(|(jid, affiliate)| absent(room, existing, jid, affiliate.affiliation, affiliate.nick.clone()))
+}
+
+/// The unavailable presence of an account that is not in the room.
+pub(crate) fn absent(room: &BareJid, existing: &Existing, jid: &BareJid, affiliation: Affiliation, nick: Option<Nick>) -> What {
+    What::Absent { room: room.clone(), jid: jid.clone(), id: existing.occupant_id(jid), affiliation, nick }
 }
 
 /// §10.2: the presences to send after the presence broadcast setting changes. Newly visible occupants appear to join, and newly

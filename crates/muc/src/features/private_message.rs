@@ -30,8 +30,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
     since: 1,
     show: |config| {
-        let value = CHOICES.iter().find(|(_, _, choice)| *choice == config.allow_pm).map_or("anyone", |(_, value, _)| value);
-        let field = Field::new(FieldKind::ListSingle, VAR, value).label("Who may send private messages");
+        let field = Field::new(FieldKind::ListSingle, VAR, form_value(config.allow_pm)).label("Who may send private messages");
         CHOICES.iter().fold(field, |field, (label, value, _)| field.option(label, value))
     },
     set: |config, field, _| {
@@ -48,6 +47,10 @@ pub(crate) const FIELD: ConfigField = ConfigField {
         Ok(())
     },
 };
+
+pub(crate) fn form_value(allowed: AllowPm) -> &'static str {
+    CHOICES.iter().find(|(_, _, choice)| *choice == allowed).map_or("anyone", |(_, value, _)| value)
+}
 
 pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Result<Outcome, Refusal> {
     let (existing, sender) = room.must_be_occupant(&request.session)?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::Presence;
 
 use crate::effect::{Effect, Shown, View, What};
+use crate::features::presence;
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
 use crate::request::RoomRequest;
@@ -28,16 +29,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> R
             // one.
             if occupant.nick == asker.nick { What::Stanza(what.encode(View::RealJids)) } else { what }
         }
-        (None, Some(jid)) => {
-            let affiliation = existing.affiliation(jid);
-            What::Absent {
-                room: room.jid().clone(),
-                jid: jid.clone(),
-                id: existing.occupant_id(jid),
-                affiliation,
-                nick: Some(nick),
-            }
-        }
+        (None, Some(jid)) => presence::absent(room.jid(), existing, jid, existing.affiliation(jid), Some(nick)),
         (None, None) => return Ok(Outcome::Nothing),
     };
     Ok(Outcome::Send(vec![Effect::to_session(&request.session, what)]))

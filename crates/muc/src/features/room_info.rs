@@ -3,9 +3,9 @@
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::affiliation::Affiliation;
-use crate::config::{AllowPm, ConfigField, text_of};
+use crate::config::{ConfigField, text_of};
 use crate::features::access::{self, Viewer};
-use crate::features::{activity, avatar, hats};
+use crate::features::{activity, avatar, hats, private_message};
 use crate::percent;
 use crate::request::Context;
 use crate::room::{Existing, Room};
@@ -65,7 +65,7 @@ pub(crate) fn form(room: &Room, existing: &Existing, viewer: Viewer, context: &C
         text("muc#roomconfig_roomname", &config.name).label("Name"),
         yes_or_no("muc#roomconfig_changesubject", config.change_subject).label("Participants may change the subject"),
         yes_or_no("muc#roomconfig_allowinvites", config.allow_invites).label("Members may invite others"),
-        text("muc#roomconfig_allowpm", allow_pm(config.allow_pm)).label("Who may send private messages"),
+        text("muc#roomconfig_allowpm", private_message::form_value(config.allow_pm)).label("Who may send private messages"),
         text("muc#maxhistoryfetch", &history.to_string()).label("Maximum number of history messages"),
     ];
     let subject = existing.subject.as_ref().filter(|_| config.public && access::check(existing, viewer).is_ok());
@@ -106,14 +106,4 @@ fn web_chat(room: &Room, existing: &Existing, context: &Context) -> Option<Field
     // RFC 3986 §3: an @ may stand in paths, queries and fragments.
     let url = template.replace("{room}", &percent::encoded(room.jid().as_str(), b"@"));
     Some(text("muc#roominfo_webchat_url", &url).label("This room in a browser"))
-}
-
-fn allow_pm(allowed: AllowPm) -> &'static str {
-    match allowed {
-        AllowPm::Anyone => "anyone",
-        AllowPm::Participants => "participants",
-        AllowPm::Moderators => "moderators",
-        AllowPm::Affiliated => "affiliated",
-        AllowPm::Nobody => "none",
-    }
 }

@@ -10,10 +10,10 @@
 use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 
 use crate::affiliation::Affiliation;
-use crate::change::{Change, Item, Moderation, Mute, Unmute};
+use crate::change::{Change, Item, Mute, Unmute};
 use crate::clock::{ClockTime, Expiry};
 use crate::effect::Effect;
-use crate::features::role_change;
+use crate::features::{affiliation_change, role_change};
 use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::role::Role;
@@ -128,25 +128,12 @@ impl Room {
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         if let Some((_, jid)) = existing.index.ban_ends.first().filter(|(end, _)| *end <= now) {
-            return Some(lifted(jid));
+            // No role changes, because a banned user is not in the room.
+            return Some(affiliation_change::revocation(jid, "the time of the ban is over", Vec::new()));
         }
         let (jid, _) = existing.muted.iter().find(|(_, muted)| muted.until.clock <= now)?;
         Some(unmuted(existing, jid))
     }
-}
-
-/// The change that lifts a ban. No role changes, because a banned user is not in the room.
-fn lifted(jid: &BareJid) -> Change {
-    let item = Item::Affiliation {
-        jid: jid.clone(),
-        affiliation: Affiliation::None,
-        nick: None,
-        reason: Some("the time of the ban is over".to_owned()),
-        evicted: None,
-        roles: Vec::new(),
-        until: None,
-    };
-    Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }
 
 /// The change that ends a timed mute. An account that had no voice before gets it only if its affiliation now has voice by

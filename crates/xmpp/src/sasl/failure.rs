@@ -64,17 +64,6 @@ impl Failure {
     /// The `<failure/>`.
     pub fn to_element(self) -> Element {
         let failure = Element::new("failure", ns::SASL).with_child(Element::new(self.condition.as_str(), ns::SASL));
-        match self.text {
-            None => failure,
-            Some(text) => {
-                let mut element = Element::new("text", ns::SASL).with_text(text);
-                element.push_attribute(crate::element::Attribute {
-                    name: "lang".into(),
-                    namespace: Some(ns::intern(ns::XML)),
-                    value: "en".into(),
-                });
-                failure.with_child(element)
-            }
-        }
+        failure.with_children(self.text.map(|text| Element::new("text", ns::SASL).in_language("en").with_text(text)))
     }
 }

@@ -4,15 +4,12 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::inline::{self, Inline};
-use super::{Action, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, features, send};
+use super::{Action, Done, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, features, send};
 use crate::element::Element;
 use crate::jid::BareJid;
 use crate::ns;
 use crate::sasl::{Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, SaslStep};
 use crate::stream_error::{StreamCondition, StreamError};
-
-/// `Err` ends the stream. A failed login that the client may retry is `Ok`.
-type Done = Result<(), StreamError>;
 
 const TOO_MANY_FAILURES: Failure = Failure {
     condition: FailureCondition::TemporaryAuthFailure,
@@ -67,13 +64,13 @@ impl Stream {
         }
         match element.name() {
             _ if is_inline != self.is_inline() => Err(unknown(element)),
-            name if name == begins && running => self.failed(out_of_turn("authentication is already in progress"), out),
+            name if name == begins && running => self.failed(Failure::malformed("authentication is already in progress"), out),
             name if name == begins => self.auth(element, out),
             "response" if running => match decode(element) {
                 Ok(data) => self.with_exchange(|exchange| exchange.respond(&data), out),
                 Err(failure) => self.failed(failure, out),
             },
-            "response" => self.failed(out_of_turn("no authentication is in progress"), out),
+            "response" => self.failed(Failure::malformed("no authentication is in progress"), out),
             "abort" => self.failed(Failure { condition: FailureCondition::Aborted, text: None }, out),
             _ => Err(unknown(element)),
         }
@@ -200,14 +197,10 @@ pub(super) fn unknown(element: &Element) -> StreamError {
     error(StreamCondition::UnsupportedStanzaType, text)
 }
 
-fn out_of_turn(text: &'static str) -> Failure {
-    Failure { condition: FailureCondition::MalformedRequest, text: Some(text) }
-}
-
 /// Decodes SASL data, which is canonical base64 without white space. A lone `=` means empty data (RFC 6120 §6.4.2).
 fn decode(element: &Element) -> Result<Vec<u8>, Failure> {
     if element.children().next().is_some() {
-        return Err(out_of_turn("SASL data must be text, not elements"));
+        return Err(Failure::malformed("SASL data must be text, not elements"));
     }
     let text = element.text();
     if text == "=" {

@@ -1,14 +1,14 @@
 //! Resource binding (RFC 6120 §7).
 
 use super::authentication::unknown;
-use super::{Action, BIND_TRIES_MAX, Question, Stage, Stream, error, send};
+use super::{Action, BIND_TRIES_MAX, Done, Question, Stage, Stream, error, send};
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid, Jid};
 use crate::limit::Limit;
 use crate::ns;
 use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
-use crate::stream_error::{StreamCondition, StreamError};
+use crate::stream_error::StreamCondition;
 
 /// A resource is limited because every stanza to its session repeats it, and a room presence lists the resources of all sessions
 /// with that nick. Clients typically use a name and a random suffix.
@@ -35,12 +35,7 @@ impl PendingBind {
 
 impl Stream {
     /// Handles an element from an authenticated client that has no session yet.
-    pub(super) fn of_account(
-        &mut self,
-        account: &BareJid,
-        mut element: Element,
-        out: &mut Vec<Action>,
-    ) -> Result<(), StreamError> {
+    pub(super) fn of_account(&mut self, account: &BareJid, mut element: Element, out: &mut Vec<Action>) -> Done {
         if element.namespace() != ns::CLIENT {
             return Err(unknown(&element));
         }
@@ -58,7 +53,7 @@ impl Stream {
         }
     }
 
-    fn bind(&mut self, account: &BareJid, iq: &Iq, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    fn bind(&mut self, account: &BareJid, iq: &Iq, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         let pending = negotiation.bind.insert(PendingBind::of(iq));
         let resource = match wish(iq) {
@@ -81,7 +76,7 @@ impl Stream {
     }
 
     /// Sends the result of the bind request to the client.
-    pub(super) fn answer_bind(&mut self, result: Result<FullJid, StanzaError>, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    pub(super) fn answer_bind(&mut self, result: Result<FullJid, StanzaError>, out: &mut Vec<Action>) -> Done {
         let Some(pending) = self.negotiation.as_mut().and_then(|negotiation| negotiation.bind.take()) else {
             return Ok(());
         };
@@ -101,7 +96,7 @@ impl Stream {
     }
 
     /// RFC 6120 §7.7.3: the client may retry a limited number of times.
-    pub(super) fn bind_failed(&mut self) -> Result<(), StreamError> {
+    pub(super) fn bind_failed(&mut self) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         negotiation.bind = None;
         negotiation.failed_binds += 1;

@@ -3,11 +3,10 @@
 //! restart.
 
 use super::management::Managing;
-use super::{Action, Question, Stage, Stream, features, send};
+use super::{Action, Done, Question, Stage, Stream, features, send};
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::sasl::{Failure, FailureCondition};
-use crate::stream_error::StreamError;
 use crate::{keyed_hash, ns};
 
 /// An `<authenticate/>` that is not answered yet.
@@ -16,8 +15,6 @@ pub(super) struct Inline {
     /// The children of `<success/>` so far.
     outcomes: Vec<Element>,
 }
-
-type Done = Result<(), StreamError>;
 
 impl Inline {
     pub fn of(request: &Element) -> Box<Inline> {

@@ -1,7 +1,7 @@
 //! The elements of stream management (XEP-0198). The counts belong to the session, which outlives the stream.
 
 use super::authentication::unknown;
-use super::{Action, Question, Stage, Stream, error, send};
+use super::{Action, Done, Question, Stage, Stream, error, send};
 use crate::element::Element;
 use crate::jid::FullJid;
 use crate::management::h;
@@ -44,7 +44,7 @@ impl Managing {
 
 impl Stream {
     /// Handles a stream management element. An `<enable/>` or `<resume/>` out of order fails, but the stream stays open (§3, §5).
-    pub(super) fn manage(&mut self, element: &Element, out: &mut Vec<Action>) -> Result<(), StreamError> {
+    pub(super) fn manage(&mut self, element: &Element, out: &mut Vec<Action>) -> Done {
         let step = match (element.name(), self.session.is_some(), self.is_managed) {
             ("enable", true, false) => {
                 self.is_managed = true;

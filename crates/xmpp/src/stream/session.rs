@@ -2,23 +2,18 @@
 
 use super::authentication::unknown;
 use super::bind::asks_to_bind;
-use super::{Action, Stream, error};
+use super::{Action, Done, Stream, error};
 use crate::element::Element;
 use crate::encoded::Encoded;
 use crate::jid::{FullJid, Jid};
 use crate::ns;
 use crate::stanza::{Head, Iq, Message, Presence, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, StanzaError};
-use crate::stream_error::{StreamCondition, StreamError};
+use crate::stream_error::StreamCondition;
 
 impl Stream {
     /// Handles an element from a client that has bound a resource.
-    pub(super) fn of_session(
-        &mut self,
-        session: &FullJid,
-        mut element: Element,
-        out: &mut Vec<Action>,
-    ) -> Result<(), StreamError> {
+    pub(super) fn of_session(&mut self, session: &FullJid, mut element: Element, out: &mut Vec<Action>) -> Done {
         if element.namespace() != ns::CLIENT {
             return Err(unknown(&element));
         }

@@ -9,6 +9,7 @@ use rpds::QueueSync;
 use super::{CHANGES_MAX, ListVersion};
 use crate::change::Entry;
 use crate::effect::{Shown, View, What};
+use crate::features::presence;
 use crate::occupant::Occupant;
 use crate::room::Existing;
 
@@ -78,13 +79,7 @@ impl PresenceVersions {
             Some(occupant) => Some(What::Presence(Box::new(Shown::of(room, existing, occupant)))),
             // Hide the real JID: the newcomer may have had no right to see it while that occupant was in the room.
             None => bearer.clone().map(|jid| {
-                let left = What::Absent {
-                    room: room.clone(),
-                    id: existing.occupant_id(&jid),
-                    affiliation: existing.affiliation(&jid),
-                    jid,
-                    nick: Some(nick.clone()),
-                };
+                let left = presence::absent(room, existing, &jid, existing.affiliation(&jid), Some(nick.clone()));
                 What::Stanza(left.encode(View::Plain))
             }),
         };
