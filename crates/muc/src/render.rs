@@ -206,7 +206,7 @@ fn destroy_element(end: &Destruction) -> Element {
 
 /// The content of a presence, without elements that only a room may send.
 pub(crate) fn cleaned(payloads: &[Element]) -> Fragment {
-    Fragment::of(payloads.iter().filter(|payload| !is_the_rooms_word(payload) && !is_stanza_id(payload)))
+    Fragment::of(payloads.iter().filter(|payload| !is_server_only(payload) && !is_stanza_id(payload)))
 }
 
 /// The content of a groupchat or private message, without the elements that only a room may send. Stanza ids that other entities
@@ -217,7 +217,7 @@ pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
         let by = payload.attribute("by").and_then(|by| Jid::parse(by.trim()).ok());
         is_stanza_id(payload) && by.is_none_or(|by| Some(by.domain()) == service)
     };
-    let passes = |payload: &&Element| is_senders_stamp(stanza, payload) || !(is_the_rooms_word(payload) || forged(payload));
+    let passes = |payload: &&Element| is_senders_stamp(stanza, payload) || !(is_server_only(payload) || forged(payload));
     Fragment::of(stanza.payloads.iter().filter(passes))
 }
 
@@ -238,7 +238,7 @@ fn is_stanza_id(payload: &Element) -> bool {
 
 /// Whether only rooms, archives and servers may send this element, such as status codes, items, delays and carbon copies. The
 /// room cannot vouch for one that comes from a client.
-fn is_the_rooms_word(payload: &Element) -> bool {
+fn is_server_only(payload: &Element) -> bool {
     match payload.namespace() {
         ns::MUC
         | ns::MUC_USER

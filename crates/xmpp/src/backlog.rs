@@ -128,7 +128,7 @@ impl Excerpt {
 pub struct Backlog {
     stanzas: VecDeque<(Outgoing, Timestamp)>,
     /// The capacity of `stanzas` when its memory was last freed.
-    last_room: u16,
+    last_capacity: u16,
     before: u64,
     written: u64,
     /// The highest count that the client has acknowledged.
@@ -173,7 +173,7 @@ impl Backlog {
     pub fn new(to_len: usize) -> Backlog {
         Backlog {
             stanzas: VecDeque::new(),
-            last_room: 0,
+            last_capacity: 0,
             before: 0,
             written: 0,
             acknowledged: 0,
@@ -388,7 +388,7 @@ impl Backlog {
         self.waiting_bytes += outgoing.len_with(self.to_len);
         if self.stanzas.len() == IDLE_STANZAS_MAX {
             // A busy room will probably fill the queue as far as last time. One allocation is much cheaper than repeated growth.
-            self.stanzas.reserve(usize::from(std::mem::take(&mut self.last_room)).saturating_sub(IDLE_STANZAS_MAX));
+            self.stanzas.reserve(usize::from(std::mem::take(&mut self.last_capacity)).saturating_sub(IDLE_STANZAS_MAX));
         }
         self.stanzas.push_back((outgoing, time));
     }
@@ -411,7 +411,7 @@ impl Backlog {
     /// Frees the memory of an empty queue, to keep idle sessions small.
     fn shrink(&mut self) {
         if self.stanzas.is_empty() && self.stanzas.capacity() > IDLE_STANZAS_MAX {
-            self.last_room = self.stanzas.capacity().min(RESERVED_STANZAS_MAX) as u16;
+            self.last_capacity = self.stanzas.capacity().min(RESERVED_STANZAS_MAX) as u16;
             self.stanzas = VecDeque::new();
         }
     }

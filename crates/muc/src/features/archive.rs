@@ -173,7 +173,7 @@ fn page(set: Option<&Element>) -> Result<(usize, PagePosition), Refusal> {
 }
 
 /// Whether a change produces a message for the archive.
-fn is_for_ever(change: &Change) -> bool {
+fn is_archived(change: &Change) -> bool {
     match change {
         Change::Message(said) => said.historic,
         Change::Subject { .. } | Change::Announce(_) | Change::Retract(_) => true,
@@ -184,7 +184,7 @@ fn is_for_ever(change: &Change) -> bool {
 impl Existing {
     /// Starts the archive if `entry` is the first one to be archived. The entry's index becomes the archive's id.
     pub(crate) fn note_archive(&mut self, entry: &Entry) {
-        if entry.archives && self.config.archiving && self.archive.is_none() && is_for_ever(&entry.change) {
+        if entry.archives && self.config.archiving && self.archive.is_none() && is_archived(&entry.change) {
             self.archive = Some(entry.index);
         }
     }
@@ -210,7 +210,7 @@ impl Room {
     /// The message that an entry with these effects adds to the archive.
     fn kept(&self, entry: &Entry, effects: &[Effect]) -> Option<ArchivedMessage> {
         let existing = self.existing.as_deref().filter(|existing| entry.archives && existing.config.archiving)?;
-        let archive = existing.archive.filter(|_| is_for_ever(&entry.change))?;
+        let archive = existing.archive.filter(|_| is_archived(&entry.change))?;
         let message = effects.iter().find_map(|effect| match effect {
             Effect::Send { to: Audience::Everyone, what: What::Message { message, delayed: false } } => Some(message.clone()),
             _ => None,

@@ -55,7 +55,7 @@ pub(crate) struct Call<'a> {
 /// What a command does with a request.
 pub(crate) enum Step {
     /// Shows a form, which the client is to send back.
-    Ask(DataForm),
+    Form(DataForm),
     /// The command is complete, with this result for the user.
     Show(Element),
     /// The command is complete, and changed nothing.
@@ -98,7 +98,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let element = |status| call.execution.to_element(status);
     let result = match step {
         Step::Log(change) => return Ok(Outcome::Log(change)),
-        Step::Ask(form) => {
+        Step::Form(form) => {
             // §3.4: there is one form, so sending it completes the command.
             let complete = Element::new("complete", ns::COMMANDS);
             let actions = Element::new("actions", ns::COMMANDS).with("execute", "complete").with_child(complete);

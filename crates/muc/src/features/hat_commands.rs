@@ -138,7 +138,7 @@ fn logged(call: &Call, step: HatStep) -> Step {
 
 fn asked(title: &str, instructions: &str, fields: Vec<Field>) -> Step {
     let (title, instructions) = (Some(title.to_owned()), Some(instructions.to_owned()));
-    Step::Ask(DataForm { title, instructions, fields, ..DataForm::new(FormKind::Form, ns::HATS_COMMANDS) })
+    Step::Form(DataForm { title, instructions, fields, ..DataForm::new(FormKind::Form, ns::HATS_COMMANDS) })
 }
 
 /// The field in which an admin chooses one of the room's hats.

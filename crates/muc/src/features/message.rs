@@ -31,7 +31,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
     }
     let may_speak = check_voice(existing, occupant);
     if stanza.is_only_chat_state() {
-        return may_speak.map(|()| Outcome::Send(vec![soft(room, occupant, &said)]));
+        return may_speak.map(|()| Outcome::Send(vec![unlogged(room, occupant, &said)]));
     }
     let turn = may_speak.and_then(|()| slow_mode::check(existing, occupant, stanza, context));
     match retraction::named(room, existing, occupant, stanza)? {
@@ -113,7 +113,7 @@ pub(crate) fn is_answered_by(room: &Room, nick: &Nick, error: &MessageStanza) ->
         || error.head.id.is_some() && said.any(|message| message.id == error.head.id && message.nick.as_ref() == Some(nick))
 }
 
-fn soft(room: &Room, occupant: &Occupant, said: &Said) -> Effect {
+fn unlogged(room: &Room, occupant: &Occupant, said: &Said) -> Effect {
     let stanza = StanzaWriter::new(StanzaName::Message)
         .attribute("from", room.jid().with_nick(&said.nick).as_str())
         .attribute_some("id", said.id.as_deref())

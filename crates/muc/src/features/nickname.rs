@@ -125,7 +125,7 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
     let former_role = existing.occupants.get(&rename.to).map(|occupant| occupant.role);
     let after = arrive(existing, &before, rename, &seat);
     effects.push(Effect::Seat(SeatChange::taken(&after, &seat)));
-    effects.extend(new_sights(&jid, existing, &before, &after, &seat.session));
+    effects.extend(presences_to_resend(&jid, existing, &before, &after, &seat.session));
     let shown = Shown::of(&jid, existing, &after);
     effects.extend(presence::to_others(existing, shown.clone(), former_role));
     let codes = rename.renamed.then_some(StatusCode::NickAssigned).into_iter().collect();
@@ -162,7 +162,13 @@ pub(crate) fn leave_for(
 /// The presences to resend to a session after its change of nick. If the change makes it a moderator, it gets all other
 /// occupants' presences, now with real JIDs (§7.2.4). Otherwise it gets only the presence of its old nick, if sessions remain
 /// there.
-fn new_sights(room: &BareJid, existing: &Existing, before: &Occupant, after: &Occupant, session: &Session) -> Vec<Effect> {
+fn presences_to_resend(
+    room: &BareJid,
+    existing: &Existing,
+    before: &Occupant,
+    after: &Occupant,
+    session: &Session,
+) -> Vec<Effect> {
     let sees_more = !existing.config.non_anonymous && after.role == Role::Moderator && before.role != Role::Moderator;
     let seen = |what: &Effect| sees_more || matches!(what, Effect::Send { what, .. } if what.shown_nick() == Some(&before.nick));
     join::occupant_list(room, existing, &after.nick, session).filter(seen).collect()

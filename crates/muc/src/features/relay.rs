@@ -26,7 +26,7 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
     disco::check_occupant(iq, room.occupant_of(&request.session).is_some())?;
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     if !iq.is_request() {
-        return Ok(lead_back(room, existing, sender, iq, nick, request));
+        return Ok(route_reply(room, existing, sender, iq, nick, request));
     }
     if sender.nick == *nick && is_ping {
         return Ok(answer(request, iq.result(None)));
@@ -97,7 +97,7 @@ pub struct RelayedIq {
 
 /// Routes an IQ reply to the session whose mark starts its id, even if either session has since changed its nick. Drops a reply
 /// without a valid mark.
-fn lead_back(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker: &Nick, request: &RoomRequest) -> Outcome {
+fn route_reply(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker: &Nick, request: &RoomRequest) -> Outcome {
     let marked = iq.head.id.as_deref().unwrap_or_default();
     let Some((led_by, id)) = marked.split_at_checked(MARK_DIGITS) else { return Outcome::Nothing };
     let is_meant = |seat: &&Seat| mark(existing, &seat.session.jid, &request.session.jid) == led_by;
