@@ -177,8 +177,8 @@ fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retai
 }
 
 /// The log index that the stanza id `id` refers to; `None` if the id is unknown. Clients catch up from the last id that they saw,
-/// even if the room did not archive that message. Such an id is valid until a later message expires; after that, the client must
-/// learn of the gap.
+/// even if the room did not archive that message. Such an id becomes unknown once retention may have hidden a later
+/// message, so that the client learns of the gap.
 fn bound<S: MessageSource>(
     query: &Query,
     selection: &Selection,

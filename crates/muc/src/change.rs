@@ -23,7 +23,7 @@ pub use moderation::{Actor, Item, Moderation, Mute, Unmute};
 pub struct Entry {
     /// The log index. The stanza ids that clients see derive from it.
     pub index: u64,
-    /// When the room decided it.
+    /// When the home decided the change.
     pub time: Timestamp,
     /// The stanza that asked for the change; `None` if the service itself made it.
     pub origin: Option<Origin>,
@@ -202,7 +202,7 @@ pub struct HistoryWish {
     pub since: Option<Timestamp>,
 }
 
-/// A session leaves (§7.14), or the room removes it because it is gone.
+/// A session leaves (§7.14), or the room removes it because a stanza to it bounced.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Leave {
     /// The session.

@@ -192,8 +192,8 @@ pub const FIELDS: &[ConfigField] = &[
     room_info::LOGS,
 ];
 
-/// Fields that the room accepts but omits from its form. The first is an alias of a field in the form, and a submission with both
-/// would be ambiguous. The second allows only one value.
+/// Fields that the room accepts but omits from its form. `ALLOW_MEMBER_INVITES` is an alias, and a submission with both
+/// names would be ambiguous. `LOGGING` allows only one value.
 const NOT_SHOWN: &[ConfigField] = &[members_only::ALLOW_MEMBER_INVITES, configure::LOGGING];
 
 /// The fields that all nodes of the service can read.

@@ -68,7 +68,7 @@ pub struct WordPlaces {
 pub enum RoomOrder {
     /// By address.
     Address,
-    /// Those with the most occupants first.
+    /// By number of occupants, descending.
     Occupants,
 }
 

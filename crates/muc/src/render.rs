@@ -222,7 +222,7 @@ pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
 }
 
 /// §7.9: whether `payload` is a `<delay/>` that the sender may include in its message. It must have a `from` that is neither the
-/// room nor its service. A change of subject may have none, because only the room dates a subject (§7.2.15).
+/// room nor its service. A subject change must not have one, because only the room dates a subject (§7.2.15).
 pub(crate) fn is_senders_stamp(stanza: &MessageStanza, payload: &Element) -> bool {
     let room = stanza.head.to.as_ref().map(Jid::to_bare);
     let is_the_rooms = |from: Jid| room.as_ref().is_some_and(|room| from.to_bare() == *room || from.as_str() == room.domain());

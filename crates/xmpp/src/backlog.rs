@@ -191,9 +191,9 @@ impl Backlog {
 
     /// Rebuilds a backlog from another node's excerpt. The client may already have received any of the numbered stanzas.
     ///
-    /// Newer stanzas are not written until [`Backlog::prove`]. The client may have abandoned this resumption, and received
-    /// different stanzas with the same numbers from the other node. Waiting ensures that its next count is then detected as too
-    /// high.
+    /// Newer stanzas are not written until [`Backlog::prove`], because the client may have abandoned this resumption. The other
+    /// node may then have sent it different stanzas under the same numbers. As long as this node has not used those numbers, it
+    /// rejects such a count as too high.
     pub fn of(excerpt: Excerpt, to_len: usize) -> Backlog {
         let written_bytes = excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)).sum();
         let (before, written) = (excerpt.before, excerpt.before + excerpt.stanzas.len() as u64);

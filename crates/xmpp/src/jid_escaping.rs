@@ -39,7 +39,7 @@ mod tests {
             ("c\\3a\\5cnet", "c:\\net"),
             // §4.2: an escaped backslash does not begin another escape.
             ("c\\5c20", "c\\20"),
-            // What is no escape stays, and digits are lower-case.
+            // Other backslashes stay, and upper-case hexadecimal digits form no escape.
             ("\\2plus\\2\\2F\\", "\\2plus\\2\\2F\\"),
             ("straße\\", "straße\\"),
         ] {

@@ -15,7 +15,7 @@ pub fn keyed_hash(key: &[u8; 32], text: &str) -> [u8; 32] {
 mod tests {
     use super::*;
 
-    /// RFC 4231 §4.3 has a shorter key; HMAC fills it up with zeros, and so does this.
+    /// RFC 4231 §4.3 has a shorter key; HMAC pads keys with zeros, so the padded key gives the same hash.
     #[test]
     fn it_is_the_hmac_of_the_standard() {
         let mut key = [0; 32];

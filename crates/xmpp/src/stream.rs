@@ -107,7 +107,7 @@ pub struct Stream {
     header_sent: bool,
     /// Whether stanzas are counted (XEP-0198).
     is_managed: bool,
-    /// The silence after which the server pings a session.
+    /// The idle time after which the server pings a session.
     idle_seconds: Option<u32>,
 }
 

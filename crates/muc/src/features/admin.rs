@@ -31,7 +31,7 @@ const AFFILIATES_MAX: usize = 20_000;
 const AFFILIATES_RESERVE: usize = 200;
 /// The maximum total bytes of the affiliates' JIDs, nicks and reasons, so that a list fits into a session's queue.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The part of that size that only admins and owners can fill.
+/// The part of [`AFFILIATES_BYTES_MAX`] that only admins and owners can fill.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
 
 /// The feature level from which nodes can read [`Change::Reaffirm`].
@@ -124,7 +124,7 @@ pub(crate) fn decide_items(room: &Room, asker: &Asker, actor: Actor, items: &[&E
     judge(room, asker, actor, &lasting).map(|judged| judged.news).map_err(|refused| refused.why)
 }
 
-/// Checks each item, with its optional expiry, against the room as the earlier items leave it. The sender keeps the authority and
+/// Checks each item, with its optional expiry, on a room with the earlier items applied. The sender keeps the authority and
 /// role that it had before the request. Checking continues after a refused item, so that the error can list all offending items.
 fn judge<'a>(
     room: &Room,
@@ -197,8 +197,8 @@ fn has_owner(existing: &Existing) -> bool {
     existing.index.owners > 0
 }
 
-/// Refuses to add `members` members if they would use the slots reserved for admins. Callers check this for members that no admin
-/// adds.
+/// Refuses new members that would use the slots reserved for admins. This applies to memberships that no admin grants, such as
+/// those from invite tokens.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if is_long || existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {

@@ -25,7 +25,7 @@ pub struct Moderated {
     pub number: u64,
     /// When it was decided.
     pub time: Timestamp,
-    /// Who made it.
+    /// The moderator or admin who acted.
     pub actor: Actor,
     /// The account or the domain that it concerns.
     pub jid: BareJid,

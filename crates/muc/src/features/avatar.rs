@@ -93,7 +93,7 @@ impl From<PhotoError> for Refusal {
     }
 }
 
-/// XEP-0486 §3.2: the owner gets the result, then everybody gets status 104. The new hash follows.
+/// XEP-0486 §3.2: the owner gets the result, then everybody gets status 104. A presence with the new hash follows.
 pub(crate) fn apply(room: &mut Room, vcard: &Option<Arc<VCard>>, entry: &Entry) -> Vec<Effect> {
     let (jid, result) = (room.jid().clone(), room.result(entry));
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };

@@ -123,8 +123,8 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
     existing
 }
 
-/// Clears the expired lock of a public room, because the room directory has no clock and omits every room whose `locked` is set.
-/// Only the defaults of feature level 6 can make a locked room public, so entries of earlier levels are not affected.
+/// Clears the expired lock of a public room. The room directory has no clock, so it omits every room whose `locked` is set.
+/// Entries from before feature level 6 apply as they always did: a locked room could not be public then.
 pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
     if existing.config.public && !existing.is_locked_at(now) {
         existing.locked = None;

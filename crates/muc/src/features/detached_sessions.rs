@@ -82,9 +82,9 @@ fn with_seats_at(existing: &Existing, attachment: Attachment) -> Vec<Arc<Occupan
     existing.occupants.values().filter(sits_there).cloned().collect()
 }
 
-/// The full JID of the seat under `nick` that a joining session of the same account takes over, if any. If the session's own full
-/// JID has a seat there, only that seat qualifies, and only if it is detached or belongs to an earlier session. Otherwise the
-/// seat that has been detached the longest is taken.
+/// The full JID of the seat under `nick` that a joining session takes over, if any:
+/// - If the session's own full JID has a seat: that seat, provided it is detached or belongs to an earlier session.
+/// - Otherwise: the seat that has been detached the longest.
 pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) -> Option<FullJid> {
     let occupant = existing.occupants.get(nick)?;
     let seat = match occupant.seat(&session.jid) {

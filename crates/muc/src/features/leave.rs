@@ -22,7 +22,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> O
     gone(room, request, &stanza.payloads, stanza.head.lang.as_ref())
 }
 
-/// The session has ended, or leaves all rooms at once.
+/// Removes a session that has ended, or that has sent an unavailable presence.
 pub(crate) fn gone(room: &Room, request: &RoomRequest, presence: &[Element], lang: Option<&CompactString>) -> Outcome {
     // Leaving must never fail, so oversized presence content is dropped instead of refused.
     let presence = Some(cleaned(presence)).filter(|presence| presence.as_str().len() <= PARTING.max()).unwrap_or_default();

@@ -113,6 +113,7 @@ pub(crate) fn is_answered_by(room: &Room, nick: &Nick, error: &MessageStanza) ->
         || error.head.id.is_some() && said.any(|message| message.id == error.head.id && message.nick.as_ref() == Some(nick))
 }
 
+/// Broadcasts a chat state without a log entry, and so without a stanza id.
 fn unlogged(room: &Room, occupant: &Occupant, said: &Said) -> Effect {
     let stanza = StanzaWriter::new(StanzaName::Message)
         .attribute("from", room.jid().with_nick(&said.nick).as_str())

@@ -82,7 +82,7 @@ fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
 }
 
 /// The revisions of a message, the named one first; `None` if an archive lookup is needed first. The history supplies revisions
-/// that were not archived. An uncommitted one may have a wrong stanza id here, which then wipes nothing.
+/// that were not archived. An uncommitted revision may have a wrong stanza id here; wiping that id has no effect.
 fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
@@ -116,8 +116,8 @@ pub(crate) fn decide_own(
     let named = revisions.first();
     said.retracts =
         named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
-    // Each message allows one retraction that bypasses the voice and slow-mode checks. A retraction itself allows none, or a user
-    // could post for ever by retracting each retraction.
+    // The first retraction of a message bypasses the voice and slow-mode checks. Retracting a retraction does not, or a muted
+    // user could post an endless chain of them.
     match (wipes_a_message(&revisions, context)?, turn) {
         (true, Ok(None)) if !context.disk_full || said.content.as_str().len() <= FULL_DISK_BYTES_MAX => {}
         (true, _) => said.content = without_text(&lookup.id),

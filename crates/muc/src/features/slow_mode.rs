@@ -39,7 +39,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 pub struct SlowedSender {
     /// The occupant id, which an account keeps under every nick and in every session.
     pub id: Arc<str>,
-    /// When it last spoke.
+    /// When the sender last sent a message.
     pub spoke: ClockTime,
 }
 

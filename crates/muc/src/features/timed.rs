@@ -76,7 +76,7 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result
     Ok(())
 }
 
-/// Whether the account behind `nick` has voice, or had it before its current timed mute.
+/// Whether the account that uses `nick` has voice, or had it before its current timed mute.
 fn had_voice(existing: &Existing, nick: &Nick) -> bool {
     let Some(jid) = existing.occupants.get(nick).map(|occupant| &occupant.jid) else { return false };
     let speaks = || existing.occupants.values().any(|occupant| occupant.jid == *jid && occupant.role > Role::Visitor);
@@ -90,7 +90,7 @@ fn other_voices(existing: &Existing, nick: &Nick) -> Vec<Nick> {
     others.filter(|other| other.role > Role::Visitor).map(|other| other.nick.clone()).collect()
 }
 
-/// The effective role of a user who would have `role`: without voice during a timed mute.
+/// Returns `role`, except that a participant under a timed mute is a visitor.
 pub(crate) fn role_of(existing: &Existing, jid: &BareJid, role: Role) -> Role {
     if role == Role::Participant && existing.muted.contains_key(jid) { Role::Visitor } else { role }
 }
