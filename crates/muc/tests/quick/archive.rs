@@ -1,6 +1,6 @@
 //! XEP-0313: what the archive of a room has, and who may read it.
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use conclave_muc::Room;
 use conclave_xmpp::Timestamp;
 use expect_test::expect;
@@ -59,14 +59,10 @@ fn found(stage: &mut Stage, who: &str, query: &str) -> String {
 fn a_message_comes_back_as_it_was_said() {
     let mut stage = Stage::opened();
     stage.play(&say("owner", "<body>hi</body><x xmlns='http://jabber.org/protocol/muc#user'/>"));
-    check(
-        &mut stage,
-        &ask("owner", ""),
-        &expect![[r#"
-            owner < <message from='r@c'><result xmlns='urn:xmpp:mam:2' queryid='q' id='000000000000000371e8c779dae638b1'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Owner' id='000000000000000371e8c779dae638b1' type='groupchat'><body>hi</body><x #='user'><item affiliation='owner' jid='owner@h/1' role='moderator'/></x></message></forwarded></result></message>
-            owner < <iq from='r@c' id='m' type='result'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><first>000000000000000371e8c779dae638b1</first><last>000000000000000371e8c779dae638b1</last><count>1</count></set></fin></iq>
-        "#]],
-    );
+    stage.play(&ask("owner", "")).assert_is(expect![[r#"
+        owner < <message from='r@c'><result xmlns='urn:xmpp:mam:2' queryid='q' id='000000000000000371e8c779dae638b1'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' from='r@c/Owner' id='000000000000000371e8c779dae638b1' type='groupchat'><body>hi</body><x #='user'><item affiliation='owner' jid='owner@h/1' role='moderator'/></x></message></forwarded></result></message>
+        owner < <iq from='r@c' id='m' type='result'><fin xmlns='urn:xmpp:mam:2' complete='true'><set xmlns='http://jabber.org/protocol/rsm'><first>000000000000000371e8c779dae638b1</first><last>000000000000000371e8c779dae638b1</last><count>1</count></set></fin></iq>
+    "#]]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! A visitor asks for voice (§7.13), and a moderator gives it (§8.6).
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use conclave_muc::Role;
 use expect_test::expect;
 
@@ -29,61 +29,43 @@ const VIC: (&str, &str) = ("muc#jid", "vic@h/1");
 #[test]
 fn a_moderator_gives_voice_to_a_visitor_who_asks() {
     let mut stage = moderated();
-    check(
-        &mut stage,
-        &form("vic", &[ROLE]),
-        &expect![[r#"
+    stage.play(&form("vic", &[ROLE])).assert_is(expect![[r#"
         mod < <message from='r@c' id='v'><x xmlns='jabber:x:data' type='form'><title>Voice request</title><instructions>Vic would like to speak in this room.</instructions><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/protocol/muc#request</value></field><field type='list-single' label='Requested role' var='muc#role'><value>participant</value></field><field type='jid-single' label='User ID' var='muc#jid'><value>vic@h/1</value></field><field type='text-single' label='Room Nickname' var='muc#roomnick'><value>Vic</value></field><field type='boolean' label='Grant voice to this person?' var='muc#request_allow'><value>false</value></field></x></message>
         owner < <message from='r@c' id='v'><x xmlns='jabber:x:data' type='form'><title>Voice request</title><instructions>Vic would like to speak in this room.</instructions><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/protocol/muc#request</value></field><field type='list-single' label='Requested role' var='muc#role'><value>participant</value></field><field type='jid-single' label='User ID' var='muc#jid'><value>vic@h/1</value></field><field type='text-single' label='Room Nickname' var='muc#roomnick'><value>Vic</value></field><field type='boolean' label='Grant voice to this person?' var='muc#request_allow'><value>false</value></field></x></message>
-    "#]],
-    );
+    "#]]);
     stage.play("vic: <presence to='r@c/Victor'/>");
-    check(
-        &mut stage,
-        &form("mod", &[ROLE, VIC, ("muc#roomnick", "Vic"), ALLOW]),
-        &expect![[r#"
+    stage.play(&form("mod", &[ROLE, VIC, ("muc#roomnick", "Vic"), ALLOW])).assert_is(expect![[r#"
         vic < <presence from='r@c/Victor'><x #='user'><item affiliation='none' role='participant' jid='vic@h/1'><actor nick='Mod'/></item><status code='110'/></x></presence>
         mod < <presence from='r@c/Victor'><x #='user'><item affiliation='none' role='participant' jid='vic@h/1'><actor nick='Mod' jid='mod@h/1'/></item></x></presence>
         owner < <presence from='r@c/Victor'><x #='user'><item affiliation='none' role='participant' jid='vic@h/1'><actor nick='Mod' jid='mod@h/1'/></item></x></presence>
-    "#]],
-    );
-    check(&mut stage, &form("owner", &[ROLE, VIC, ALLOW]), &expect![[""]]);
+    "#]]);
+    assert_eq!(stage.play(&form("owner", &[ROLE, VIC, ALLOW])), "");
 }
 
 #[test]
 fn a_moderator_may_skip_the_request() {
     let mut stage = moderated();
     stage.play(&form("vic", &[ROLE]));
-    check(
-        &mut stage,
-        &format!(
-            "{}mod: <message to='r@c'><x xmlns='jabber:x:data' type='cancel'/></message>",
-            form("mod", &[ROLE, VIC, ("muc#request_allow", "0")])
-        ),
-        &expect![[""]],
+    let script = format!(
+        "{}mod: <message to='r@c'><x xmlns='jabber:x:data' type='cancel'/></message>",
+        form("mod", &[ROLE, VIC, ("muc#request_allow", "0")])
     );
+    assert_eq!(stage.play(&script), "");
 }
 
 #[test]
 fn only_visitors_ask_and_only_moderators_give() {
     let mut stage = moderated();
-    check(
-        &mut stage,
-        &format!("{}{}{}", form("mod", &[ROLE]), form("vic", &[ROLE, VIC, ALLOW]), form("eve", &[ROLE])),
-        &expect![[r#"
-            mod < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>you already have voice</text></error></message>
-            vic < <message from='r@c' id='v' type='error'><error type='auth'><forbidden/><text>only moderators may give voice</text></error></message>
-            eve < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
-        "#]],
-    );
+    let script = format!("{}{}{}", form("mod", &[ROLE]), form("vic", &[ROLE, VIC, ALLOW]), form("eve", &[ROLE]));
+    stage.play(&script).assert_is(expect![[r#"
+        mod < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>you already have voice</text></error></message>
+        vic < <message from='r@c' id='v' type='error'><error type='auth'><forbidden/><text>only moderators may give voice</text></error></message>
+        eve < <message from='r@c' id='v' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
+    "#]]);
     stage.play("mod: GONE\nowner: GONE");
-    check(
-        &mut stage,
-        &form("vic", &[ROLE]),
-        &expect![[r#"
+    stage.play(&form("vic", &[ROLE])).assert_is(expect![[r#"
         vic < <message from='r@c' id='v' type='error'><error type='wait'><recipient-unavailable/><text>no moderator is in the room at the moment; ask again later</text></error></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -99,20 +81,16 @@ fn a_bad_form_is_refused() {
         form("mod", &[ROLE, ("muc#roomnick", "Gone"), ALLOW]),
         "vic: <message to='r@c' id='v'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:other</value></field></x></message>".to_owned(),
     ];
-    check(
-        &mut stage,
-        &forms.concat(),
-        &expect![[r#"
-            vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#role is missing</text></error></message>
-            vic < <message from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>muc#role must be participant: no other role can be requested</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#roomnick is missing</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#request_allow must be 0, 1, false or true</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#jid must be a JID: "@h" is not a JID: nodepart empty despite the presence of a @</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
-            mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
-            vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be http://jabber.org/protocol/muc#request</text></error></message>
-        "#]],
-    );
+    stage.play(&forms.concat()).assert_is(expect![[r#"
+        vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#role is missing</text></error></message>
+        vic < <message from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>muc#role must be participant: no other role can be requested</text></error></message>
+        mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#roomnick is missing</text></error></message>
+        mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#request_allow must be 0, 1, false or true</text></error></message>
+        mod < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>muc#jid must be a JID: "@h" is not a JID: nodepart empty despite the presence of a @</text></error></message>
+        mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
+        mod < <message from='r@c' id='v' type='error'><error type='cancel'><item-not-found/><text>the user who requested voice is no longer in the room</text></error></message>
+        vic < <message from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be http://jabber.org/protocol/muc#request</text></error></message>
+    "#]]);
 }
 
 /// The participants after `meanwhile` has happened and a moderator has approved Vic's request, with this JID in the form.

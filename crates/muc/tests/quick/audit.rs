@@ -1,6 +1,6 @@
 //! The list of who moderated what.
 
-use crate::stage::{Stage, admin, check, join};
+use crate::stage::{Stage, Transcript, admin, join};
 use conclave_muc::{Affiliation, Granted};
 use expect_test::expect;
 
@@ -16,36 +16,20 @@ fn admins_and_owners_can_read_who_moderated_what() {
     stage.now = stage.now.plus(1000);
     let ends = "<ends xmlns='urn:conclave:moderation:1' after='60'/>";
     stage.play(&admin("ann", &format!("<item jid='eve@h' affiliation='outcast'><reason>spam</reason>{ends}</item>")));
-    check(
-        &mut stage,
-        &read("ann"),
-        &expect![[r#"
+    stage.play(&read("ann")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='w' type='result'><moderations xmlns='urn:conclave:moderation:1'><moderation id='0000000000000001' at='2023-11-14T22:13:20.000Z' by='owner@h' nick='Owner'><item #='admin' jid='ann@h' affiliation='admin'/></moderation><moderation id='0000000000000002' at='2023-11-14T22:13:20.000Z' by='owner@h' nick='Owner'><item #='admin' jid='bob@h' nick='Bob' role='moderator'/></moderation><moderation id='0000000000000003' at='2023-11-14T22:13:21.000Z' by='ann@h' nick='Ann'><item #='admin' jid='eve@h' affiliation='outcast'><reason>spam</reason><ends xmlns='urn:conclave:moderation:1' at='2023-11-14T22:14:21.000Z'/></item></moderation></moderations></iq>
-    "#]],
-    );
+    "#]]);
     stage.play(&admin("owner", "<item nick='Bob' role='none'><reason>out</reason></item>"));
     stage.play(&join("bob", "Bob"));
-    check(
-        &mut stage,
-        &read("owner"),
-        &expect![[r#"
+    stage.play(&read("owner")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='w' type='result'><moderations xmlns='urn:conclave:moderation:1'><moderation id='0000000000000001' at='2023-11-14T22:13:20.000Z' by='owner@h' nick='Owner'><item #='admin' jid='ann@h' affiliation='admin'/></moderation><moderation id='0000000000000002' at='2023-11-14T22:13:20.000Z' by='owner@h' nick='Owner'><item #='admin' jid='bob@h' nick='Bob' role='moderator'/></moderation><moderation id='0000000000000003' at='2023-11-14T22:13:21.000Z' by='ann@h' nick='Ann'><item #='admin' jid='eve@h' affiliation='outcast'><reason>spam</reason><ends xmlns='urn:conclave:moderation:1' at='2023-11-14T22:14:21.000Z'/></item></moderation><moderation id='0000000000000004' at='2023-11-14T22:13:21.000Z' by='owner@h' nick='Owner'><item #='admin' jid='bob@h' nick='Bob' role='none'><reason>out</reason></item></moderation></moderations></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &read("bob"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&read("bob")).assert_is(expect![[r#"
         bob < <iq from='r@c' id='w' type='error'><error type='auth'><forbidden/><text>only admins and owners may read the moderation log</text></error></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &read("owner").replace("'get'", "'set'"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&read("owner").replace("'get'", "'set'")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='w' type='error'><error type='modify'><bad-request/><text>the moderation log is read-only</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The picture of a room (XEP-0486): owners set it, everybody who may see the room reads it, and a change is told.
 
 use crate::stage;
-use crate::stage::{Stage, check, configure, join};
+use crate::stage::{Stage, Transcript, configure, join};
 use expect_test::expect;
 
 /// The first bytes of a GIF and of a PNG, in base64. Nobody looks at the rest.
@@ -29,10 +29,7 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
     assert!(!info(&mut stage).contains("avatarhash"));
-    check(
-        &mut stage,
-        &(get("eve") + &set("owner", &photo("image/gif", "R0lG ODlh")) + &get("eve")),
-        &expect![[r#"
+    stage.play(&(get("eve") + &set("owner", &photo("image/gif", "R0lG ODlh")) + &get("eve"))).assert_is(expect![[r#"
         eve < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'/></iq>
         owner < <iq from='r@c' id='v' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
@@ -40,17 +37,13 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
         ann < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo>25c9b37ae36a0a08318d4dca7ca57ea98d776821</photo></x></presence>
         owner < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo>25c9b37ae36a0a08318d4dca7ca57ea98d776821</photo></x></presence>
         eve < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'><PHOTO><TYPE>image/gif</TYPE><BINVAL>R0lGODlh</BINVAL></PHOTO></vCard></iq>
-    "#]],
-    );
+    "#]]);
     assert!(info(&mut stage).contains(
         "<field type='text-multi' label='Hash of the room&apos;s picture' var='muc#roominfo_avatarhash'>\
          <value>25c9b37ae36a0a08318d4dca7ca57ea98d776821</value></field>"
     ));
     // A newcomer gets the hash after its own presence. The same picture again changes nothing.
-    check(
-        &mut stage,
-        &(join("bob", "Bob") + &set("owner", &photo("image/gif", GIF))),
-        &expect![[r#"
+    stage.play(&(join("bob", "Bob") + &set("owner", &photo("image/gif", GIF)))).assert_is(expect![[r#"
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         bob < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
         ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
@@ -59,12 +52,8 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
         bob < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo>25c9b37ae36a0a08318d4dca7ca57ea98d776821</photo></x></presence>
         bob < <message from='r@c' type='groupchat'><subject/></message>
         owner < <iq from='r@c' id='v' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &(set("owner", "<PHOTO/>") + &get("eve")),
-        &expect![[r#"
+    "#]]);
+    stage.play(&(set("owner", "<PHOTO/>") + &get("eve"))).assert_is(expect![[r#"
         owner < <iq from='r@c' id='v' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         bob < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
@@ -73,8 +62,7 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
         bob < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo/></x></presence>
         owner < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo/></x></presence>
         eve < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'/></iq>
-    "#]],
-    );
+    "#]]);
     assert!(!stage.play(&join("eve", "Eve")).contains("vcard-temp"));
 }
 
@@ -82,27 +70,19 @@ fn an_owner_gives_the_room_a_picture_and_takes_it_away() {
 fn a_vcard_can_have_more_than_a_picture() {
     let mut stage = Stage::opened();
     let (gif, png) = (photo("image/gif", GIF), photo("", PNG));
-    check(
-        &mut stage,
-        &(set("owner", &format!("<FN>Den</FN>{gif}{png}")) + &get("owner")),
-        &expect![[r#"
+    stage.play(&(set("owner", &format!("<FN>Den</FN>{gif}{png}")) + &get("owner"))).assert_is(expect![[r#"
         owner < <iq from='r@c' id='v' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <presence from='r@c'><x xmlns='vcard-temp:x:update'><photo>25c9b37ae36a0a08318d4dca7ca57ea98d776821</photo></x></presence>
         owner < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'><FN>Den</FN><PHOTO><TYPE>image/gif</TYPE><BINVAL>R0lGODlh</BINVAL></PHOTO><PHOTO><TYPE>image/png</TYPE><BINVAL>iVBORw0KGgo=</BINVAL></PHOTO></vCard></iq>
-    "#]],
-    );
+    "#]]);
     let hashes = info(&mut stage).split("muc#roominfo_avatarhash").nth(1).unwrap().split("</field>").next().unwrap().to_owned();
     assert_eq!(hashes.matches("<value>").count(), 2, "XEP-0486 §5.1: {hashes}");
     // The picture stays, so only the configuration has changed.
-    check(
-        &mut stage,
-        &set("owner", &format!("<FN>Burrow</FN>{gif}{png}")),
-        &expect![[r#"
+    stage.play(&set("owner", &format!("<FN>Burrow</FN>{gif}{png}"))).assert_is(expect![[r#"
         owner < <iq from='r@c' id='v' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -130,10 +110,7 @@ fn a_picture_that_the_room_does_not_take_is_named() {
         set("owner", &format!("<NOTE>{}</NOTE>", "x".repeat(10_000))),
         get("owner"),
     ];
-    check(
-        &mut stage,
-        &script.concat(),
-        &expect![[r#"
+    stage.play(&script.concat()).assert_is(expect![[r#"
         ann < <iq from='r@c' id='v' type='error'><error type='auth'><forbidden/><text>only owners may change the room's vCard</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the BINVAL of PHOTO is not base64</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><bad-request/><text>the picture in PHOTO must be PNG, JPEG, GIF or WebP</text></error></iq>
@@ -144,8 +121,7 @@ fn a_picture_that_the_room_does_not_take_is_named() {
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>a room may have at most 5 pictures; send fewer</text></error></iq>
         owner < <iq from='r@c' id='v' type='error'><error type='modify'><not-acceptable/><text>the vCard has 10032 bytes without the picture; the maximum is 8192</text></error></iq>
         owner < <iq from='r@c' id='g' type='result'><vCard xmlns='vcard-temp'/></iq>
-    "#]],
-    );
+    "#]]);
     // Exactly the limit.
     let most = format!("{GIF}{}=", "A".repeat(174_755));
     assert!(stage.play(&set("owner", &photo("image/gif", &most))).contains("type='result'"));

@@ -1,6 +1,6 @@
 //! §11.1: an error of an occupant's client or server shows that stanzas no longer reach it. The others learn why it left.
 
-use crate::stage::{Stage, check, configure, join};
+use crate::stage::{Stage, Transcript, configure, join};
 use expect_test::expect;
 
 fn error(who: &str, text: &str) -> String {
@@ -14,14 +14,10 @@ fn error(who: &str, text: &str) -> String {
 fn the_text_of_the_error_says_why_somebody_left() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        &error("ann", "The line was cut &amp; nobody mends it"),
-        &expect![[r#"
+    stage.play(&error("ann", "The line was cut &amp; nobody mends it")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><status>Kicked: recipient unavailable: The line was cut &amp; nobody mends it</status><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><status>Kicked: recipient unavailable: The line was cut &amp; nobody mends it</status><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/></x></presence>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

@@ -1,34 +1,28 @@
 //! What a client can find out about a room (§6, §17.3), and what it cannot.
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use expect_test::expect;
 
 #[test]
 fn a_room_can_be_discovered() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        "ann: <iq id='1' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>
+    let script = "ann: <iq id='1' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>
          ann: <iq id='2' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>
          ann: <iq id='3' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info' node='x-roomuser-item'/></iq>
          ann: <iq id='4' type='get' to='r@c'><query xmlns='urn:example:what'/></iq>
-         ann: <iq id='5' type='get' to='r@c'><ping xmlns='urn:xmpp:ping'/></iq>",
-        &expect![[r#"
-            ann < <iq from='r@c' id='1' type='result'><query xmlns='http://jabber.org/protocol/disco#info'><identity category='conference' type='text' name='r'/><feature var='http://jabber.org/protocol/muc'/><feature var='http://jabber.org/protocol/disco#info'/><feature var='http://jabber.org/protocol/disco#items'/><feature var='http://jabber.org/protocol/muc#stable_id'/><feature var='http://jabber.org/protocol/muc#self-ping-optimization'/><feature var='http://jabber.org/protocol/muc#request'/><feature var='urn:xmpp:ping'/><feature var='http://jabber.org/protocol/rsm'/><feature var='jabber:iq:register'/><feature var='urn:xmpp:occupant-id:0'/><feature var='urn:xmpp:sid:0'/><feature var='urn:xmpp:mam:2'/><feature var='urn:xmpp:mam:2#extended'/><feature var='urn:xmpp:message-retract:1#tombstone'/><feature var='urn:xmpp:message-retract:1'/><feature var='urn:xmpp:message-moderate:1'/><feature var='urn:xmpp:message-moderate:0'/><feature var='urn:xmpp:muc-token-invite:0'/><feature var='vcard-temp'/><feature var='http://jabber.org/protocol/commands'/><feature var='urn:xmpp:hats:0'/><feature var='urn:conclave:moderation:1'/><feature var='urn:xmpp:muc-presence-versioning:0'/><feature var='urn:xmpp:muc:affiliations:1'/><feature var='muc_hidden'/><feature var='muc_temporary'/><feature var='muc_open'/><feature var='muc_semianonymous'/><feature var='muc_unmoderated'/><feature var='muc_unsecured'/><x xmlns='jabber:x:data' type='result'><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roominfo</value></field><field type='text-single' label='Description' var='muc#roominfo_description'><value/></field><field type='text-single' label='Number of occupants' var='muc#roominfo_occupants'><value>1</value></field><field type='text-single' label='Name' var='muc#roomconfig_roomname'><value/></field><field type='boolean' label='Participants may change the subject' var='muc#roomconfig_changesubject'><value>0</value></field><field type='boolean' label='Members may invite others' var='muc#roomconfig_allowinvites'><value>0</value></field><field type='text-single' label='Who may send private messages' var='muc#roomconfig_allowpm'><value>anyone</value></field><field type='text-single' label='Maximum number of history messages' var='muc#maxhistoryfetch'><value>20</value></field><field type='text-single' label='Creation date' var='x-muc#roominfo_creationdate'><value>2023-11-14T22:13:20.000Z</value></field></x></query></iq>
-            ann < <iq from='r@c' id='2' type='result'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>
-            ann < <iq from='r@c' id='3' type='result'><query xmlns='http://jabber.org/protocol/disco#info' node='x-roomuser-item'/></iq>
-            ann < <iq from='r@c' id='4' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
-            ann < <iq from='r@c' id='5' type='result'/>
-        "#]],
-    );
+         ann: <iq id='5' type='get' to='r@c'><ping xmlns='urn:xmpp:ping'/></iq>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <iq from='r@c' id='1' type='result'><query xmlns='http://jabber.org/protocol/disco#info'><identity category='conference' type='text' name='r'/><feature var='http://jabber.org/protocol/muc'/><feature var='http://jabber.org/protocol/disco#info'/><feature var='http://jabber.org/protocol/disco#items'/><feature var='http://jabber.org/protocol/muc#stable_id'/><feature var='http://jabber.org/protocol/muc#self-ping-optimization'/><feature var='http://jabber.org/protocol/muc#request'/><feature var='urn:xmpp:ping'/><feature var='http://jabber.org/protocol/rsm'/><feature var='jabber:iq:register'/><feature var='urn:xmpp:occupant-id:0'/><feature var='urn:xmpp:sid:0'/><feature var='urn:xmpp:mam:2'/><feature var='urn:xmpp:mam:2#extended'/><feature var='urn:xmpp:message-retract:1#tombstone'/><feature var='urn:xmpp:message-retract:1'/><feature var='urn:xmpp:message-moderate:1'/><feature var='urn:xmpp:message-moderate:0'/><feature var='urn:xmpp:muc-token-invite:0'/><feature var='vcard-temp'/><feature var='http://jabber.org/protocol/commands'/><feature var='urn:xmpp:hats:0'/><feature var='urn:conclave:moderation:1'/><feature var='urn:xmpp:muc-presence-versioning:0'/><feature var='urn:xmpp:muc:affiliations:1'/><feature var='muc_hidden'/><feature var='muc_temporary'/><feature var='muc_open'/><feature var='muc_semianonymous'/><feature var='muc_unmoderated'/><feature var='muc_unsecured'/><x xmlns='jabber:x:data' type='result'><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roominfo</value></field><field type='text-single' label='Description' var='muc#roominfo_description'><value/></field><field type='text-single' label='Number of occupants' var='muc#roominfo_occupants'><value>1</value></field><field type='text-single' label='Name' var='muc#roomconfig_roomname'><value/></field><field type='boolean' label='Participants may change the subject' var='muc#roomconfig_changesubject'><value>0</value></field><field type='boolean' label='Members may invite others' var='muc#roomconfig_allowinvites'><value>0</value></field><field type='text-single' label='Who may send private messages' var='muc#roomconfig_allowpm'><value>anyone</value></field><field type='text-single' label='Maximum number of history messages' var='muc#maxhistoryfetch'><value>20</value></field><field type='text-single' label='Creation date' var='x-muc#roominfo_creationdate'><value>2023-11-14T22:13:20.000Z</value></field></x></query></iq>
+        ann < <iq from='r@c' id='2' type='result'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>
+        ann < <iq from='r@c' id='3' type='result'><query xmlns='http://jabber.org/protocol/disco#info' node='x-roomuser-item'/></iq>
+        ann < <iq from='r@c' id='4' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
+        ann < <iq from='r@c' id='5' type='result'/>
+    "#]]);
     let mut absent = Stage::new();
-    check(
-        &mut absent,
-        "ann: <iq id='1' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>",
-        &expect![[r#"
+    let script = "ann: <iq id='1' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>";
+    absent.play(script).assert_is(expect![[r#"
         ann < <iq from='r@c' id='1' type='error'><error type='cancel' by='c'><item-not-found/><text>there is no such room</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 const INFO: &str = "ann: <iq id='1' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>";
@@ -73,15 +67,11 @@ fn occupants_are_listed_if_an_owner_allows_it() {
         let set = format!("<set xmlns='http://jabber.org/protocol/rsm'>{set}</set></query>");
         items.replace("/></iq>", &format!(">{set}</iq>"))
     };
-    check(
-        &mut stage,
-        &format!("{items}\n{}\n{}", page("<max>2</max>"), page("<max>x</max>")),
-        &expect![[r#"
+    stage.play(&format!("{items}\n{}\n{}", page("<max>2</max>"), page("<max>x</max>"))).assert_is(expect![[r#"
         eve < <iq from='r@c' id='2' type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='r@c/Ann'/><item jid='r@c/Bob &amp; Co'/><item jid='r@c/Owner'/><item jid='r@c/Zoe'/></query></iq>
         eve < <iq from='r@c' id='2' type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='r@c/Ann'/><item jid='r@c/Bob &amp; Co'/><set xmlns='http://jabber.org/protocol/rsm'><first index='0'>Ann</first><last>Bob &amp; Co</last><count>4</count></set></query></iq>
         eve < <iq from='r@c' id='2' type='error'><error type='modify'><bad-request/><text>invalid max in the result set</text></error></iq>
-    "#]],
-    );
+    "#]]);
     stage.play(&configure(&[("muc#roomconfig_presencebroadcast", "moderator")]));
     assert_eq!(stage.play(items).matches("<item ").count(), 1, "whoever is unseen in the room is unseen from outside");
 }
@@ -117,16 +107,13 @@ fn a_probe_shows_an_occupant() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
     stage.play(&admin("owner", "<item jid='mel@h' affiliation='member' nick='Mel'/>"));
-    check(
-        &mut stage,
-        "ann: <presence type='probe' to='r@c/Owner'/>
+    let script = "ann: <presence type='probe' to='r@c/Owner'/>
          ann: <presence type='probe' to='r@c/Mel'/>
-         ann: <presence type='probe' to='r@c/Nobody'/>",
-        &expect![[r#"
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
-        "#]],
-    );
+         ann: <presence type='probe' to='r@c/Nobody'/>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
+    "#]]);
 }
 
 #[test]
@@ -135,18 +122,15 @@ fn a_probe_shows_nobody_whose_role_is_not_broadcast() {
     stage.play(&(join("ann", "Ann") + &join("bob", "Bob") + &join("mel", "Mel")));
     stage.play(&admin("owner", "<item jid='mel@h' affiliation='member' nick='Mel'/>"));
     stage.play(&configure(&[("muc#roomconfig_presencebroadcast", "moderator")]));
-    check(
-        &mut stage,
-        "ann: <presence type='probe' to='r@c/Owner'/>
+    let script = "ann: <presence type='probe' to='r@c/Owner'/>
          ann: <presence type='probe' to='r@c/Ann'/>
          ann: <presence type='probe' to='r@c/Bob'/>
-         ann: <presence type='probe' to='r@c/Mel'/>",
-        &expect![[r#"
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
-            ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
-        "#]],
-    );
+         ann: <presence type='probe' to='r@c/Mel'/>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
+        ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
+    "#]]);
 }
 
 #[test]
@@ -155,15 +139,12 @@ fn a_moderator_probes_those_whose_role_is_not_broadcast() {
     stage.play(&(join("bob", "Bob") + &join("mel", "Mel")));
     stage.play(&admin("owner", "<item jid='mel@h' affiliation='member' nick='Mel'/>"));
     stage.play(&configure(&[("muc#roomconfig_presencebroadcast", "moderator")]));
-    check(
-        &mut stage,
-        "owner: <presence type='probe' to='r@c/Bob'/>
-         owner: <presence type='probe' to='r@c/Mel'/>",
-        &expect![[r#"
-            owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
-            owner < <presence from='r@c/Mel'><x #='user'><item affiliation='member' role='participant' jid='mel@h/1'/></x></presence>
-        "#]],
-    );
+    let script = "owner: <presence type='probe' to='r@c/Bob'/>
+         owner: <presence type='probe' to='r@c/Mel'/>";
+    stage.play(script).assert_is(expect![[r#"
+        owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
+        owner < <presence from='r@c/Mel'><x #='user'><item affiliation='member' role='participant' jid='mel@h/1'/></x></presence>
+    "#]]);
 }
 
 #[test]

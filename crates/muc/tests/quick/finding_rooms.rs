@@ -4,7 +4,9 @@
 use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::{Listing, ListingDetails};
 use conclave_xmpp::{BareJid, Contacts, Stanza};
-use expect_test::{Expect, expect};
+use expect_test::expect;
+
+use crate::stage::Transcript;
 
 fn room(name: &str, title: &str, occupants: u32) -> Listing {
     let details = ListingDetails {
@@ -65,26 +67,20 @@ fn found(fields: &[(&str, &str)]) -> Vec<String> {
     answer.split("address='").skip(1).map(|rest| rest.split('@').next().unwrap().to_owned()).collect()
 }
 
-fn check(answers: &str, expected: &Expect) {
-    expected.assert_eq(answers);
-}
-
 #[test]
 fn the_service_tells_what_it_can_do_and_who_runs_it() {
-    check(
-        &(ask("<query xmlns='http://jabber.org/protocol/disco#info'/>")
-            + &ask("<query xmlns='http://jabber.org/protocol/disco#info' node='n'/>")
-            + &ask("<unique xmlns='http://jabber.org/protocol/muc#unique'/>")
-            + &ask("<ping xmlns='urn:xmpp:ping'/>")
-            + &ask("<what xmlns='urn:example:what'/>")),
-        &expect![[r#"
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#info'><identity category='conference' type='text' name='Rooms'/><feature var='http://jabber.org/protocol/muc'/><feature var='http://jabber.org/protocol/disco#info'/><feature var='http://jabber.org/protocol/disco#items'/><feature var='http://jabber.org/protocol/muc#stable_id'/><feature var='http://jabber.org/protocol/muc#unique'/><feature var='http://jabber.org/protocol/rsm'/><feature var='urn:xmpp:ping'/><feature var='urn:xmpp:occupant-id:0'/><feature var='SEARCH:search'/><feature var='vcard-temp'/><feature var='http://jabber.org/protocol/commands'/><x xmlns='jabber:x:data' type='result'><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/network/serverinfo</value></field><field type='list-multi' var='admin-addresses'><value>xmpp:admin@h</value></field></x></query></iq>
-            <iq type='error'><error type='cancel'><item-not-found/><text>the service has no such node</text></error></iq>
-            <iq type='result'><unique xmlns='http://jabber.org/protocol/muc#unique'>4d1ce</unique></iq>
-            <iq type='result'/>
-            <iq type='error'><error type='cancel'><service-unavailable/></error></iq>
-        "#]],
-    );
+    let answers = ask("<query xmlns='http://jabber.org/protocol/disco#info'/>")
+        + &ask("<query xmlns='http://jabber.org/protocol/disco#info' node='n'/>")
+        + &ask("<unique xmlns='http://jabber.org/protocol/muc#unique'/>")
+        + &ask("<ping xmlns='urn:xmpp:ping'/>")
+        + &ask("<what xmlns='urn:example:what'/>");
+    answers.assert_is(expect![[r#"
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#info'><identity category='conference' type='text' name='Rooms'/><feature var='http://jabber.org/protocol/muc'/><feature var='http://jabber.org/protocol/disco#info'/><feature var='http://jabber.org/protocol/disco#items'/><feature var='http://jabber.org/protocol/muc#stable_id'/><feature var='http://jabber.org/protocol/muc#unique'/><feature var='http://jabber.org/protocol/rsm'/><feature var='urn:xmpp:ping'/><feature var='urn:xmpp:occupant-id:0'/><feature var='SEARCH:search'/><feature var='vcard-temp'/><feature var='http://jabber.org/protocol/commands'/><x xmlns='jabber:x:data' type='result'><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/network/serverinfo</value></field><field type='list-multi' var='admin-addresses'><value>xmpp:admin@h</value></field></x></query></iq>
+        <iq type='error'><error type='cancel'><item-not-found/><text>the service has no such node</text></error></iq>
+        <iq type='result'><unique xmlns='http://jabber.org/protocol/muc#unique'>4d1ce</unique></iq>
+        <iq type='result'/>
+        <iq type='error'><error type='cancel'><service-unavailable/></error></iq>
+    "#]]);
 }
 
 #[test]
@@ -93,43 +89,39 @@ fn public_rooms_are_listed_in_pages() {
         let set = format!("<set xmlns='http://jabber.org/protocol/rsm'>{set}</set>");
         ask(&format!("<query xmlns='http://jabber.org/protocol/disco#items'>{set}</query>"))
     };
-    check(
-        &(ask("<query xmlns='http://jabber.org/protocol/disco#items'/>")
-            + &page("<max>3</max>")
-            + &page("<max>3</max><after>den@c</after>")
-            + &page("<max>1</max><before>den@c</before>")
-            + &page("<max>1</max><before/>")
-            + &page("<max>1</max><index>2</index>")
-            + &page("<index>2000</index>")
-            + &page("<index>2001</index>")
-            + &search("<set xmlns='http://jabber.org/protocol/rsm'><index>4000000000</index></set>", &[("all", "1")])
-            + &page("<max>0</max>")
-            + &page("<max>many</max>")),
-        &expect![[r#"
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='attic@c' name='Old Things'/><item jid='bar@c' name='Bar'/><item jid='den@c' name='Den'/><item jid='tea@c' name='Café Zürich'/></query></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='attic@c' name='Old Things'/><item jid='bar@c' name='Bar'/><item jid='den@c' name='Den'/><set xmlns='http://jabber.org/protocol/rsm'><first index='0'>attic@c</first><last>den@c</last><count>4</count></set></query></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='tea@c' name='Café Zürich'/><set xmlns='http://jabber.org/protocol/rsm'><first index='3'>tea@c</first><last>tea@c</last><count>4</count></set></query></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='bar@c' name='Bar'/><set xmlns='http://jabber.org/protocol/rsm'><first index='1'>bar@c</first><last>bar@c</last><count>4</count></set></query></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='tea@c' name='Café Zürich'/><set xmlns='http://jabber.org/protocol/rsm'><first index='3'>tea@c</first><last>tea@c</last><count>4</count></set></query></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='den@c' name='Den'/><set xmlns='http://jabber.org/protocol/rsm'><first index='2'>den@c</first><last>den@c</last><count>4</count></set></query></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><set xmlns='http://jabber.org/protocol/rsm'><count>4</count></set></query></iq>
-            <iq type='error'><error type='cancel'><feature-not-implemented/><text>the maximum index in a room list is 2000; page with after and the last room that you received</text></error></iq>
-            <iq type='error'><error type='cancel'><feature-not-implemented/><text>the maximum index in a room list is 2000; page with after and the last room that you received</text></error></iq>
-            <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><set xmlns='http://jabber.org/protocol/rsm'><count>4</count></set></query></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>invalid max in the result set</text></error></iq>
-        "#]],
-    );
+    let answers = ask("<query xmlns='http://jabber.org/protocol/disco#items'/>")
+        + &page("<max>3</max>")
+        + &page("<max>3</max><after>den@c</after>")
+        + &page("<max>1</max><before>den@c</before>")
+        + &page("<max>1</max><before/>")
+        + &page("<max>1</max><index>2</index>")
+        + &page("<index>2000</index>")
+        + &page("<index>2001</index>")
+        + &search("<set xmlns='http://jabber.org/protocol/rsm'><index>4000000000</index></set>", &[("all", "1")])
+        + &page("<max>0</max>")
+        + &page("<max>many</max>");
+    answers.assert_is(expect![[r#"
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='attic@c' name='Old Things'/><item jid='bar@c' name='Bar'/><item jid='den@c' name='Den'/><item jid='tea@c' name='Café Zürich'/></query></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='attic@c' name='Old Things'/><item jid='bar@c' name='Bar'/><item jid='den@c' name='Den'/><set xmlns='http://jabber.org/protocol/rsm'><first index='0'>attic@c</first><last>den@c</last><count>4</count></set></query></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='tea@c' name='Café Zürich'/><set xmlns='http://jabber.org/protocol/rsm'><first index='3'>tea@c</first><last>tea@c</last><count>4</count></set></query></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='bar@c' name='Bar'/><set xmlns='http://jabber.org/protocol/rsm'><first index='1'>bar@c</first><last>bar@c</last><count>4</count></set></query></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='tea@c' name='Café Zürich'/><set xmlns='http://jabber.org/protocol/rsm'><first index='3'>tea@c</first><last>tea@c</last><count>4</count></set></query></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><item jid='den@c' name='Den'/><set xmlns='http://jabber.org/protocol/rsm'><first index='2'>den@c</first><last>den@c</last><count>4</count></set></query></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><set xmlns='http://jabber.org/protocol/rsm'><count>4</count></set></query></iq>
+        <iq type='error'><error type='cancel'><feature-not-implemented/><text>the maximum index in a room list is 2000; page with after and the last room that you received</text></error></iq>
+        <iq type='error'><error type='cancel'><feature-not-implemented/><text>the maximum index in a room list is 2000; page with after and the last room that you received</text></error></iq>
+        <iq type='result'><query xmlns='http://jabber.org/protocol/disco#items'><set xmlns='http://jabber.org/protocol/rsm'><count>4</count></set></query></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>invalid max in the result set</text></error></iq>
+    "#]]);
 }
 
 #[test]
 fn a_search_has_a_form_and_finds_rooms() {
-    check(
-        &(ask("<search xmlns='urn:xmpp:channel-search:0:search'/>") + &search("", &[("all", "1")])),
-        &expect![[r#"
-            <iq type='result'><search xmlns='SEARCH:search'><x xmlns='jabber:x:data' type='form'><field type='hidden' var='FORM_TYPE'><value>SEARCH:search-params</value></field><field type='text-single' label='Search for' var='q'/><field type='boolean' label='List all rooms instead' var='all'><value>false</value></field><field type='boolean' label='Search in names' var='sinname'><value>true</value></field><field type='boolean' label='Search in descriptions' var='sindescription'><value>true</value></field><field type='boolean' label='Search in addresses' var='sinaddr'><value>true</value></field><field type='list-multi' label='Types of service' var='types'><option label='Multi-User Chat'><value>xep-0045</value></option><value>xep-0045</value></field><field type='list-single' label='Sort by' var='key'><option label='Number of people in the room'><value>{SEARCH:order}nusers</value></option><option label='Address'><value>{SEARCH:order}address</value></option><value>{SEARCH:order}nusers</value></field></x></search></iq>
-            <iq type='result'><result xmlns='SEARCH:search'><item address='den@c'><name>Den</name><description>A room with 7 people</description><language>en</language><nusers>7</nusers><service-type>xep-0045</service-type><anonymity-mode>{SEARCH:anonymity}none</anonymity-mode></item><item address='tea@c'><name>Café Zürich</name><description>A room with 3 people</description><language>en</language><nusers>3</nusers><service-type>xep-0045</service-type><is-open>true</is-open><anonymity-mode>muc_semianonymous</anonymity-mode></item><item address='attic@c'><name>Old Things</name></item><item address='bar@c'><name>Bar</name><description>A room with 0 people</description><nusers>0</nusers><service-type>xep-0045</service-type><is-open>true</is-open><anonymity-mode>muc_semianonymous</anonymity-mode></item></result></iq>
-        "#]],
-    );
+    let answers = ask("<search xmlns='urn:xmpp:channel-search:0:search'/>") + &search("", &[("all", "1")]);
+    answers.assert_is(expect![[r#"
+        <iq type='result'><search xmlns='SEARCH:search'><x xmlns='jabber:x:data' type='form'><field type='hidden' var='FORM_TYPE'><value>SEARCH:search-params</value></field><field type='text-single' label='Search for' var='q'/><field type='boolean' label='List all rooms instead' var='all'><value>false</value></field><field type='boolean' label='Search in names' var='sinname'><value>true</value></field><field type='boolean' label='Search in descriptions' var='sindescription'><value>true</value></field><field type='boolean' label='Search in addresses' var='sinaddr'><value>true</value></field><field type='list-multi' label='Types of service' var='types'><option label='Multi-User Chat'><value>xep-0045</value></option><value>xep-0045</value></field><field type='list-single' label='Sort by' var='key'><option label='Number of people in the room'><value>{SEARCH:order}nusers</value></option><option label='Address'><value>{SEARCH:order}address</value></option><value>{SEARCH:order}nusers</value></field></x></search></iq>
+        <iq type='result'><result xmlns='SEARCH:search'><item address='den@c'><name>Den</name><description>A room with 7 people</description><language>en</language><nusers>7</nusers><service-type>xep-0045</service-type><anonymity-mode>{SEARCH:anonymity}none</anonymity-mode></item><item address='tea@c'><name>Café Zürich</name><description>A room with 3 people</description><language>en</language><nusers>3</nusers><service-type>xep-0045</service-type><is-open>true</is-open><anonymity-mode>muc_semianonymous</anonymity-mode></item><item address='attic@c'><name>Old Things</name></item><item address='bar@c'><name>Bar</name><description>A room with 0 people</description><nusers>0</nusers><service-type>xep-0045</service-type><is-open>true</is-open><anonymity-mode>muc_semianonymous</anonymity-mode></item></result></iq>
+    "#]]);
 }
 
 /// A page of rooms by number of occupants ends with a text from which the next page can go on.
@@ -186,12 +178,11 @@ fn a_search_for_other_types_of_channels_finds_no_room() {
     {
         assert_eq!(found(&[("q", "den"), ("types", types)]), expected, "{types}");
     }
-    check(
-        &search("<set xmlns='http://jabber.org/protocol/rsm'><max>1</max></set>", &[("all", "1"), ("types", "xep-0369")]),
-        &expect![[r#"
-            <iq type='result'><result xmlns='SEARCH:search'><set xmlns='http://jabber.org/protocol/rsm'><count>0</count></set></result></iq>
-        "#]],
-    );
+    let answers =
+        search("<set xmlns='http://jabber.org/protocol/rsm'><max>1</max></set>", &[("all", "1"), ("types", "xep-0369")]);
+    answers.assert_is(expect![[r#"
+        <iq type='result'><result xmlns='SEARCH:search'><set xmlns='http://jabber.org/protocol/rsm'><count>0</count></set></result></iq>
+    "#]]);
 }
 
 #[test]
@@ -212,20 +203,17 @@ fn a_search_that_makes_no_sense_is_told_why() {
         &[("q", "den"), ("FORM_TYPE", "urn:example:other")],
     ];
     let answers: String = asked.iter().map(|fields| search("", fields)).collect();
-    check(
-        &answers,
-        &expect![[r#"
-            <iq type='error'><error type='cancel'><bad-request/><text>the field q must contain the search terms</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='cancel'><bad-request/><text>the field q must contain the search terms</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>a search can list all rooms or match search terms, but not both</text><conflicting-fields xmlns='SEARCH:error'><var>all</var><var>q</var></conflicting-fields></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>select at least one of names, descriptions and addresses to search in</text><conflicting-fields xmlns='SEARCH:error'><var>sinname</var><var>sindescription</var><var>sinaddr</var></conflicting-fields></error></iq>
-            <iq type='error'><error type='modify'><feature-not-implemented/><text>rooms cannot be sorted by "colour"; the search form lists the valid values</text><invalid-sort-key xmlns='SEARCH:error'/></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>sinname must be 0, 1, false or true</text></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>q appears twice</text></error></iq>
-            <iq type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be SEARCH:search-params</text></error></iq>
-        "#]],
-    );
+    answers.assert_is(expect![[r#"
+        <iq type='error'><error type='cancel'><bad-request/><text>the field q must contain the search terms</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
+        <iq type='error'><error type='cancel'><bad-request/><text>the field q must contain the search terms</text><no-search-conditions xmlns='SEARCH:error'/></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>a search must have 1 to 10 words and at most 500 characters</text><invalid-search-terms xmlns='SEARCH:error'/></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>a search can list all rooms or match search terms, but not both</text><conflicting-fields xmlns='SEARCH:error'><var>all</var><var>q</var></conflicting-fields></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>select at least one of names, descriptions and addresses to search in</text><conflicting-fields xmlns='SEARCH:error'><var>sinname</var><var>sindescription</var><var>sinaddr</var></conflicting-fields></error></iq>
+        <iq type='error'><error type='modify'><feature-not-implemented/><text>rooms cannot be sorted by "colour"; the search form lists the valid values</text><invalid-sort-key xmlns='SEARCH:error'/></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>sinname must be 0, 1, false or true</text></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>q appears twice</text></error></iq>
+        <iq type='error'><error type='modify'><bad-request/><text>FORM_TYPE must be SEARCH:search-params</text></error></iq>
+    "#]]);
 }

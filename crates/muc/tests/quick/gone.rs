@@ -1,6 +1,6 @@
 //! §10.9: the address of a destroyed persistent room, and who can make a room there again.
 
-use crate::stage::{Stage, check, configure, join};
+use crate::stage::{Stage, Transcript, configure, join};
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::ServiceRequest;
 use expect_test::expect;
@@ -22,40 +22,33 @@ fn destroyed(element: &str) -> Stage {
 fn the_address_tells_everybody_where_the_room_has_gone() {
     let moved = "<destroy jid='d\\27art{Ä}@c'><password>secret</password><reason>§1: moved</reason></destroy>";
     let mut stage = destroyed(moved);
-    check(
-        &mut stage,
-        &[
-            join("owner", "Owner").as_str(),
-            "ann: <presence to='r@c/Ann'/>",
-            "ann: <presence to='r@c/Ann' type='probe'/>",
-            "ann: <presence to='r@c/Ann' type='unavailable'/>",
-            "ann: <presence to='r@c/Ann' type='error'/>",
-            "ann: <message to='r@c' type='groupchat'><body>hi</body></message>",
-            "ann: <message to='r@c/Owner' type='chat'><body>hi</body></message>",
-            "ann: <message to='r@c' type='error'/>",
-            "ann: <iq id='p' to='r@c/Ann' type='get'><ping xmlns='urn:xmpp:ping'/></iq>",
-            "ann: <iq id='i' to='r@c' type='get'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>",
-            "ann: GONE",
-        ]
-        .join("\n"),
-        &expect![[r#"
-            owner < <presence from='r@c/Owner' type='error'><x #='muc'/><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></presence>
-            ann < <presence from='r@c/Ann' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></presence>
-            ann < <presence from='r@c/Ann' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></presence>
-            ann < <message from='r@c' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></message>
-            ann < <message from='r@c/Owner' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></message>
-            ann < <iq from='r@c/Ann' id='p' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></iq>
-            ann < <iq from='r@c' id='i' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></iq>
-        "#]],
-    );
+    let script = [
+        join("owner", "Owner").as_str(),
+        "ann: <presence to='r@c/Ann'/>",
+        "ann: <presence to='r@c/Ann' type='probe'/>",
+        "ann: <presence to='r@c/Ann' type='unavailable'/>",
+        "ann: <presence to='r@c/Ann' type='error'/>",
+        "ann: <message to='r@c' type='groupchat'><body>hi</body></message>",
+        "ann: <message to='r@c/Owner' type='chat'><body>hi</body></message>",
+        "ann: <message to='r@c' type='error'/>",
+        "ann: <iq id='p' to='r@c/Ann' type='get'><ping xmlns='urn:xmpp:ping'/></iq>",
+        "ann: <iq id='i' to='r@c' type='get'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>",
+        "ann: GONE",
+    ]
+    .join("\n");
+    stage.play(&script).assert_is(expect![[r#"
+        owner < <presence from='r@c/Owner' type='error'><x #='muc'/><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></presence>
+        ann < <presence from='r@c/Ann' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></presence>
+        ann < <presence from='r@c/Ann' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></presence>
+        ann < <message from='r@c' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></message>
+        ann < <message from='r@c/Owner' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></message>
+        ann < <iq from='r@c/Ann' id='p' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></iq>
+        ann < <iq from='r@c' id='i' type='error'><error type='cancel' by='c'><gone>xmpp:d%5C27art%7B%C3%A4%7D@c?join</gone><text>§1: moved</text></error></iq>
+    "#]]);
     let mut stage = destroyed("<destroy/>");
-    check(
-        &mut stage,
-        &join("ann", "Ann"),
-        &expect![[r#"
+    stage.play(&join("ann", "Ann")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='error'><x #='muc'/><error type='cancel' by='c'><gone/><text>this room was destroyed</text></error></presence>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

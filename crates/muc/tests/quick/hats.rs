@@ -1,6 +1,6 @@
 //! Hats (XEP-0317), and the commands for them (XEP-0050).
 
-use crate::stage::{Stage, admin, check, join};
+use crate::stage::{Stage, Transcript, admin, join};
 use conclave_xmpp::BareJid;
 use expect_test::expect;
 
@@ -39,45 +39,26 @@ fn with_guests() -> Stage {
 #[test]
 fn an_admin_makes_a_hat_and_gives_it_to_somebody() {
     let mut stage = with_guests();
-    check(
-        &mut stage,
-        &command("ann", "create", ""),
-        &expect![[r#"
+    stage.play(&command("ann", "create", "")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' sessionid='s' status='executing'><actions execute='complete'><complete/></actions><x xmlns='jabber:x:data' type='form'><title>Create or change a hat</title><instructions>If a hat with this URI exists, its title and colour are updated.</instructions><field type='hidden' var='FORM_TYPE'><value>urn:xmpp:hats:commands</value></field><field type='text-single' label='Title' var='hats#title'><required/></field><field type='text-single' label='URI that identifies the hat' var='hats#uri'><required/></field><field type='text-single' label='Colour: an angle from 0 to 360 degrees' var='hats#hue'/></x></command></iq>
-    "#]],
-    );
+    "#]]);
     let filled = form(&[("uri", SPEAKER), ("title", "Speaker"), ("hue", "327.25")]);
-    check(
-        &mut stage,
-        &command("ann", "create", &filled),
-        &expect![[r#"
+    stage.play(&command("ann", "create", &filled)).assert_is(expect![[r#"
         ann < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' sessionid='s' status='completed'/></iq>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         bob < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &command("ann", "assign", ""),
-        &expect![[r#"
+    "#]]);
+    stage.play(&command("ann", "assign", "")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:assign' sessionid='s' status='executing'><actions execute='complete'><complete/></actions><x xmlns='jabber:x:data' type='form'><title>Give somebody a hat</title><instructions>Everybody in the room sees who wears it.</instructions><field type='hidden' var='FORM_TYPE'><value>urn:xmpp:hats:commands</value></field><field type='jid-single' label='Address (JID)' var='hats#jid'><required/></field><field type='list-single' label='Hat' var='hats#uri'><required/><option label='Speaker'><value>urn:x:speaker</value></option></field></x></command></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &assign("bob", SPEAKER),
-        &expect![[r#"
+    "#]]);
+    stage.play(&assign("bob", SPEAKER)).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Speaker' uri='urn:x:speaker' hue='327.25'/></hats></presence>
         ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Speaker' uri='urn:x:speaker' hue='327.25'/></hats></presence>
         owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Speaker' uri='urn:x:speaker' hue='327.25'/></hats></presence>
         owner < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:assign' sessionid='s' status='completed'/></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &join("eve", "Eve"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&join("eve", "Eve")).assert_is(expect![[r#"
         eve < <presence from='r@c/Ann'><x #='user'><item affiliation='admin' role='moderator'/></x></presence>
         eve < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Speaker' uri='urn:x:speaker' hue='327.25'/></hats></presence>
         eve < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
@@ -86,16 +67,11 @@ fn an_admin_makes_a_hat_and_gives_it_to_somebody() {
         owner < <presence from='r@c/Eve'><x #='user'><item affiliation='none' role='participant' jid='eve@h/1'/></x></presence>
         eve < <presence from='r@c/Eve'><x #='user'><item affiliation='none' role='participant' jid='eve@h/1'/><status code='110'/></x></presence>
         eve < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &(command("eve", "list", "") + &command("ann", "list-assigned", "")),
-        &expect![[r#"
+    "#]]);
+    stage.play(&(command("eve", "list", "") + &command("ann", "list-assigned", ""))).assert_is(expect![[r#"
         eve < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:list' sessionid='s' status='completed'><x xmlns='jabber:x:data' type='result'><title>Hats</title><reported><field var='hats#title'/><field var='hats#uri'/><field var='hats#hue'/></reported><item><field var='hats#title'><value>Speaker</value></field><field var='hats#uri'><value>urn:x:speaker</value></field><field var='hats#hue'><value>327.25</value></field></item></x></command></iq>
         ann < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:list-assigned' sessionid='s' status='completed'><x xmlns='jabber:x:data' type='result'><title>Who wears which hat</title><reported><field var='hats#jid'/><field var='hats#uri'/><field var='hats#title'/><field var='hats#hue'/></reported><item><field var='hats#jid'><value>bob@h</value></field><field var='hats#uri'><value>urn:x:speaker</value></field><field var='hats#title'><value>Speaker</value></field><field var='hats#hue'><value>327.25</value></field></item></x></command></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -104,10 +80,7 @@ fn a_hat_changes_and_goes() {
     stage.play(
         &(create(SPEAKER, "Speaker") + &create("urn:x:host", "Host") + &assign("bob", SPEAKER) + &assign("bob", "urn:x:host")),
     );
-    check(
-        &mut stage,
-        &create(SPEAKER, "Orator"),
-        &expect![[r#"
+    stage.play(&create(SPEAKER, "Orator")).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Host' uri='urn:x:host'/><hat title='Orator' uri='urn:x:speaker'/></hats></presence>
         ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Host' uri='urn:x:host'/><hat title='Orator' uri='urn:x:speaker'/></hats></presence>
         owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Host' uri='urn:x:host'/><hat title='Orator' uri='urn:x:speaker'/></hats></presence>
@@ -115,22 +88,14 @@ fn a_hat_changes_and_goes() {
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         bob < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &command("owner", "unassign", &form(&[("jid", "bob@h"), ("uri", "urn:x:host")])),
-        &expect![[r#"
+    "#]]);
+    stage.play(&command("owner", "unassign", &form(&[("jid", "bob@h"), ("uri", "urn:x:host")]))).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Orator' uri='urn:x:speaker'/></hats></presence>
         ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Orator' uri='urn:x:speaker'/></hats></presence>
         owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x><hats xmlns='urn:xmpp:hats:0'><hat title='Orator' uri='urn:x:speaker'/></hats></presence>
         owner < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:unassign' sessionid='s' status='completed'/></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &command("owner", "destroy", &form(&[("uri", SPEAKER)])),
-        &expect![[r#"
+    "#]]);
+    stage.play(&command("owner", "destroy", &form(&[("uri", SPEAKER)]))).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
         owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
@@ -138,16 +103,11 @@ fn a_hat_changes_and_goes() {
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         bob < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
+    "#]]);
     // Nothing is left to do, so nobody is told.
-    check(
-        &mut stage,
-        &command("owner", "unassign", &form(&[("jid", "bob@h"), ("uri", "urn:x:host")])),
-        &expect![[r#"
+    stage.play(&command("owner", "unassign", &form(&[("jid", "bob@h"), ("uri", "urn:x:host")]))).assert_is(expect![[r#"
         owner < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:unassign' sessionid='s' status='completed'/></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -186,10 +146,7 @@ fn each_account_is_shown_the_commands_that_it_may_run() {
         command("bob", "create", ""),
         command("bob", "other", ""),
     ];
-    check(
-        &mut stage,
-        &script.concat(),
-        &expect![[r#"
+    stage.play(&script.concat()).assert_is(expect![[r#"
         ann < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'><item jid='r@c' node='urn:xmpp:hats:commands:create' name='Create or change a hat'/><item jid='r@c' node='urn:xmpp:hats:commands:destroy' name='Destroy a hat'/><item jid='r@c' node='urn:xmpp:hats:commands:list' name='List the hats'/><item jid='r@c' node='urn:xmpp:hats:commands:assign' name='Give somebody a hat'/><item jid='r@c' node='urn:xmpp:hats:commands:unassign' name='Take somebody&apos;s hat'/><item jid='r@c' node='urn:xmpp:hats:commands:list-assigned' name='List who wears which hat'/></query></iq>
         bob < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'><item jid='r@c' node='urn:xmpp:hats:commands:list' name='List the hats'/></query></iq>
         bob < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#info' node='http://jabber.org/protocol/commands'><identity category='automation' type='command-list' name='Commands'/><feature var='http://jabber.org/protocol/commands'/></query></iq>
@@ -198,8 +155,7 @@ fn each_account_is_shown_the_commands_that_it_may_run() {
         bob < <iq from='r@c' id='d' type='error'><error type='cancel'><service-unavailable/><text>the room has no such node</text></error></iq>
         bob < <iq from='r@c' id='h' type='error'><error type='cancel'><forbidden/><text>this command requires a higher affiliation</text></error></iq>
         bob < <iq from='r@c' id='h' type='error'><error type='cancel'><item-not-found/><text>the room has no such command</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -214,18 +170,14 @@ fn a_command_can_be_cancelled_and_takes_no_unknown_action() {
         command("owner", "create", "").replace("type='set'", "type='get'"),
         command("owner", "create", "").replace("node=", "nodes="),
     ];
-    check(
-        &mut stage,
-        &script.concat(),
-        &expect![[r#"
+    stage.play(&script.concat()).assert_is(expect![[r#"
         owner < <iq from='r@c' id='h' type='result'><command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' sessionid='s' status='canceled'/></iq>
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>the command has no previous step</text><bad-action xmlns='http://jabber.org/protocol/commands'/></error></iq>
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>unknown action "dance"; use execute, complete, next, prev or cancel</text><malformed-action xmlns='http://jabber.org/protocol/commands'/></error></iq>
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>a sessionid may have at most 200 characters</text><bad-sessionid xmlns='http://jabber.org/protocol/commands'/></error></iq>
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>a command must be sent in an IQ set</text></error></iq>
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><bad-request/><text>the command has no node attribute</text></error></iq>
-    "#]],
-    );
+    "#]]);
     // The room names an execution that the client has not named, and no other has this name.
     let unnamed = command("ann", "list", "").replace("sessionid='s' ", "");
     let mut name = || {
@@ -278,13 +230,9 @@ fn a_form_that_asks_for_no_hat_is_refused_field_by_field() {
         unassign: <error type='cancel'><item-not-found/><text>the room has no hat "urn:x:b"</text></error>
     "#]].assert_eq(&refusals);
     let mut bare = Stage::opened();
-    check(
-        &mut bare,
-        &command("owner", "destroy", ""),
-        &expect![[r#"
+    bare.play(&command("owner", "destroy", "")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='h' type='error'><error type='cancel'><item-not-found/><text>the room has no hats; create one first</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -320,31 +268,19 @@ fn hats_are_few() {
     let mut stage = with_guests();
     let all: String = (0..32).map(|number| create(&format!("urn:x:{number}"), "Hat")).collect();
     assert!(!stage.play(&all).contains("<error"));
-    check(
-        &mut stage,
-        &create("urn:x:more", "Hat"),
-        &expect![[r#"
+    stage.play(&create("urn:x:more", "Hat")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>a room may have at most 32 hats; destroy one first</text></error></iq>
-    "#]],
-    );
+    "#]]);
     let worn: String = (0..8).map(|number| assign("bob", &format!("urn:x:{number}"))).collect();
     assert!(!stage.play(&worn).contains("<error"));
-    check(
-        &mut stage,
-        &assign("bob", "urn:x:9"),
-        &expect![[r#"
+    stage.play(&assign("bob", "urn:x:9")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>bob@h already wears the maximum of 8 hats; remove one first</text></error></iq>
-    "#]],
-    );
+    "#]]);
     let crowd: String = (0..500).map(|number| assign(&format!("u{number}"), "urn:x:20")).collect();
     assert!(!stage.play(&crowd).contains("<error"));
-    check(
-        &mut stage,
-        &assign("mel", "urn:x:20"),
-        &expect![[r#"
+    stage.play(&assign("mel", "urn:x:20")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='h' type='error'><error type='modify'><not-acceptable/><text>at most 500 users may wear the same hat</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -363,12 +299,9 @@ fn the_next_account_of_a_name_inherits_no_hat() {
 fn there_are_no_hats_below_the_feature_level() {
     let mut stage = with_guests();
     stage.service.feature_level = 3;
-    check(
-        &mut stage,
-        &(create(SPEAKER, "Speaker") + &disco("owner", "items", "http://jabber.org/protocol/commands")),
-        &expect![[r#"
-            owner < <iq from='r@c' id='h' type='error'><error type='cancel'><item-not-found/><text>the room has no such command</text></error></iq>
-            owner < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/></iq>
-        "#]],
-    );
+    let script = create(SPEAKER, "Speaker") + &disco("owner", "items", "http://jabber.org/protocol/commands");
+    stage.play(&script).assert_is(expect![[r#"
+        owner < <iq from='r@c' id='h' type='error'><error type='cancel'><item-not-found/><text>the room has no such command</text></error></iq>
+        owner < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/></iq>
+    "#]]);
 }

@@ -1,6 +1,6 @@
 //! Tokens by which people enter and become members (XEP-0488).
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use expect_test::expect;
 
 const NS: &str = "urn:xmpp:muc-token-invite:0";
@@ -42,37 +42,25 @@ fn enters(stage: &mut Stage, who: &str, token: &str) -> bool {
 #[test]
 fn a_token_lets_people_in_and_makes_them_members() {
     let mut stage = closed();
-    check(
-        &mut stage,
-        &ask("owner", "set", "<request delay='60' counter='2'/>"),
-        &expect![[r#"
+    stage.play(&ask("owner", "set", "<request delay='60' counter='2'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='t' type='result'><token xmlns='urn:xmpp:muc-token-invite:0' delay='60' counter='2'>7f799e3cec3959bd996456337d1632ac</token></iq>
-    "#]],
-    );
+    "#]]);
     let token = issue(&mut stage, "owner", " counter='1'");
-    check(
-        &mut stage,
-        &enter("gus", &token),
-        &expect![[r#"
+    stage.play(&enter("gus", &token)).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='gus@h' affiliation='member'/></x></message>
         gus < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
         owner < <presence from='r@c/gus'><x #='user'><item affiliation='member' role='participant' jid='gus@h/1'/></x></presence>
         gus < <presence from='r@c/gus'><x #='user'><item affiliation='member' role='participant' jid='gus@h/1'/><status code='110'/></x></presence>
         gus < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
+    "#]]);
     assert!(!enters(&mut stage, "hen", &token), "it was for one person");
     stage.play("gus: GONE");
-    check(
-        &mut stage,
-        &join("gus", "gus"),
-        &expect![[r#"
+    stage.play(&join("gus", "gus")).assert_is(expect![[r#"
         gus < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
         owner < <presence from='r@c/gus'><x #='user'><item affiliation='member' role='participant' jid='gus@h/1'/></x></presence>
         gus < <presence from='r@c/gus'><x #='user'><item affiliation='member' role='participant' jid='gus@h/1'/><status code='110'/></x></presence>
         gus < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -94,32 +82,20 @@ fn a_token_ends_with_its_time_and_with_its_creator_s_right() {
 #[test]
 fn members_issue_tokens_if_they_may_invite() {
     let mut stage = closed();
-    check(
-        &mut stage,
-        &format!("{}{}", ask("ann", "set", "<request/>"), ask("eve", "get", "<tokens/>")),
-        &expect![[r#"
+    stage.play(&format!("{}{}", ask("ann", "set", "<request/>"), ask("eve", "get", "<tokens/>"))).assert_is(expect![[r#"
         ann < <iq from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not add members to this room, so you may not issue tokens</text></error></iq>
         eve < <iq from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not add members to this room, so you may not issue tokens</text></error></iq>
-    "#]],
-    );
+    "#]]);
     stage.play(&configure(&[("muc#roomconfig_allowinvites", "1")]));
     let (own, other) = (issue(&mut stage, "ann", ""), issue(&mut stage, "owner", " counter='3'"));
-    check(
-        &mut stage,
-        &format!("{}{}", ask("ann", "get", "<tokens/>"), ask("owner", "get", "<tokens/>")),
-        &expect![[r#"
+    stage.play(&format!("{}{}", ask("ann", "get", "<tokens/>"), ask("owner", "get", "<tokens/>"))).assert_is(expect![[r#"
         ann < <iq from='r@c' id='t' type='result'><tokens xmlns='urn:xmpp:muc-token-invite:0'><token delay='604799'>e08883e83d7e73e37a1620a718952f03</token></tokens></iq>
         owner < <iq from='r@c' id='t' type='result'><tokens xmlns='urn:xmpp:muc-token-invite:0'><token delay='604799'>e08883e83d7e73e37a1620a718952f03</token><token delay='604800' counter='3'>ba86af74bd6357423af92496dfd34535</token></tokens></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &format!("{}{}", revoke("ann", &other), revoke("ann", &own)),
-        &expect![[r#"
+    "#]]);
+    stage.play(&format!("{}{}", revoke("ann", &other), revoke("ann", &own))).assert_is(expect![[r#"
         ann < <iq from='r@c' id='t' type='error'><error type='cancel'><item-not-found/><text>the token does not exist, or you may not revoke it</text></error></iq>
         ann < <iq from='r@c' id='t' type='result'/>
-    "#]],
-    );
+    "#]]);
     assert!(!enters(&mut stage, "gus", &own) && enters(&mut stage, "gus", &other));
 }
 
@@ -128,37 +104,25 @@ fn bad_requests_are_refused() {
     let mut stage = closed();
     let bad = ["<request delay='0'/>", "<request counter='many'/>", "<revoke/>", "<other/>"];
     let all: String = bad.into_iter().map(|bad| ask("owner", "set", bad)).collect();
-    check(
-        &mut stage,
-        &all,
-        &expect![[r#"
+    stage.play(&all).assert_is(expect![[r#"
         owner < <iq from='r@c' id='t' type='error'><error type='modify'><bad-request/><text>delay must be a positive integer</text></error></iq>
         owner < <iq from='r@c' id='t' type='error'><error type='modify'><bad-request/><text>counter must be a positive integer</text></error></iq>
         owner < <iq from='r@c' id='t' type='error'><error type='cancel'><item-not-found/><text>the token does not exist, or you may not revoke it</text></error></iq>
         owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
-    "#]],
-    );
+    "#]]);
     (0..50).for_each(|_| drop(issue(&mut stage, "owner", "")));
-    check(
-        &mut stage,
-        &ask("owner", "set", "<request/>"),
-        &expect![[r#"
+    stage.play(&ask("owner", "set", "<request/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='t' type='error'><error type='wait'><resource-constraint/><text>this room already has the maximum of 50 tokens; revoke one first</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn older_nodes_could_not_read_tokens() {
     let mut stage = closed();
     stage.service.feature_level = 3;
-    check(
-        &mut stage,
-        &ask("owner", "set", "<request/>"),
-        &expect![[r#"
+    stage.play(&ask("owner", "set", "<request/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Invitations through the room and answers to them (§7.8.2), also out of a one-to-one chat (§7.9).
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use conclave_xmpp::BareJid;
 use expect_test::expect;
 
@@ -16,42 +16,28 @@ fn decline(who: &str, to: &str) -> String {
 fn an_invitation_goes_through_the_room_without_the_real_jid_of_the_inviter() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        &invite("ann", "<invite to='gus@h'><reason/></invite>"),
-        &expect![[r#"
+    stage.play(&invite("ann", "<invite to='gus@h'><reason/></invite>")).assert_is(expect![[r#"
         gus < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason/></invite></x><body>r@c/Ann invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &invite("ann", "<invite to='gus@h/2'><reason>the roses &lt;3</reason></invite><invite to='hen@h'/>"),
-        &expect![[r#"
-            gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason>the roses &lt;3</reason></invite></x><body>r@c/Ann invited you to the room r@c (the roses &lt;3)</body><x xmlns='jabber:x:conference' jid='r@c' reason='the roses &lt;3'/></message>
-            hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason/></invite></x><body>r@c/Ann invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-        "#]],
-    );
+    "#]]);
+    let script = invite("ann", "<invite to='gus@h/2'><reason>the roses &lt;3</reason></invite><invite to='hen@h'/>");
+    stage.play(&script).assert_is(expect![[r#"
+        gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason>the roses &lt;3</reason></invite></x><body>r@c/Ann invited you to the room r@c (the roses &lt;3)</body><x xmlns='jabber:x:conference' jid='r@c' reason='the roses &lt;3'/></message>
+        hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason/></invite></x><body>r@c/Ann invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
+    "#]]);
     stage.play(&configure(&[("muc#roomconfig_whois", "anyone"), ("muc#roomconfig_roomsecret", "moon")]));
-    check(
-        &mut stage,
-        &invite("ann", "<invite to='gus@h'/>"),
-        &expect![[r#"
-            gus < <message from='r@c' id='i'><x #='user'><invite from='ann@h/1'><reason/></invite><password>moon</password></x><body>ann@h/1 invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' password='moon'/></message>
-        "#]],
-    );
+    stage.play(&invite("ann", "<invite to='gus@h'/>")).assert_is(expect![[r#"
+        gus < <message from='r@c' id='i'><x #='user'><invite from='ann@h/1'><reason/></invite><password>moon</password></x><body>ann@h/1 invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' password='moon'/></message>
+    "#]]);
 }
 
 #[test]
 fn an_invitation_continues_a_chat() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        &invite("owner", "<invite to='gus@h/2'><continue thread='t1'/></invite><invite to='hen@h'><continue/></invite>"),
-        &expect![[r#"
-            gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue thread='t1'/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' continue='true' thread='t1'/></message>
-            hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' continue='true'/></message>
-        "#]],
-    );
+    let script = invite("owner", "<invite to='gus@h/2'><continue thread='t1'/></invite><invite to='hen@h'><continue/></invite>");
+    stage.play(&script).assert_is(expect![[r#"
+        gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue thread='t1'/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' continue='true' thread='t1'/></message>
+        hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/><continue/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c' continue='true'/></message>
+    "#]]);
 }
 
 #[test]
@@ -61,57 +47,39 @@ fn into_a_room_for_members_only_an_invitation_brings_a_membership() {
     stage.play(&configure(&[members_only]));
     stage.play(&admin("owner", "<item jid='ann@h' affiliation='member'/><item jid='bad@h' affiliation='outcast'/>"));
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        &invite("owner", "<invite to='gus@h/2'/><invite to='ann@h'/>"),
-        &expect![[r#"
+    stage.play(&invite("owner", "<invite to='gus@h/2'/><invite to='ann@h'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='gus@h' affiliation='member'/></x></message>
         gus/2 < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
         ann < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &format!("{}{}", invite("ann", "<invite to='hen@h'/>"), invite("owner", "<invite to='ida@h'/><invite to='bad@h'/>")),
-        &expect![[r#"
-            ann < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>only admins and owners may invite others to this room</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><not-allowed/><text>this user is banned from the room; lift the ban first</text></error></message>
-        "#]],
-    );
+    "#]]);
+    let script =
+        format!("{}{}", invite("ann", "<invite to='hen@h'/>"), invite("owner", "<invite to='ida@h'/><invite to='bad@h'/>"));
+    stage.play(&script).assert_is(expect![[r#"
+        ann < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>only admins and owners may invite others to this room</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='cancel'><not-allowed/><text>this user is banned from the room; lift the ban first</text></error></message>
+    "#]]);
     stage.play(&configure(&[("{http://prosody.im/protocol/muc}roomconfig_allowmemberinvites", "1")]));
-    check(
-        &mut stage,
-        &invite("ann", "<invite to='hen@h'/>"),
-        &expect![[r#"
+    stage.play(&invite("ann", "<invite to='hen@h'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='hen@h' affiliation='member'/></x></message>
         hen < <message from='r@c' id='i'><x #='user'><invite from='r@c/Ann'><reason/></invite></x><body>r@c/Ann invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &join("hen", "Hen"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&join("hen", "Hen")).assert_is(expect![[r#"
         hen < <presence from='r@c/Ann'><x #='user'><item affiliation='member' role='participant'/></x></presence>
         hen < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
         ann < <presence from='r@c/Hen'><x #='user'><item affiliation='member' role='participant'/></x></presence>
         owner < <presence from='r@c/Hen'><x #='user'><item affiliation='member' role='participant' jid='hen@h/1'/></x></presence>
         hen < <presence from='r@c/Hen'><x #='user'><item affiliation='member' role='participant' jid='hen@h/1'/><status code='110'/></x></presence>
         hen < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn the_inviter_hears_that_nobody_was_reached() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        &invite("owner", "<invite to='absent@h'/><invite to='gus@h'/>"),
-        &expect![[r#"
+    stage.play(&invite("owner", "<invite to='absent@h'/><invite to='gus@h'/>")).assert_is(expect![[r#"
         owner < <message from='r@c' id='i' type='error'><error type='wait'><recipient-unavailable/><text>the invitation did not reach absent@h: there is no such account, or it is not online</text></error></message>
         gus < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -131,87 +99,62 @@ fn bad_invitations_are_refused_as_a_whole() {
         &long,
     ];
     let all: String = bad.into_iter().map(|bad| invite("owner", &format!("<invite to='hen@h'/>{bad}"))).collect();
-    check(
-        &mut stage,
-        &all,
-        &expect![[r#"
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>an invitation must name the invitee in `to`</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><jid-malformed/><text>"@h" is not a JID: nodepart empty despite the presence of a @</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"gus@elsewhere" is not an account on this server</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"r2@c" is not an account on this server</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"h" is not an account on this server</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a message may have at most 20 invitations</text></error></message>
-            owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a reason may have at most 1000 characters</text></error></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        &format!("{}{}", invite("vic", "<invite to='gus@h'/>"), invite("eve", "<invite to='gus@h'/>")),
-        &expect![[r#"
-            vic < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>you need voice in this room to invite others</text></error></message>
-            eve < <message from='r@c' id='i' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
-        "#]],
-    );
+    stage.play(&all).assert_is(expect![[r#"
+        owner < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>an invitation must name the invitee in `to`</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='modify'><jid-malformed/><text>"@h" is not a JID: nodepart empty despite the presence of a @</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"gus@elsewhere" is not an account on this server</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"r2@c" is not an account on this server</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='cancel'><item-not-found/><text>"h" is not an account on this server</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a message may have at most 20 invitations</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='modify'><not-acceptable/><text>a reason may have at most 1000 characters</text></error></message>
+    "#]]);
+    let script = format!("{}{}", invite("vic", "<invite to='gus@h'/>"), invite("eve", "<invite to='gus@h'/>"));
+    stage.play(&script).assert_is(expect![[r#"
+        vic < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>you need voice in this room to invite others</text></error></message>
+        eve < <message from='r@c' id='i' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
+    "#]]);
 }
 
 #[test]
 fn who_declines_tells_the_inviter_through_the_room() {
     let mut stage = Stage::opened();
     stage.play(&(join("ann", "Ann") + &invite("ann", "<invite to='gus@h'/>")));
-    check(
-        &mut stage,
-        &decline("gus", "r@c/Ann"),
-        &expect![[r#"
+    stage.play(&decline("gus", "r@c/Ann")).assert_is(expect![[r#"
         ann < <message from='r@c' id='i'><x #='user'><decline from='gus@h'><reason>too busy</reason></decline></x></message>
-    "#]],
-    );
-    check(&mut stage, &decline("hen", "ann@h"), &expect![[""]]);
-    check(&mut stage, &decline("gus", "r@c/Nobody"), &expect![[""]]);
+    "#]]);
+    assert_eq!(stage.play(&decline("hen", "ann@h")), "");
+    assert_eq!(stage.play(&decline("gus", "r@c/Nobody")), "");
     stage.play(&configure(&[("muc#roomconfig_whois", "anyone")]));
-    check(
-        &mut stage,
-        &invite("gus", "<decline to='ann@h/1'/>"),
-        &expect![[r#"
+    stage.play(&invite("gus", "<decline to='ann@h/1'/>")).assert_is(expect![[r#"
         ann < <message from='r@c' id='i'><x #='user'><decline from='gus@h'/></x></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn bad_declines_are_refused() {
     let mut stage = Stage::opened();
     stage.play(&admin("owner", "<item jid='bad@h' affiliation='outcast'/>"));
-    check(
-        &mut stage,
-        &format!("{}{}{}", decline("bad", "r@c/Owner"), decline("gus", "@"), invite("gus", "<decline/>")),
-        &expect![[r#"
-            bad < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>you are banned from this room</text></error></message>
-            gus < <message from='r@c' id='i' type='error'><error type='modify'><jid-malformed/><text>"@" is not a JID: nodepart empty despite the presence of a @</text></error></message>
-            gus < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>a decline must name the inviter in `to`</text></error></message>
-        "#]],
-    );
+    let script = format!("{}{}{}", decline("bad", "r@c/Owner"), decline("gus", "@"), invite("gus", "<decline/>"));
+    stage.play(&script).assert_is(expect![[r#"
+        bad < <message from='r@c' id='i' type='error'><error type='auth'><forbidden/><text>you are banned from this room</text></error></message>
+        gus < <message from='r@c' id='i' type='error'><error type='modify'><jid-malformed/><text>"@" is not a JID: nodepart empty despite the presence of a @</text></error></message>
+        gus < <message from='r@c' id='i' type='error'><error type='modify'><bad-request/><text>a decline must name the inviter in `to`</text></error></message>
+    "#]]);
     stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
-    check(
-        &mut stage,
-        &decline("gus", "r@c/Owner"),
-        &expect![[r#"
+    stage.play(&decline("gus", "r@c/Owner")).assert_is(expect![[r#"
         gus < <message from='r@c' id='i' type='error'><error type='auth'><registration-required/><text>this room is for members only</text></error></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn a_room_says_what_it_takes() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        "owner: <message to='r@c' id='m'><body>hello?</body></message>
-         eve: <message to='r@c' id='m'><body>hello?</body></message>",
-        &expect![[r#"
-            owner < <message from='r@c' id='m' type='error'><error type='cancel'><feature-not-implemented/><text>a message to the room must be of type groupchat, unless it is an invitation, a decline or a voice request</text></error></message>
-            eve < <message from='r@c' id='m' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
-        "#]],
-    );
+    let script = "owner: <message to='r@c' id='m'><body>hello?</body></message>
+         eve: <message to='r@c' id='m'><body>hello?</body></message>";
+    stage.play(script).assert_is(expect![[r#"
+        owner < <message from='r@c' id='m' type='error'><error type='cancel'><feature-not-implemented/><text>a message to the room must be of type groupchat, unless it is an invitation, a decline or a voice request</text></error></message>
+        eve < <message from='r@c' id='m' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
+    "#]]);
 }
 
 #[test]

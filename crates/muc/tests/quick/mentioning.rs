@@ -1,6 +1,6 @@
 //! Members who are not in the room get the messages that mention them (XEP-0452).
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use expect_test::expect;
 
 /// Gus and Hen are members, and Hen is in the room. A nick is reserved for Gus.
@@ -27,15 +27,11 @@ fn copies(stage: &mut Stage, script: &str) -> Vec<String> {
 #[test]
 fn an_absent_member_gets_a_copy_of_what_mentions_it() {
     let mut stage = with_members();
-    check(
-        &mut stage,
-        &say(&["xmpp:gus@h"]),
-        &expect![[r#"
-            hen < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message>
-            owner < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message>
-            gus < <message from='r@c'><mentions xmlns='urn:xmpp:mmn:0'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' to='r@c' from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message></forwarded></mentions></message>
-        "#]],
-    );
+    stage.play(&say(&["xmpp:gus@h"])).assert_is(expect![[r#"
+        hen < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message>
+        owner < <message from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message>
+        gus < <message from='r@c'><mentions xmlns='urn:xmpp:mmn:0'><forwarded xmlns='urn:xmpp:forward:0'><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/><message xmlns='jabber:client' to='r@c' from='r@c/Owner' id='m' type='groupchat'><body>Gus?</body><reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:gus@h'/><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000074423b5725f92fef9' by='r@c'/></message></forwarded></mentions></message>
+    "#]]);
 }
 
 #[test]

@@ -1,156 +1,93 @@
 //! Roles, affiliations and reserved nicks (§7.10, §8, §9).
 
-use crate::stage::{Stage, admin, check, configure, join, list};
+use crate::stage::{Stage, Transcript, admin, configure, join, list};
 use expect_test::expect;
 
 #[test]
 fn roles_are_given_and_taken() {
     let mut stage = Stage::opened();
     stage.play(&format!("{}{}", join("ann", "Ann"), join("bob", "Bob")));
-    check(
-        &mut stage,
-        &admin("owner", "<item nick='Ann' role='visitor'><reason>hush</reason></item>"),
-        &expect![[r#"
+    stage.play(&admin("owner", "<item nick='Ann' role='visitor'><reason>hush</reason></item>")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'><actor nick='Owner'/><reason>hush</reason></item><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor'><actor nick='Owner'/><reason>hush</reason></item></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/><reason>hush</reason></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <message type='groupchat' to='r@c' id='1'><body>hi</body></message>",
-        &expect![[r#"
-            ann < <message from='r@c' id='1' type='error'><error type='auth'><forbidden/><text>you have no voice in this room; a moderator can give it to you</text></error></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item nick='Ann' role='moderator'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play("ann: <message type='groupchat' to='r@c' id='1'><body>hi</body></message>").assert_is(expect![[r#"
+        ann < <message from='r@c' id='1' type='error'><error type='auth'><forbidden/><text>you have no voice in this room; a moderator can give it to you</text></error></message>
+    "#]]);
+    stage.play(&admin("owner", "<item nick='Ann' role='moderator'/>")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/1'><actor nick='Owner'/></item><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator'><actor nick='Owner'/></item></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/></item></x></presence>
         ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
         ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("ann", "<item nick='Owner' role='none'/>"),
-        &expect![[r#"
-            ann < <iq from='r@c' id='a' type='error'><query #='admin'><item nick='Owner' role='none'/></query><error type='cancel'><not-allowed/><text>you cannot moderate an occupant with a higher affiliation</text></error></iq>
-        "#]],
-    );
-    check(
-        &mut stage,
-        &admin("ann", "<item nick='Bob' role='none'><reason>out</reason></item>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("ann", "<item nick='Owner' role='none'/>")).assert_is(expect![[r#"
+        ann < <iq from='r@c' id='a' type='error'><query #='admin'><item nick='Owner' role='none'/></query><error type='cancel'><not-allowed/><text>you cannot moderate an occupant with a higher affiliation</text></error></iq>
+    "#]]);
+    stage.play(&admin("ann", "<item nick='Bob' role='none'><reason>out</reason></item>")).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='307'/><item affiliation='none' role='none' jid='bob@h/1'><actor nick='Ann'/><reason>out</reason></item><status code='110'/></x></presence>
         ann < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='307'/><item affiliation='none' role='none' jid='bob@h/1'><actor nick='Ann' jid='ann@h/1'/><reason>out</reason></item></x></presence>
         owner < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='307'/><item affiliation='none' role='none' jid='bob@h/1'><actor nick='Ann' jid='ann@h/1'/><reason>out</reason></item></x></presence>
         ann < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &list("ann", "<item role='moderator'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&list("ann", "<item role='moderator'/>")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='l' type='result'><query #='admin'><item affiliation='none' jid='ann@h/1' nick='Ann' role='moderator'/><item affiliation='owner' jid='owner@h/1' nick='Owner' role='moderator'/></query></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("bob", "<item nick='Ann' role='none'/>"),
-        &expect![[r#"
-            bob < <iq from='r@c' id='a' type='error'><query #='admin'><item nick='Ann' role='none'/></query><error type='auth'><forbidden/><text>only moderators may change roles</text></error></iq>
-        "#]],
-    );
+    "#]]);
+    stage.play(&admin("bob", "<item nick='Ann' role='none'/>")).assert_is(expect![[r#"
+        bob < <iq from='r@c' id='a' type='error'><query #='admin'><item nick='Ann' role='none'/></query><error type='auth'><forbidden/><text>only moderators may change roles</text></error></iq>
+    "#]]);
 }
 
 #[test]
 fn bans_hold_for_accounts_and_domains() {
     let mut stage = Stage::opened();
     stage.play(&format!("{}{}", join("ann", "Ann"), join("bob", "Bob")));
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='ann@h' affiliation='outcast'><reason>noise</reason></item>"),
-        &expect![[r#"
+    stage.play(&admin("owner", "<item jid='ann@h' affiliation='outcast'><reason>noise</reason></item>")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none' jid='ann@h/1'><actor nick='Owner'/><reason>noise</reason></item><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none'><actor nick='Owner'/><reason>noise</reason></item></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/><reason>noise</reason></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='eve@h' affiliation='outcast'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("owner", "<item jid='eve@h' affiliation='outcast'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><status code='301'/><item jid='eve@h' affiliation='outcast'/></x></message>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &list("owner", "<item affiliation='outcast'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&list("owner", "<item affiliation='outcast'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='l' type='result'><query #='admin'><item affiliation='outcast' jid='ann@h'><reason>noise</reason></item><item affiliation='outcast' jid='eve@h'/></query></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='h' affiliation='outcast'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("owner", "<item jid='h' affiliation='outcast'/>")).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none' jid='bob@h/1'><actor nick='Owner'/></item><status code='110'/></x></presence>
         owner < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none' jid='bob@h/1'><actor nick='Owner' jid='owner@h/1'/></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
+    "#]]);
     assert_eq!(stage.room.occupant_count(), 1, "the owner has an affiliation of its own");
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='owner@h' affiliation='outcast'/>"),
-        &expect![[r#"
-            owner < <iq from='r@c' id='a' type='error'><query #='admin'><item jid='owner@h' affiliation='outcast'/></query><error type='cancel'><conflict/><text>you cannot ban yourself</text></error></iq>
-        "#]],
-    );
-    check(
-        &mut stage,
-        &list("ann", "<item affiliation='outcast'/>"),
-        &expect![[r#"
+    stage.play(&admin("owner", "<item jid='owner@h' affiliation='outcast'/>")).assert_is(expect![[r#"
+        owner < <iq from='r@c' id='a' type='error'><query #='admin'><item jid='owner@h' affiliation='outcast'/></query><error type='cancel'><conflict/><text>you cannot ban yourself</text></error></iq>
+    "#]]);
+    stage.play(&list("ann", "<item affiliation='outcast'/>")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='l' type='error'><error type='auth'><forbidden/><text>you are not allowed to read this list</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn a_set_is_applied_whole_or_not_at_all() {
     let mut stage = Stage::opened();
     let items = "<item jid='ann@h' affiliation='owner'/><item jid='owner@h' affiliation='none'/>";
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='ann@h' affiliation='member'/><item jid='owner@h' affiliation='none'/>"),
-        &expect![[r#"
+    let script = admin("owner", "<item jid='ann@h' affiliation='member'/><item jid='owner@h' affiliation='none'/>");
+    stage.play(&script).assert_is(expect![[r#"
         owner < <iq from='r@c' id='a' type='error'><error type='cancel'><conflict/><text>a room must keep an owner</text></error></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &list("owner", "<item affiliation='member'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&list("owner", "<item affiliation='member'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='l' type='result'><query #='admin'/></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", items),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("owner", items)).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='ann@h' affiliation='owner'/></x></message>
         owner < <presence from='r@c/Owner'><x #='user'><item affiliation='none' role='participant' jid='owner@h/1'><actor nick='Owner'/></item><status code='110'/></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -179,52 +116,29 @@ fn registering_reserves_a_nick() {
              <field var='muc#register_roomnick'><value>{nick}</value></field></x></query></iq>"
         )
     };
-    check(
-        &mut stage,
-        &register("bob", "Bob"),
-        &expect![[r#"
+    stage.play(&register("bob", "Bob")).assert_is(expect![[r#"
         bob < <iq from='r@c' id='r' type='error'><error type='auth'><registration-required/><text>only affiliated users may register here</text></error></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &register("ann", "Owner"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&register("ann", "Owner")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='r' type='error'><error type='cancel'><conflict/><text>this nickname belongs to another user</text></error></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &register("ann", "Ann"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&register("ann", "Ann")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='member' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='member' role='participant' jid='ann@h/1'/></x></presence>
         ann < <iq from='r@c' id='r' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &register("ann", "Ann"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&register("ann", "Ann")).assert_is(expect![[r#"
         ann < <iq from='r@c' id='r' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <iq id='g' type='get' to='r@c'><query xmlns='jabber:iq:register'/></iq>",
-        &expect![[r#"
+    "#]]);
+    stage.play("ann: <iq id='g' type='get' to='r@c'><query xmlns='jabber:iq:register'/></iq>").assert_is(expect![[r#"
         ann < <iq from='r@c' id='g' type='result'><query xmlns='jabber:iq:register'><registered/><username>Ann</username></query></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <iq id='u' type='set' to='r@c'><query xmlns='jabber:iq:register'><remove/></query></iq>",
-        &expect![[r#"
+    "#]]);
+    let script = "ann: <iq id='u' type='set' to='r@c'><query xmlns='jabber:iq:register'><remove/></query></iq>";
+    stage.play(script).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
         ann < <iq from='r@c' id='u' type='result'/>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -232,36 +146,25 @@ fn members_only_removes_strangers_and_lost_members() {
     let mut stage = Stage::opened();
     stage.play(&admin("owner", "<item jid='ann@h' affiliation='member'/>"));
     stage.play(&format!("{}{}", join("ann", "Ann"), join("bob", "Bob")));
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_membersonly", "1")]),
-        &expect![[r#"
+    stage.play(&configure(&[("muc#roomconfig_membersonly", "1")])).assert_is(expect![[r#"
         bob < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='322'/><item affiliation='none' role='none' jid='bob@h/1'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='322'/><item affiliation='none' role='none'/></x></presence>
         owner < <presence from='r@c/Bob' type='unavailable'><x #='user'><status code='322'/><item affiliation='none' role='none' jid='bob@h/1'/></x></presence>
         owner < <iq from='r@c' id='c' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='ann@h' affiliation='none'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("owner", "<item jid='ann@h' affiliation='none'/>")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='321'/><item affiliation='none' role='none' jid='ann@h/1'><actor nick='Owner'/></item><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='321'/><item affiliation='none' role='none' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='ann@h' affiliation='member'/><item jid='ann@h' affiliation='none'/>"),
-        &expect![[r#"
+    "#]]);
+    let script = admin("owner", "<item jid='ann@h' affiliation='member'/><item jid='ann@h' affiliation='none'/>");
+    stage.play(&script).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='ann@h' affiliation='member'/></x></message>
         owner < <message from='r@c'><x #='user'><status code='321'/><item jid='ann@h' affiliation='none'/></x></message>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -339,36 +242,25 @@ fn all_see_what_becomes_of_an_absent_affiliate() {
     let field = "<field var='muc#roomconfig_presencebroadcast'><value>moderator</value><value>participant</value><value>none</value></field></x></query>";
     stage.play(&configure(&[]).replace("</x></query>", field));
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='mel@h' affiliation='member' nick='Mel'/>"),
-        &expect![[r#"
+    stage.play(&admin("owner", "<item jid='mel@h' affiliation='member' nick='Mel'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='mel@h' affiliation='member'/></x></message>
         ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
         owner < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel' jid='mel@h'/></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='mel@h' affiliation='admin' nick='Mia'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("owner", "<item jid='mel@h' affiliation='admin' nick='Mia'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='mel@h' affiliation='admin'/></x></message>
         ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Mel'/></x></presence>
         owner < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Mel' jid='mel@h'/></x></presence>
         ann < <presence from='r@c/Mia' type='unavailable'><x #='user'><item affiliation='admin' role='none' nick='Mia'/></x></presence>
         owner < <presence from='r@c/Mia' type='unavailable'><x #='user'><item affiliation='admin' role='none' nick='Mia' jid='mel@h'/></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
+    "#]]);
     let register =
         "mel: <iq id='r' type='set' to='r@c'><query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
          <field var='muc#register_roomnick'><value>Moll</value></field></x></query></iq>
          mel: <iq id='u' type='set' to='r@c'><query xmlns='jabber:iq:register'><remove/></query></iq>";
-    check(
-        &mut stage,
-        register,
-        &expect![[r#"
+    stage.play(register).assert_is(expect![[r#"
         ann < <presence from='r@c/Mia' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Mia'/></x></presence>
         owner < <presence from='r@c/Mia' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Mia' jid='mel@h'/></x></presence>
         ann < <presence from='r@c/Moll' type='unavailable'><x #='user'><item affiliation='admin' role='none' nick='Moll'/></x></presence>
@@ -378,27 +270,19 @@ fn all_see_what_becomes_of_an_absent_affiliate() {
         owner < <presence from='r@c/Moll' type='unavailable'><x #='user'><item affiliation='none' role='none' nick='Moll' jid='mel@h'/></x></presence>
         owner < <presence from='r@c' type='unavailable'><x #='user'><item affiliation='admin' role='none' jid='mel@h'/></x></presence>
         mel < <iq from='r@c' id='u' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='mel@h' affiliation='none'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&admin("owner", "<item jid='mel@h' affiliation='none'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='mel@h' affiliation='none'/></x></message>
         owner < <presence from='r@c' type='unavailable'><x #='user'><item affiliation='none' role='none' jid='mel@h'/></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='eve@h' affiliation='outcast'/><item jid='h' affiliation='member'/>"),
-        &expect![[r#"
+    "#]]);
+    let script = admin("owner", "<item jid='eve@h' affiliation='outcast'/><item jid='h' affiliation='member'/>");
+    stage.play(&script).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><status code='301'/><item jid='eve@h' affiliation='outcast'/></x></message>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='member' role='participant' jid='ann@h/1'><actor nick='Owner'/></item><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='member' role='participant' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::stage::{JOIN, Stage, admin, check, join};
+use crate::stage::{JOIN, Stage, Transcript, admin, join};
 use conclave_muc::{Room, RoomState};
 use conclave_xmpp::Nick;
 use expect_test::expect;
@@ -11,23 +11,15 @@ use expect_test::expect;
 fn nicks_change_with_303_and_keep_the_role() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        "ann: <presence to='r@c/Anna'><show>away</show></presence>",
-        &expect![[r#"
+    stage.play("ann: <presence to='r@c/Anna'><show>away</show></presence>").assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' jid='ann@h/1' nick='Anna'/><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' jid='ann@h/1' nick='Anna'/></x></presence>
         owner < <presence from='r@c/Anna'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
         ann < <presence from='r@c/Anna'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <presence to='r@c/Owner'/>",
-        &expect![[r#"
+    "#]]);
+    stage.play("ann: <presence to='r@c/Owner'/>").assert_is(expect![[r#"
         ann < <presence from='r@c/Owner' type='error'><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by another occupant</text></error></presence>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -35,36 +27,29 @@ fn entering_again_by_another_nick_changes_it_and_sends_everything() {
     let mut stage = Stage::opened();
     stage.play(&(join("ann", "Ann") + "owner: <message type='groupchat' id='m' to='r@c'><body>hi</body></message>"));
     stage.play(&admin("owner", "<item nick='Ann' role='visitor'/>"));
-    check(
-        &mut stage,
-        &join("ann", "Anna"),
-        &expect![[r#"
-            ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/><status code='110'/></x></presence>
-            owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/></x></presence>
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/></x></presence>
-            ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b9996eab033d577' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            ann < <message from='r@c' type='groupchat'><subject/></message>
-        "#]],
-    );
+    stage.play(&join("ann", "Anna")).assert_is(expect![[r#"
+        ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/><status code='110'/></x></presence>
+        owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Anna'/></x></presence>
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/></x></presence>
+        ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b9996eab033d577' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        ann < <message from='r@c' type='groupchat'><subject/></message>
+    "#]]);
     // One of two sessions takes another nick, and the other session stays.
     stage.play(&join("ann/2", "Anna"));
-    check(
-        &mut stage,
-        "ann: <presence to='r@c/Ann'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>",
-        &expect![[r#"
-            ann < <presence from='r@c/Anna' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Ann'/><status code='110'/></x></presence>
-            ann/2 < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/2'/><status code='110'/></x></presence>
-            owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/2'/></x></presence>
-            ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor'/></x></presence>
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            ann/2 < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor'/></x></presence>
-            owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/></x></presence>
-            ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <message from='r@c' type='groupchat'><subject/></message>
-        "#]],
-    );
+    let script = "ann: <presence to='r@c/Ann'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <presence from='r@c/Anna' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='visitor' jid='ann@h/1' nick='Ann'/><status code='110'/></x></presence>
+        ann/2 < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/2'/><status code='110'/></x></presence>
+        owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/2'/></x></presence>
+        ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor'/></x></presence>
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        ann/2 < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor'/></x></presence>
+        owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/></x></presence>
+        ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <message from='r@c' type='groupchat'><subject/></message>
+    "#]]);
     assert!(stage.play(&join("ann", "Owner")).contains("<conflict/>"));
     assert_eq!(stage.room.occupant_count(), 3);
 }
@@ -74,10 +59,7 @@ fn a_session_that_joins_a_moderator_of_its_own_sees_real_jids() {
     let mut stage = Stage::opened();
     stage.play(&(join("bob", "Bob") + &join("ann", "Ann") + &join("ann/2", "Two")));
     stage.play(&admin("owner", "<item nick='Ann' role='moderator'/>"));
-    check(
-        &mut stage,
-        "ann/2: <presence to='r@c/Ann'/>",
-        &expect![[r#"
+    stage.play("ann/2: <presence to='r@c/Ann'/>").assert_is(expect![[r#"
         ann/2 < <presence from='r@c/Two' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' jid='ann@h/2' nick='Ann'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Two' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' jid='ann@h/2' nick='Ann'/></x></presence>
         bob < <presence from='r@c/Two' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' nick='Ann'/></x></presence>
@@ -88,12 +70,8 @@ fn a_session_that_joins_a_moderator_of_its_own_sees_real_jids() {
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/1'/><item affiliation='none' role='moderator' jid='ann@h/2'/></x></presence>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/1'/><item affiliation='none' role='moderator' jid='ann@h/2'/><status code='110'/></x></presence>
         ann/2 < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/1'/><item affiliation='none' role='moderator' jid='ann@h/2'/><status code='110'/></x></presence>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "ann/2: <presence to='r@c/Two'/>",
-        &expect![[r#"
+    "#]]);
+    stage.play("ann/2: <presence to='r@c/Two'/>").assert_is(expect![[r#"
         ann/2 < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='moderator' jid='ann@h/2' nick='Two'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/1'/><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='moderator'/></x></presence>
@@ -103,8 +81,7 @@ fn a_session_that_joins_a_moderator_of_its_own_sees_real_jids() {
         bob < <presence from='r@c/Two'><x #='user'><item affiliation='none' role='moderator'/></x></presence>
         owner < <presence from='r@c/Two'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/2'/></x></presence>
         ann/2 < <presence from='r@c/Two'><x #='user'><item affiliation='none' role='moderator' jid='ann@h/2'/><status code='110'/></x></presence>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -129,18 +106,14 @@ fn nobody_can_pass_for_somebody_else_by_what_is_not_seen() {
         stage.play("eve: GONE");
     }
     stage.play(&join("eve", "Eve"));
-    check(
-        &mut stage,
-        "eve: <presence to='r@c/ Eva '/>",
-        &expect![[r#"
+    stage.play("eve: <presence to='r@c/ Eva '/>").assert_is(expect![[r#"
         eve < <presence from='r@c/Eve' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' jid='eve@h/1' nick='Eva'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Eve' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' nick='Eva'/></x></presence>
         owner < <presence from='r@c/Eve' type='unavailable'><x #='user'><status code='303'/><item affiliation='none' role='participant' jid='eve@h/1' nick='Eva'/></x></presence>
         ann < <presence from='r@c/Eva'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         owner < <presence from='r@c/Eva'><x #='user'><item affiliation='none' role='participant' jid='eve@h/1'/></x></presence>
         eve < <presence from='r@c/Eva'><x #='user'><status code='210'/><item affiliation='none' role='participant' jid='eve@h/1'/><status code='110'/></x></presence>
-    "#]],
-    );
+    "#]]);
     assert!(stage.play("eve: <presence to='r@c/Ann '/>").contains("<conflict/>"));
     let mut created = Stage::new();
     assert!(created.play(&join("eve", " Eve")).contains("<status code='201'/><status code='210'/>"));

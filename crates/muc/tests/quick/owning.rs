@@ -2,7 +2,7 @@
 
 mod defaults;
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use conclave_muc::{RoomConfig, Service};
 use conclave_xmpp::{DataForm, Field, FormKind, Timestamp};
 use expect_test::expect;
@@ -35,36 +35,23 @@ fn the_configuration_is_checked_field_by_field() {
         let sent = stage.play(&configure(&[(var, value)]));
         assert!(sent.contains(&format!("<error type='modify'><{condition}/>")), "{var}: {sent}");
     }
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_whois", "anyone")]),
-        &expect![[r#"
+    stage.play(&configure(&[("muc#roomconfig_whois", "anyone")])).assert_is(expect![[r#"
         owner < <iq from='r@c' id='c' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='172'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_roomname", "Den"), ("muc#roomconfig_whois", "moderators")]),
-        &expect![[r#"
+    "#]]);
+    stage.play(&configure(&[("muc#roomconfig_roomname", "Den"), ("muc#roomconfig_whois", "moderators")])).assert_is(expect![[
+        r#"
         owner < <iq from='r@c' id='c' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/><status code='173'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_roomname", "Den")]),
-        &expect![[r#"
+    "#
+    ]]);
+    stage.play(&configure(&[("muc#roomconfig_roomname", "Den")])).assert_is(expect![[r#"
         owner < <iq from='r@c' id='c' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "owner: <iq id='f' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'/></iq>",
-        &expect![[r#"
-            owner < <iq from='r@c' id='f' type='result'><query #='owner'><x xmlns='jabber:x:data' type='form'><title>Configuration of this room</title><instructions>Fields that you omit keep their current value.</instructions><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field><field type='text-single' label='Name' var='muc#roomconfig_roomname'><value>Den</value></field><field type='text-single' label='Description' var='muc#roomconfig_roomdesc'><value/></field><field type='text-single' label='Language (a tag such as en or de-AT)' var='muc#roomconfig_lang'><value/></field><field type='boolean' label='Persistent room (stays when the last occupant leaves)' var='muc#roomconfig_persistentroom'><value>0</value></field><field type='boolean' label='List the room publicly' var='muc#roomconfig_publicroom'><value>0</value></field><field type='boolean' label='Only members may join' var='muc#roomconfig_membersonly'><value>0</value></field><field type='boolean' label='Members may invite others, who then become members' var='muc#roomconfig_allowinvites'><value>0</value></field><field type='list-multi' label='Who may read the member list' var='muc#roomconfig_getmemberlist'><option label='Moderators'><value>moderator</value></option><option label='Participants'><value>participant</value></option><option label='Visitors'><value>visitor</value></option><value>moderator</value></field><field type='boolean' label='A password is required to join' var='muc#roomconfig_passwordprotectedroom'><value>0</value></field><field type='text-private' label='Password' var='muc#roomconfig_roomsecret'><value/></field><field type='list-single' label='Maximum number of occupants' var='muc#roomconfig_maxusers'><option label='10'><value>10</value></option><option label='20'><value>20</value></option><option label='50'><value>50</value></option><option label='100'><value>100</value></option><option label='Service maximum'><value>none</value></option><value>none</value></field><field type='boolean' label='New occupants need voice to speak' var='muc#roomconfig_moderatedroom'><value>0</value></field><field type='list-single' label='Who may see real JIDs' var='muc#roomconfig_whois'><option label='Moderators'><value>moderators</value></option><option label='Anyone'><value>anyone</value></option><value>moderators</value></field><field type='list-multi' label='Whose presence is shown' var='muc#roomconfig_presencebroadcast'><option label='Moderators'><value>moderator</value></option><option label='Participants'><value>participant</value></option><option label='Visitors'><value>visitor</value></option><option label='Members who are not in the room'><value>none</value></option><value>moderator</value><value>participant</value><value>visitor</value></field><field type='list-single' label='Who may send private messages' var='muc#roomconfig_allowpm'><option label='Anyone'><value>anyone</value></option><option label='Occupants with voice'><value>participants</value></option><option label='Moderators'><value>moderators</value></option><option label='Members'><value>affiliated</value></option><option label='Nobody'><value>none</value></option><value>anyone</value></field><field type='boolean' label='Members who are not in the room get messages that mention them' var='muc#roomconfig_forwardmentions'><value>0</value></field><field type='boolean' label='Participants may change the subject' var='muc#roomconfig_changesubject'><value>0</value></field><field type='text-single' label='Slow mode: seconds that each user must wait between messages; 0 to disable' var='muc#roomconfig_slow_mode_duration'><validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:integer'><range min='0' max='86400'/></validate><value>0</value></field><field type='text-single' label='Maximum number of history messages' var='muc#roomconfig_historylength'><value>20</value></field><field type='text-single' label='Default number of history messages sent on join' var='muc#roomconfig_defaulthistorymessages'><value>20</value></field><field type='boolean' label='Archive messages' var='muc#roomconfig_enablearchiving'><value>1</value></field><field type='text-single' label='Days to keep messages in the archive; 0 for the service limit' var='muc#roomconfig_archivedays'><value>0</value></field><field type='text-single' label='Maximum number of messages in the archive; 0 for no limit' var='muc#roomconfig_archivemessages'><value>0</value></field><field type='boolean' label='If this persistent room is destroyed, service admins can recover its archive for a month' var='muc#roomconfig_keeparchive'><value>0</value></field><field type='boolean' label='Users must use their registered nickname' var='muc#roomconfig_reservednick'><value>0</value></field><field type='boolean' label='Non-occupants may see who is in the room' var='muc#roomconfig_showoccupants'><value>0</value></field><field type='jid-multi' label='Owners to list as public contacts' var='muc#roomconfig_contactjid'/><field type='text-single' label='URL of public logs' var='muc#roomconfig_logs'><value/></field><field type='jid-multi' label='Admins of the room' var='muc#roomconfig_roomadmins'/><field type='jid-multi' label='Owners of the room' var='muc#roomconfig_roomowners'><value>owner@h</value></field></x></query></iq>
-        "#]],
-    );
+    "#]]);
+    let script = "owner: <iq id='f' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'/></iq>";
+    stage.play(script).assert_is(expect![[r#"
+        owner < <iq from='r@c' id='f' type='result'><query #='owner'><x xmlns='jabber:x:data' type='form'><title>Configuration of this room</title><instructions>Fields that you omit keep their current value.</instructions><field type='hidden' var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field><field type='text-single' label='Name' var='muc#roomconfig_roomname'><value>Den</value></field><field type='text-single' label='Description' var='muc#roomconfig_roomdesc'><value/></field><field type='text-single' label='Language (a tag such as en or de-AT)' var='muc#roomconfig_lang'><value/></field><field type='boolean' label='Persistent room (stays when the last occupant leaves)' var='muc#roomconfig_persistentroom'><value>0</value></field><field type='boolean' label='List the room publicly' var='muc#roomconfig_publicroom'><value>0</value></field><field type='boolean' label='Only members may join' var='muc#roomconfig_membersonly'><value>0</value></field><field type='boolean' label='Members may invite others, who then become members' var='muc#roomconfig_allowinvites'><value>0</value></field><field type='list-multi' label='Who may read the member list' var='muc#roomconfig_getmemberlist'><option label='Moderators'><value>moderator</value></option><option label='Participants'><value>participant</value></option><option label='Visitors'><value>visitor</value></option><value>moderator</value></field><field type='boolean' label='A password is required to join' var='muc#roomconfig_passwordprotectedroom'><value>0</value></field><field type='text-private' label='Password' var='muc#roomconfig_roomsecret'><value/></field><field type='list-single' label='Maximum number of occupants' var='muc#roomconfig_maxusers'><option label='10'><value>10</value></option><option label='20'><value>20</value></option><option label='50'><value>50</value></option><option label='100'><value>100</value></option><option label='Service maximum'><value>none</value></option><value>none</value></field><field type='boolean' label='New occupants need voice to speak' var='muc#roomconfig_moderatedroom'><value>0</value></field><field type='list-single' label='Who may see real JIDs' var='muc#roomconfig_whois'><option label='Moderators'><value>moderators</value></option><option label='Anyone'><value>anyone</value></option><value>moderators</value></field><field type='list-multi' label='Whose presence is shown' var='muc#roomconfig_presencebroadcast'><option label='Moderators'><value>moderator</value></option><option label='Participants'><value>participant</value></option><option label='Visitors'><value>visitor</value></option><option label='Members who are not in the room'><value>none</value></option><value>moderator</value><value>participant</value><value>visitor</value></field><field type='list-single' label='Who may send private messages' var='muc#roomconfig_allowpm'><option label='Anyone'><value>anyone</value></option><option label='Occupants with voice'><value>participants</value></option><option label='Moderators'><value>moderators</value></option><option label='Members'><value>affiliated</value></option><option label='Nobody'><value>none</value></option><value>anyone</value></field><field type='boolean' label='Members who are not in the room get messages that mention them' var='muc#roomconfig_forwardmentions'><value>0</value></field><field type='boolean' label='Participants may change the subject' var='muc#roomconfig_changesubject'><value>0</value></field><field type='text-single' label='Slow mode: seconds that each user must wait between messages; 0 to disable' var='muc#roomconfig_slow_mode_duration'><validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:integer'><range min='0' max='86400'/></validate><value>0</value></field><field type='text-single' label='Maximum number of history messages' var='muc#roomconfig_historylength'><value>20</value></field><field type='text-single' label='Default number of history messages sent on join' var='muc#roomconfig_defaulthistorymessages'><value>20</value></field><field type='boolean' label='Archive messages' var='muc#roomconfig_enablearchiving'><value>1</value></field><field type='text-single' label='Days to keep messages in the archive; 0 for the service limit' var='muc#roomconfig_archivedays'><value>0</value></field><field type='text-single' label='Maximum number of messages in the archive; 0 for no limit' var='muc#roomconfig_archivemessages'><value>0</value></field><field type='boolean' label='If this persistent room is destroyed, service admins can recover its archive for a month' var='muc#roomconfig_keeparchive'><value>0</value></field><field type='boolean' label='Users must use their registered nickname' var='muc#roomconfig_reservednick'><value>0</value></field><field type='boolean' label='Non-occupants may see who is in the room' var='muc#roomconfig_showoccupants'><value>0</value></field><field type='jid-multi' label='Owners to list as public contacts' var='muc#roomconfig_contactjid'/><field type='text-single' label='URL of public logs' var='muc#roomconfig_logs'><value/></field><field type='jid-multi' label='Admins of the room' var='muc#roomconfig_roomadmins'/><field type='jid-multi' label='Owners of the room' var='muc#roomconfig_roomowners'><value>owner@h</value></field></x></query></iq>
+    "#]]);
 }
 
 /// XEP-0004 §3.1: clients may send back fields of other servers, and fields of their own.
@@ -130,17 +117,10 @@ fn visitors_have_a_voice_when_the_room_is_no_longer_moderated() {
     stage.play(&configure(&[("muc#roomconfig_moderatedroom", "1")]));
     stage.play(&format!("{}{}", join("ann", "Ann"), join("bob", "Bob")));
     let talk = "ann: <message type='groupchat' to='r@c' id='1'><body>hi</body></message>";
-    check(
-        &mut stage,
-        talk,
-        &expect![[r#"
+    stage.play(talk).assert_is(expect![[r#"
         ann < <message from='r@c' id='1' type='error'><error type='auth'><forbidden/><text>you have no voice in this room; a moderator can give it to you</text></error></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_moderatedroom", "0")]),
-        &expect![[r#"
+    "#]]);
+    stage.play(&configure(&[("muc#roomconfig_moderatedroom", "0")])).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
@@ -151,8 +131,7 @@ fn visitors_have_a_voice_when_the_room_is_no_longer_moderated() {
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         bob < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
+    "#]]);
     assert!(stage.play(talk).contains("bob < <message"));
     stage.play(&admin("owner", "<item nick='Ann' role='visitor'/>"));
     stage.play(&configure(&[("muc#roomconfig_roomname", "Den")]));
@@ -185,22 +164,15 @@ fn a_voice_and_a_broadcast_may_change_together() {
 #[test]
 fn archiving_has_codes_of_its_own() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_enablearchiving", "0")]),
-        &expect![[r#"
+    stage.play(&configure(&[("muc#roomconfig_enablearchiving", "0")])).assert_is(expect![[r#"
         owner < <iq from='r@c' id='c' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='171'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &configure(&[("muc#roomconfig_enablearchiving", "1"), ("muc#roomconfig_whois", "anyone")]),
-        &expect![[r#"
+    "#]]);
+    let script = configure(&[("muc#roomconfig_enablearchiving", "1"), ("muc#roomconfig_whois", "anyone")]);
+    stage.play(&script).assert_is(expect![[r#"
         owner < <iq from='r@c' id='c' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='170'/><status code='172'/></x></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -227,27 +199,16 @@ fn the_broadcast_of_presence_is_chosen() {
         configure(&[])
             .replace("</x></query>", &format!("<field var='muc#roomconfig_presencebroadcast'>{values}</field></x></query>"))
     };
-    check(
-        &mut stage,
-        &broadcast("<value>moderator</value>"),
-        &expect![[r#"
+    stage.play(&broadcast("<value>moderator</value>")).assert_is(expect![[r#"
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><item affiliation='none' role='none' jid='ann@h/1'/></x></presence>
         owner < <iq from='r@c' id='c' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <presence to='r@c/Ann'><show>away</show></presence>",
-        &expect![[r#"
+    "#]]);
+    stage.play("ann: <presence to='r@c/Ann'><show>away</show></presence>").assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &broadcast("<value>moderator</value><value>participant</value><value>none</value>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&broadcast("<value>moderator</value><value>participant</value><value>none</value>")).assert_is(expect![[r#"
         owner < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
         owner < <presence from='r@c' type='unavailable'><x #='user'><item affiliation='member' role='none' jid='max@h'/></x></presence>
         ann < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
@@ -255,12 +216,8 @@ fn the_broadcast_of_presence_is_chosen() {
         owner < <iq from='r@c' id='c' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &join("bob", "Bob"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&join("bob", "Bob")).assert_is(expect![[r#"
         bob < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant'/></x></presence>
         bob < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
         bob < <presence from='r@c/Mel' type='unavailable'><x #='user'><item affiliation='member' role='none' nick='Mel'/></x></presence>
@@ -268,25 +225,21 @@ fn the_broadcast_of_presence_is_chosen() {
         owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
         bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x></presence>
         bob < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn a_room_ends_with_its_last_occupant_or_by_its_owner() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        "ann: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>
-         owner: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy jid='s@c'><reason>moved</reason></destroy></query></iq>",
-        &expect![[r#"
-            ann < <iq from='r@c' id='d' type='error'><error type='auth'><forbidden/><text>only owners may configure or destroy the room</text></error></iq>
-            ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><destroy jid='s@c'><reason>moved</reason></destroy><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
-            owner < <presence from='r@c/Owner' type='unavailable'><x #='user'><destroy jid='s@c'><reason>moved</reason></destroy><item affiliation='none' role='none' jid='owner@h/1'/><status code='110'/></x></presence>
-            owner < <iq from='r@c' id='d' type='result'/>
-        "#]],
-    );
+    let script = "ann: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>
+         owner: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy jid='s@c'><reason>moved</reason></destroy></query></iq>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <iq from='r@c' id='d' type='error'><error type='auth'><forbidden/><text>only owners may configure or destroy the room</text></error></iq>
+        ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><destroy jid='s@c'><reason>moved</reason></destroy><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
+        owner < <presence from='r@c/Owner' type='unavailable'><x #='user'><destroy jid='s@c'><reason>moved</reason></destroy><item affiliation='none' role='none' jid='owner@h/1'/><status code='110'/></x></presence>
+        owner < <iq from='r@c' id='d' type='result'/>
+    "#]]);
     assert!(stage.room.is_absent());
     let mut stage = Stage::opened();
     stage.play("owner: GONE");
@@ -294,14 +247,10 @@ fn a_room_ends_with_its_last_occupant_or_by_its_owner() {
     let mut stage = Stage::new();
     stage.play(&join("owner", "Owner"));
     let cancel = "owner: <iq id='x' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='cancel'/></query></iq>";
-    check(
-        &mut stage,
-        cancel,
-        &expect![[r#"
+    stage.play(cancel).assert_is(expect![[r#"
         owner < <presence from='r@c/Owner' type='unavailable'><x #='user'><destroy/><item affiliation='none' role='none' jid='owner@h/1'/><status code='110'/></x></presence>
         owner < <iq from='r@c' id='x' type='result'/>
-    "#]],
-    );
+    "#]]);
     assert!(stage.room.is_absent());
 }
 

@@ -1,6 +1,6 @@
 //! §10.1.3, §10.2: the lists of owners and admins in the configuration form.
 
-use crate::stage::{Stage, admin, check, configure, join, list};
+use crate::stage::{Stage, Transcript, admin, configure, join, list};
 use expect_test::expect;
 
 const OWNERS: &str = "muc#roomconfig_roomowners";
@@ -22,10 +22,7 @@ fn the_form_replaces_both_lists_at_once() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
     let lists = [(OWNERS, &*values(&["owner@h", "Bob@H/phone"])), (ADMINS, "ann@h"), ("muc#roomconfig_roomname", "Den")];
-    check(
-        &mut stage,
-        &configure(&lists),
-        &expect![[r#"
+    stage.play(&configure(&lists)).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='admin' role='moderator' jid='ann@h/1'><actor nick='Owner'/></item><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='admin' role='moderator' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/></item></x></presence>
         ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/></x></presence>
@@ -34,8 +31,7 @@ fn the_form_replaces_both_lists_at_once() {
         owner < <iq from='r@c' id='c' type='result'/>
         ann < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
+    "#]]);
     assert_eq!(
         (with(&mut stage, "owner"), with(&mut stage, "admin")),
         (vec!["bob@h".into(), "owner@h".into()], vec!["ann@h".into()])

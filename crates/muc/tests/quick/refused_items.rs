@@ -1,6 +1,6 @@
 //! Requests of the namespace muc#admin that are refused (§8, §9): the error says which items are at fault.
 
-use crate::stage::{Stage, admin, check, join, list};
+use crate::stage::{Stage, Transcript, admin, join, list};
 use expect_test::expect;
 
 #[test]
@@ -10,32 +10,20 @@ fn the_error_repeats_the_items_at_fault_and_no_others() {
     let items = "<item jid='bob@h' affiliation='member'/>\
                  <item jid='owner@h' affiliation='outcast'><reason>mine</reason></item>\
                  <item jid='cy@h' affiliation='owner'/>";
-    check(
-        &mut stage,
-        &admin("ann", items),
-        &expect![[r#"
+    stage.play(&admin("ann", items)).assert_is(expect![[r#"
         ann < <iq from='r@c' id='a' type='error'><query #='admin'><item jid='owner@h' affiliation='outcast'><reason>mine</reason></item><item jid='cy@h' affiliation='owner'/></query><error type='cancel'><not-allowed/><text>only an owner may ban admins and owners</text></error></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &list("owner", "<item affiliation='member'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&list("owner", "<item affiliation='member'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='l' type='result'><query #='admin'/></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn a_set_that_is_at_fault_as_a_whole_names_no_item() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        &admin("owner", "<item jid='owner@h' affiliation='none'/>"),
-        &expect![[r#"
+    stage.play(&admin("owner", "<item jid='owner@h' affiliation='none'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='a' type='error'><error type='cancel'><conflict/><text>a room must keep an owner</text></error></iq>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

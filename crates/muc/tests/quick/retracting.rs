@@ -1,6 +1,6 @@
 //! XEP-0424 and XEP-0425: messages are retracted by those who sent them, and by moderators.
 
-use crate::stage::{Stage, check, configure, join};
+use crate::stage::{Stage, Transcript, configure, join};
 use expect_test::expect;
 
 /// Ann has said one thing, and Bob another.
@@ -58,13 +58,9 @@ fn moderators_retract_what_others_said() {
     let (mut stage, [_, advertisement]) = talked();
     let refused = stage.play(&moderate("ann", &advertisement));
     assert!(refused.contains("<forbidden/>"), "{refused}");
-    check(
-        &mut stage,
-        &moderate("owner", &advertisement).replace(&advertisement, "nothing"),
-        &expect![[r#"
+    stage.play(&moderate("owner", &advertisement).replace(&advertisement, "nothing")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='m' type='error'><error type='cancel'><item-not-found/><text>this room has no message with this id; use the stanza-id that the room assigned</text></error></iq>
-    "#]],
-    );
+    "#]]);
     let sent = stage
         .play(&moderate("owner", &advertisement))
         .replace(&advertisement, "ID")

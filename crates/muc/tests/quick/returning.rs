@@ -6,14 +6,14 @@ use conclave_xmpp::Attachment;
 use expect_test::expect;
 use proptest::prelude::*;
 
-use crate::stage::{JOIN, SERVICE, Stage, admin, check, configure, join};
+use crate::stage::{JOIN, SERVICE, Stage, Transcript, admin, configure, join};
 
 /// `owner` sees real JIDs, `bob` does not, and `ann` is detached.
 fn with_detached_ann() -> Stage {
     let mut stage = Stage::opened();
     stage.play(&join("bob", "Bob"));
     stage.play(&join("ann", "Ann"));
-    check(&mut stage, "ann: DETACHED", &expect![[""]]);
+    assert_eq!(stage.play("ann: DETACHED"), "");
     stage
 }
 
@@ -21,28 +21,18 @@ fn with_detached_ann() -> Stage {
 fn whoever_is_detached_is_still_there_for_everybody() {
     let mut stage = with_detached_ann();
     assert_eq!((stage.room.occupant_count(), stage.room.detached().count()), (3, 1));
-    check(
-        &mut stage,
-        "bob: <message to='r@c/Ann' type='chat' id='1'><body>psst</body></message>
+    let script = "bob: <message to='r@c/Ann' type='chat' id='1'><body>psst</body></message>
          bob: <presence to='r@c/Ann' type='probe'/>
-         bob: <iq to='r@c/Ann' type='get' id='2'><query xmlns='jabber:iq:version'/></iq>",
-        &expect![[r#"
-            bob < <message from='r@c/Ann' id='1' type='error'><error type='wait'><recipient-unavailable/><text>the recipient is temporarily disconnected; try again in a moment</text></error></message>
-            bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            bob < <iq from='r@c/Ann' id='2' type='error'><error type='wait'><recipient-unavailable/><text>the recipient is disconnected; try again later</text></error></iq>
-        "#]],
-    );
-    check(
-        &mut stage,
-        &join("eve", "Ann"),
-        &expect![[r#"
+         bob: <iq to='r@c/Ann' type='get' id='2'><query xmlns='jabber:iq:version'/></iq>";
+    stage.play(script).assert_is(expect![[r#"
+        bob < <message from='r@c/Ann' id='1' type='error'><error type='wait'><recipient-unavailable/><text>the recipient is temporarily disconnected; try again in a moment</text></error></message>
+        bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
+        bob < <iq from='r@c/Ann' id='2' type='error'><error type='wait'><recipient-unavailable/><text>the recipient is disconnected; try again later</text></error></iq>
+    "#]]);
+    stage.play(&join("eve", "Ann")).assert_is(expect![[r#"
         eve < <presence from='r@c/Ann' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is in use by another occupant</text></error></presence>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &join("eve", "Eve"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&join("eve", "Eve")).assert_is(expect![[r#"
         eve < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         eve < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         eve < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
@@ -51,38 +41,29 @@ fn whoever_is_detached_is_still_there_for_everybody() {
         owner < <presence from='r@c/Eve'><x #='user'><item affiliation='none' role='participant' jid='eve@h/1'/></x></presence>
         eve < <presence from='r@c/Eve'><x #='user'><item affiliation='none' role='participant' jid='eve@h/1'/><status code='110'/></x></presence>
         eve < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        "bob: <message to='r@c' type='groupchat' id='3'><body>hi</body></message>",
-        &expect![[r#"
-            ann < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
-            bob < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
-            eve < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
-            owner < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
-        "#]],
-    );
+    "#]]);
+    stage.play("bob: <message to='r@c' type='groupchat' id='3'><body>hi</body></message>").assert_is(expect![[r#"
+        ann < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+        bob < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+        eve < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+        owner < <message from='r@c/Bob' id='3' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000007442390f5a66849a2' by='r@c'/></message>
+    "#]]);
 }
 
 #[test]
 fn the_same_client_that_enters_again_is_seen_by_itself_alone() {
     let mut stage = with_detached_ann();
     stage.play("bob: <message to='r@c' type='groupchat' id='1'><body>missed</body></message>");
-    check(
-        &mut stage,
-        &format!("ann: ELSEWHERE\n{}", join("ann", "Ann")),
-        &expect![[r#"
-            ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <message from='r@c/Bob' id='1' type='groupchat'><body>missed</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964c57ba90878b7' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            ann < <message from='r@c' type='groupchat'><subject/></message>
-        "#]],
-    );
+    stage.play(&format!("ann: ELSEWHERE\n{}", join("ann", "Ann"))).assert_is(expect![[r#"
+        ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <message from='r@c/Bob' id='1' type='groupchat'><body>missed</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964c57ba90878b7' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        ann < <message from='r@c' type='groupchat'><subject/></message>
+    "#]]);
     assert_eq!((stage.room.occupant_count(), stage.room.detached().count()), (3, 0));
-    check(&mut stage, "ann: FORMER\nann: EXPIRED\nann: GONE", &expect![[""]]);
+    assert_eq!(stage.play("ann: FORMER\nann: EXPIRED\nann: GONE"), "");
 }
 
 /// The last requests of the former session were still under way when the full JID was bound again, and those of the new session
@@ -93,7 +74,7 @@ fn a_former_session_that_comes_too_late_takes_nothing_from_the_newer_one() {
     stage.play(&format!("ann: ELSEWHERE\n{}", join("ann", "Ann")));
     let former = stage.attachment("ann");
     stage.go_to("ann", Attachment(former.0 + 1));
-    check(&mut stage, &format!("ann: FORMER\n{}\n{}\nann: GONE", join("ann", "Ann"), join("ann", "Other")), &expect![[""]]);
+    assert_eq!(stage.play(&format!("ann: FORMER\n{}\n{}\nann: GONE", join("ann", "Ann"), join("ann", "Other"))), "");
     assert_eq!((stage.room.occupant_count(), stage.room.detached().count()), (2, 0));
 }
 
@@ -101,37 +82,29 @@ fn a_former_session_that_comes_too_late_takes_nothing_from_the_newer_one() {
 fn what_a_client_says_of_itself_when_it_comes_back_is_shown() {
     let mut stage = with_detached_ann();
     let away = format!("ann: ELSEWHERE\nann: <presence to='r@c/Ann'>{JOIN}<show>away</show></presence>");
-    check(
-        &mut stage,
-        &away,
-        &expect![[r#"
-            ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            bob < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            owner < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
-            ann < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <message from='r@c' type='groupchat'><subject/></message>
-        "#]],
-    );
+    stage.play(&away).assert_is(expect![[r#"
+        ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        bob < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant'/></x></presence>
+        owner < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
+        ann < <presence from='r@c/Ann'><show>away</show><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <message from='r@c' type='groupchat'><subject/></message>
+    "#]]);
 }
 
 #[test]
 fn another_resource_is_news_for_those_who_see_real_jids() {
     let mut stage = with_detached_ann();
-    check(
-        &mut stage,
-        &join("ann/new", "Ann"),
-        &expect![[r#"
+    stage.play(&join("ann/new", "Ann")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
         ann/new < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         ann/new < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/new'/></x></presence>
         ann/new < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/new'/><status code='110'/></x></presence>
         ann/new < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
-    check(&mut stage, "ann: EXPIRED", &expect![[""]]);
+    "#]]);
+    assert_eq!(stage.play("ann: EXPIRED"), "");
     // The session that was replaced is no longer in the room.
     assert!(stage.play("ann: <message to='r@c' type='groupchat'><body>?</body></message>").contains("not-acceptable"));
     let mut stage = Stage::opened();
@@ -156,10 +129,7 @@ fn one_detached_session_is_replaced_the_own_one_or_the_oldest() {
         |stage: &Stage| stage.room.seats().map(|(_, seat)| seat.session.jid.to_string()).collect::<Vec<_>>().join(" ");
     expect!["ann@h/a ann@h/b ann@h/c bob@h/1 owner@h/1"].assert_eq(&resources(&stage));
     // The others see the presence of the session that spoke last. That session never left.
-    check(
-        &mut stage,
-        &format!("ann/d: ELSEWHERE\n{}", join("ann/d", "Ann")),
-        &expect![[r#"
+    stage.play(&format!("ann/d: ELSEWHERE\n{}", join("ann/d", "Ann"))).assert_is(expect![[r#"
         ann/b < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/b'/><status code='110'/></x></presence>
         ann/d < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         ann/d < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
@@ -168,8 +138,7 @@ fn one_detached_session_is_replaced_the_own_one_or_the_oldest() {
         ann/d < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/a'/><item affiliation='none' role='participant' jid='ann@h/d'/><item affiliation='none' role='participant' jid='ann@h/c'/><status code='110'/></x></presence>
         ann/c < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/a'/><item affiliation='none' role='participant' jid='ann@h/d'/><item affiliation='none' role='participant' jid='ann@h/c'/><status code='110'/></x></presence>
         ann/d < <message from='r@c' type='groupchat'><subject/></message>
-    "#]],
-    );
+    "#]]);
     expect!["ann@h/a ann@h/d ann@h/c bob@h/1 owner@h/1"].assert_eq(&resources(&stage));
     stage.play(&format!("ann/a: ELSEWHERE\n{}", join("ann/a", "Ann")));
     assert_eq!(stage.room.detached().count(), 0);
@@ -206,9 +175,9 @@ fn the_role_is_kept_also_one_that_was_given_by_hand() {
 #[test]
 fn a_session_that_moves_is_seen_by_nobody() {
     let mut stage = with_detached_ann();
-    check(&mut stage, "ann: REATTACHED", &expect![[""]]);
+    assert_eq!(stage.play("ann: REATTACHED"), "");
     assert_eq!(stage.room.detached().count(), 0);
-    check(&mut stage, "ann: EXPIRED", &expect![[""]]);
+    assert_eq!(stage.play("ann: EXPIRED"), "");
     let at = stage.attachment("ann");
     assert!(stage.room.attachments().contains(&at));
     // The end of its former attachment does not concern the session.
@@ -218,22 +187,18 @@ fn a_session_that_moves_is_seen_by_nobody() {
     stage.play("ann: <presence to='r@c/Ann'><show>away</show></presence>");
     assert!(stage.room.attachments().contains(&at));
     // A session that is not in the room cannot move.
-    check(&mut stage, "eve: REATTACHED", &expect![[""]]);
+    assert_eq!(stage.play("eve: REATTACHED"), "");
 }
 
 #[test]
 fn a_grace_that_ends_is_one_departure() {
     let mut stage = with_detached_ann();
-    check(
-        &mut stage,
-        "ann: EXPIRED",
-        &expect![[r#"
+    stage.play("ann: EXPIRED").assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann' type='unavailable'><x #='user'><item affiliation='none' role='none'/></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><item affiliation='none' role='none' jid='ann@h/1'/></x></presence>
-    "#]],
-    );
-    check(&mut stage, "ann: EXPIRED", &expect![[""]]);
+    "#]]);
+    assert_eq!(stage.play("ann: EXPIRED"), "");
     assert_eq!(stage.room.occupant_count(), 2);
 }
 
@@ -264,44 +229,32 @@ fn a_client_that_is_back_before_anybody_missed_it_is_not_news_either() {
 fn a_grace_that_ends_for_one_of_two_sessions_leaves_the_other() {
     let mut stage = with_detached_ann();
     stage.play(&format!("ann: REATTACHED\nann/2: ELSEWHERE\n{}ann/2: DETACHED", join("ann/2", "Ann")));
-    check(
-        &mut stage,
-        "ann/2: EXPIRED",
-        &expect![[r#"
+    stage.play("ann/2: EXPIRED").assert_is(expect![[r#"
         ann/2 < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/2'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn whose_frames_are_lost_is_told_and_leaves_once() {
     let mut stage = Stage::opened();
     stage.play(&(join("bob", "Bob") + &join("ann", "Ann") + &join("ann/2", "Ann")));
-    check(
-        &mut stage,
-        "ann: LOST",
-        &expect![[r#"
+    stage.play("ann: LOST").assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><item affiliation='none' role='none' jid='ann@h/2'/><status code='110'/></x></presence>
         ann/2 < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><item affiliation='none' role='none' jid='ann@h/2'/><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none'/></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/1'/><item affiliation='none' role='none' jid='ann@h/2'/></x></presence>
-    "#]],
-    );
+    "#]]);
     let mut stage = Stage::opened();
     stage.play(&(join("bob", "Bob") + &join("ann", "Ann") + "ann/2: ELSEWHERE\n" + &join("ann/2", "Ann")));
-    check(
-        &mut stage,
-        "ann/2: LOST",
-        &expect![[r#"
+    stage.play("ann/2: LOST").assert_is(expect![[r#"
         ann/2 < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='333'/><item affiliation='none' role='none' jid='ann@h/2'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
         bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -312,7 +265,7 @@ fn a_temporary_room_lives_as_long_as_somebody_may_come_back() {
     stage.play("owner: EXPIRED");
     assert!(stage.room.is_absent());
     // Changes that come too late do not bring the room back.
-    check(&mut stage, "owner: EXPIRED\nowner: REATTACHED\nowner: DETACHED\nowner: LOST", &expect![[""]]);
+    assert_eq!(stage.play("owner: EXPIRED\nowner: REATTACHED\nowner: DETACHED\nowner: LOST"), "");
     assert!(stage.room.is_absent());
 }
 
@@ -324,27 +277,19 @@ fn a_persistent_room_waits_for_the_next_who_enters() {
     stage.play("owner: <message to='r@c' type='groupchat' id='s'><subject>foxes</subject></message>");
     stage.play("owner: <message to='r@c' type='groupchat' id='m'><body>hi</body></message>\nowner: GONE");
     assert_eq!((stage.room.is_absent(), stage.room.occupant_count()), (false, 0));
-    check(
-        &mut stage,
-        &(join("ann", "Mel") + &join("ann", "Ann")),
-        &expect![[r#"
-            ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved by another user</text></error></presence>
-            ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
-            ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            ann < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        &join("owner", "Owner"),
-        &expect![[r#"
-            owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
-            ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            owner < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/><status code='110'/></x></presence>
-            owner < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            owner < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        "#]],
-    );
+    stage.play(&(join("ann", "Mel") + &join("ann", "Ann"))).assert_is(expect![[r#"
+        ann < <presence from='r@c/Mel' type='error'><x #='muc'/><error type='cancel' code='409' by='r@c'><conflict/><text>this nickname is reserved by another user</text></error></presence>
+        ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/><status code='110'/></x></presence>
+        ann < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        ann < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+    "#]]);
+    stage.play(&join("owner", "Owner")).assert_is(expect![[r#"
+        owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant' jid='ann@h/1'/></x></presence>
+        ann < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        owner < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator' jid='owner@h/1'/><status code='110'/></x></presence>
+        owner < <message from='r@c/Owner' id='m' type='groupchat'><body>hi</body><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        owner < <message from='r@c/Owner' id='s' type='groupchat'><subject>foxes</subject><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fa4cc42236e21a' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+    "#]]);
     // The room becomes temporary, and ends with its last occupant.
     stage.play(&configure(&[("muc#roomconfig_persistentroom", "0")]));
     stage.play("owner: GONE\nann: GONE");
@@ -409,11 +354,8 @@ proptest! {
 fn only_the_service_can_tell_an_inviter_in_the_name_of_the_room_that_an_invitation_is_lost() {
     let error = "<error type='wait'><recipient-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
     let tell = |who: &str, nick: &str| format!("{who}: <message to='r@c/{nick}' id='1' type='error'>{error}</message>\n");
-    check(
-        &mut Stage::opened(),
-        &[tell(SERVICE, "Owner"), tell(SERVICE, "Nobody"), tell("eve", "Owner")].concat(),
-        &expect![[r#"
-            owner < <message from='r@c' id='1' type='error'><error type='wait'><recipient-unavailable/></error></message>
-        "#]],
-    );
+    let script = [tell(SERVICE, "Owner"), tell(SERVICE, "Nobody"), tell("eve", "Owner")].concat();
+    Stage::opened().play(&script).assert_is(expect![[r#"
+        owner < <message from='r@c' id='1' type='error'><error type='wait'><recipient-unavailable/></error></message>
+    "#]]);
 }

@@ -1,6 +1,6 @@
 //! The rights of the service's admins in rooms of others.
 
-use crate::stage::{Stage, admin, check, configure, join, list};
+use crate::stage::{Stage, Transcript, admin, configure, join, list};
 use expect_test::expect;
 
 /// A request that is written for the owner, sent by `who` instead.
@@ -43,30 +43,18 @@ fn they_enter_every_room_and_are_owners_there() {
 #[test]
 fn they_need_not_be_in_the_room() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        &admin("admin", "<item jid='ann@h' affiliation='owner'/>"),
-        &expect![[r#"
+    stage.play(&admin("admin", "<item jid='ann@h' affiliation='owner'/>")).assert_is(expect![[r#"
         owner < <message from='r@c'><x #='user'><item jid='ann@h' affiliation='owner'/></x></message>
         admin < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &list("admin", "<item affiliation='owner'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&list("admin", "<item affiliation='owner'/>")).assert_is(expect![[r#"
         admin < <iq from='r@c' id='l' type='result'><query #='admin'><item affiliation='owner' jid='ann@h'/><item affiliation='owner' jid='owner@h'/></query></iq>
-    "#]],
-    );
+    "#]]);
     let end = "admin: <iq id='d' type='set' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>";
-    check(
-        &mut stage,
-        end,
-        &expect![[r#"
+    stage.play(end).assert_is(expect![[r#"
         owner < <presence from='r@c/Owner' type='unavailable'><x #='user'><destroy/><item affiliation='none' role='none' jid='owner@h/1'/><status code='110'/></x></presence>
         admin < <iq from='r@c' id='d' type='result'/>
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

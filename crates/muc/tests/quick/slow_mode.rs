@@ -1,6 +1,6 @@
 //! Slow mode (XEP-0500): everybody waits between two messages.
 
-use crate::stage::{Stage, admin, check, configure, join};
+use crate::stage::{Stage, Transcript, admin, configure, join};
 use expect_test::expect;
 
 const DURATION: &str = "muc#roomconfig_slow_mode_duration";
@@ -23,22 +23,14 @@ fn people_wait_and_are_told_for_how_long() {
     let mut stage = Stage::opened();
     stage.play(&configure(&[(DURATION, "20")]));
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        &say("ann", "one"),
-        &expect![[r#"
-            ann < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
-            owner < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
-        "#]],
-    );
+    stage.play(&say("ann", "one")).assert_is(expect![[r#"
+        ann < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+        owner < <message from='r@c/Ann' id='m' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+    "#]]);
     later(&mut stage, 4500);
-    check(
-        &mut stage,
-        &say("ann", "two"),
-        &expect![[r#"
+    stage.play(&say("ann", "two")).assert_is(expect![[r#"
         ann < <message from='r@c' id='m' type='error'><error type='wait'><policy-violation/><text>this room is in slow mode: wait 20 seconds between two messages. Try again in 16 seconds</text></error></message>
-    "#]],
-    );
+    "#]]);
     later(&mut stage, 15_499);
     assert!(!passes(&mut stage, "ann"));
     later(&mut stage, 1);
@@ -126,14 +118,10 @@ fn the_room_says_how_long_people_wait() {
     let mut stage = Stage::opened();
     let info = "ann: <iq id='i' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>";
     assert!(!stage.play(info).contains("slow_mode"), "without slow mode there is nothing to say");
-    check(
-        &mut stage,
-        &configure(&[(DURATION, "20")]),
-        &expect![[r#"
+    stage.play(&configure(&[(DURATION, "20")])).assert_is(expect![[r#"
         owner < <iq from='r@c' id='c' type='result'/>
         owner < <message from='r@c' type='groupchat'><x #='user'><status code='104'/></x></message>
-    "#]],
-    );
+    "#]]);
     let said = stage.play(info);
     let field = said.split("<field ").find(|field| field.contains("muc#roominfo_slow_mode_duration")).unwrap();
     expect![

@@ -1,65 +1,44 @@
 //! Messages to all occupants and to one (§7.4, §7.5, §8.1, §17.4), and what a room does not pass on.
 
-use crate::stage::{Stage, check, configure, join};
+use crate::stage::{Stage, Transcript, configure, join};
 use expect_test::expect;
 
 #[test]
 fn talk_is_reflected_and_replayed() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
-    check(
-        &mut stage,
-        "ann: <message type='groupchat' to='r@c' id='m1'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' by='r@c' id='forged'/><x xmlns='http://jabber.org/protocol/muc#user'/></message>",
-        &expect![[r#"
-            ann < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/></message>
-            owner < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <message type='groupchat' to='r@c'><body>two</body></message>",
-        &expect![[r#"
-            ann < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
-            owner < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <message type='groupchat' to='r@c' id='s'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>",
-        &expect![[r#"
-            ann < <message from='r@c/Ann' id='s' type='groupchat'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>
-            owner < <message from='r@c/Ann' id='s' type='groupchat'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        "owner: <message type='groupchat' to='r@c' id='t'><subject>news</subject></message>",
-        &expect![[r#"
-            ann < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/></message>
-            owner < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/></message>
-        "#]],
-    );
-    check(
-        &mut stage,
-        "ann: <message type='groupchat' to='r@c' id='t'><subject>mine</subject></message>",
-        &expect![[r#"
+    let script = "ann: <message type='groupchat' to='r@c' id='m1'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' by='r@c' id='forged'/><x xmlns='http://jabber.org/protocol/muc#user'/></message>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/></message>
+        owner < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/></message>
+    "#]]);
+    stage.play("ann: <message type='groupchat' to='r@c'><body>two</body></message>").assert_is(expect![[r#"
+        ann < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+        owner < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/></message>
+    "#]]);
+    let script =
+        "ann: <message type='groupchat' to='r@c' id='s'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <message from='r@c/Ann' id='s' type='groupchat'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>
+        owner < <message from='r@c/Ann' id='s' type='groupchat'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>
+    "#]]);
+    stage.play("owner: <message type='groupchat' to='r@c' id='t'><subject>news</subject></message>").assert_is(expect![[r#"
+        ann < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/></message>
+        owner < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/></message>
+    "#]]);
+    stage.play("ann: <message type='groupchat' to='r@c' id='t'><subject>mine</subject></message>").assert_is(expect![[r#"
         ann < <message from='r@c' id='t' type='error'><error type='auth'><forbidden/><text>you may not change the subject of this room</text></error></message>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &join("bob", "Bob"),
-        &expect![[r#"
-            bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            bob < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
-            ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
-            owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
-            bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x></presence>
-            bob < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            bob < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-            bob < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
-        "#]],
-    );
+    "#]]);
+    stage.play(&join("bob", "Bob")).assert_is(expect![[r#"
+        bob < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='participant'/></x></presence>
+        bob < <presence from='r@c/Owner'><x #='user'><item affiliation='owner' role='moderator'/></x></presence>
+        ann < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant'/></x></presence>
+        owner < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/></x></presence>
+        bob < <presence from='r@c/Bob'><x #='user'><item affiliation='none' role='participant' jid='bob@h/1'/><status code='110'/></x></presence>
+        bob < <message from='r@c/Ann' id='m1' type='groupchat'><body>one</body><stanza-id xmlns='urn:xmpp:sid:0' id='00000000000000047b993ae7807883dd' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        bob < <message from='r@c/Ann' id='000000000000000513fab97cdd5a2385' type='groupchat'><body>two</body><stanza-id xmlns='urn:xmpp:sid:0' id='000000000000000513fab97cdd5a2385' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+        bob < <message from='r@c/Owner' id='t' type='groupchat'><subject>news</subject><stanza-id xmlns='urn:xmpp:sid:0' id='0000000000000006b964b497835c6efb' by='r@c'/><delay xmlns='urn:xmpp:delay' from='r@c' stamp='2023-11-14T22:13:20.000Z'/></message>
+    "#]]);
     for (history, expected) in
         [("maxstanzas='1'", 1), ("maxstanzas='0'", 0), ("maxchars='0'", 0), ("maxchars='500'", 1), ("seconds='1'", 2)]
     {
@@ -74,48 +53,39 @@ fn talk_is_reflected_and_replayed() {
 #[test]
 fn who_is_not_in_the_room_has_no_say() {
     let mut stage = Stage::opened();
-    check(
-        &mut stage,
-        "ann: <message type='groupchat' to='r@c' id='1'><body>hi</body></message>
+    let script = "ann: <message type='groupchat' to='r@c' id='1'><body>hi</body></message>
          ann: <message type='chat' to='r@c/Owner' id='2'><body>hi</body></message>
          ann: <iq type='get' to='r@c/Owner' id='3'><ping xmlns='urn:xmpp:ping'/></iq>
          ann: <presence type='probe' to='r@c/Owner'/>
-         ann: <presence type='unavailable' to='r@c/Owner'/>",
-        &expect![[r#"
-            ann < <message from='r@c' id='1' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
-            ann < <message from='r@c/Owner' id='2' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
-            ann < <iq from='r@c/Owner' id='3' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></iq>
-            ann < <presence from='r@c/Owner' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></presence>
-        "#]],
-    );
+         ann: <presence type='unavailable' to='r@c/Owner'/>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <message from='r@c' id='1' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
+        ann < <message from='r@c/Owner' id='2' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></message>
+        ann < <iq from='r@c/Owner' id='3' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></iq>
+        ann < <presence from='r@c/Owner' type='error'><error type='cancel'><not-acceptable/><text>You are not currently connected to this chat</text></error></presence>
+    "#]]);
 }
 
 #[test]
 fn private_messages_reach_one_occupant() {
     let mut stage = Stage::opened();
     stage.play(&format!("{}{}{}", join("ann", "Ann"), join("bob", "Bob"), join("bob/2", "Bob")));
-    check(
-        &mut stage,
-        "ann: <message type='chat' to='r@c/Bob' id='1'><body>psst</body></message>
+    let script = "ann: <message type='chat' to='r@c/Bob' id='1'><body>psst</body></message>
          ann: <message type='chat' to='r@c/Eve' id='2'><body>psst</body></message>
-         ann: <message type='groupchat' to='r@c/Bob' id='3'><body>psst</body></message>",
-        &expect![[r#"
-            bob < <message from='r@c/Ann' id='1' type='chat'><body>psst</body><x #='user'/></message>
-            bob/2 < <message from='r@c/Ann' id='1' type='chat'><body>psst</body><x #='user'/></message>
-            ann < <message from='r@c/Eve' id='2' type='error'><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></message>
-            ann < <message from='r@c/Bob' id='3' type='error'><error type='modify'><bad-request/><text>a private message must not be of type groupchat</text></error></message>
-        "#]],
-    );
+         ann: <message type='groupchat' to='r@c/Bob' id='3'><body>psst</body></message>";
+    stage.play(script).assert_is(expect![[r#"
+        bob < <message from='r@c/Ann' id='1' type='chat'><body>psst</body><x #='user'/></message>
+        bob/2 < <message from='r@c/Ann' id='1' type='chat'><body>psst</body><x #='user'/></message>
+        ann < <message from='r@c/Eve' id='2' type='error'><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></message>
+        ann < <message from='r@c/Bob' id='3' type='error'><error type='modify'><bad-request/><text>a private message must not be of type groupchat</text></error></message>
+    "#]]);
     stage.play(&configure(&[("muc#roomconfig_allowpm", "moderators")]));
-    check(
-        &mut stage,
-        "ann: <message type='chat' to='r@c/Bob' id='4'><body>psst</body></message>
-         owner: <message type='chat' to='r@c/Ann' id='5'><body>well?</body></message>",
-        &expect![[r#"
-            ann < <message from='r@c/Bob' id='4' type='error'><error type='cancel'><policy-violation/><text>private messages are not allowed here</text></error></message>
-            ann < <message from='r@c/Owner' id='5' type='chat'><body>well?</body><x #='user'/></message>
-        "#]],
-    );
+    let script = "ann: <message type='chat' to='r@c/Bob' id='4'><body>psst</body></message>
+         owner: <message type='chat' to='r@c/Ann' id='5'><body>well?</body></message>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <message from='r@c/Bob' id='4' type='error'><error type='cancel'><policy-violation/><text>private messages are not allowed here</text></error></message>
+        ann < <message from='r@c/Owner' id='5' type='chat'><body>well?</body><x #='user'/></message>
+    "#]]);
 }
 
 #[test]
@@ -132,17 +102,14 @@ fn occupants_ask_each_other_through_the_room() {
     let answered = stage.play(&format!("owner: <iq id='{id}' type='result' to='r@c/Ann'/>"));
     assert_eq!(answered, "ann < <iq from='r@c/Boss' id='q' type='result'/>\n", "under its new nick");
     stage.play("owner: <presence to='r@c/Owner'/>\nann: <presence to='r@c/Ann'/>");
-    check(
-        &mut stage,
-        "ann: <iq id='s' type='get' to='r@c/Ann'><ping xmlns='urn:xmpp:ping'/></iq>
+    let script = "ann: <iq id='s' type='get' to='r@c/Ann'><ping xmlns='urn:xmpp:ping'/></iq>
          ann: <iq id='v' type='get' to='r@c/Owner'><vCard xmlns='vcard-temp'/></iq>
-         ann: <iq id='n' type='get' to='r@c/Nobody'><ping xmlns='urn:xmpp:ping'/></iq>",
-        &expect![[r#"
-            ann < <iq from='r@c/Ann' id='s' type='result'/>
-            ann < <iq from='r@c/Owner' id='v' type='error'><error type='cancel'><service-unavailable/><text>this account does not support the request</text></error></iq>
-            ann < <iq from='r@c/Nobody' id='n' type='error'><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></iq>
-        "#]],
-    );
+         ann: <iq id='n' type='get' to='r@c/Nobody'><ping xmlns='urn:xmpp:ping'/></iq>";
+    stage.play(script).assert_is(expect![[r#"
+        ann < <iq from='r@c/Ann' id='s' type='result'/>
+        ann < <iq from='r@c/Owner' id='v' type='error'><error type='cancel'><service-unavailable/><text>this account does not support the request</text></error></iq>
+        ann < <iq from='r@c/Nobody' id='n' type='error'><error type='cancel'><item-not-found/><text>no occupant has that nickname</text></error></iq>
+    "#]]);
 }
 
 #[test]
@@ -150,16 +117,13 @@ fn only_errors_travel_as_errors_and_only_chat_states_as_chat_states() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
     let refused = "<error type='modify'><not-acceptable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
-    check(
-        &mut stage,
-        &format!(
-            "ann: <message type='error' id='1' to='r@c/Owner'><body>psst</body></message>
+    let script = format!(
+        "ann: <message type='error' id='1' to='r@c/Owner'><body>psst</body></message>
              ann: <message type='error' id='2' to='r@c/Owner'><body>psst</body>{refused}</message>"
-        ),
-        &expect![[r#"
-            owner < <message from='r@c/Ann' id='2' type='error'><error type='modify'><not-acceptable/></error></message>
-        "#]],
     );
+    stage.play(&script).assert_is(expect![[r#"
+        owner < <message from='r@c/Ann' id='2' type='error'><error type='modify'><not-acceptable/></error></message>
+    "#]]);
     for disguised in [
         "<composing xmlns='http://jabber.org/protocol/chatstates'>a long tale</composing>",
         "<tale xmlns='http://jabber.org/protocol/chatstates'/>",

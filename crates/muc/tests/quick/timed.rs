@@ -1,6 +1,6 @@
 //! Bans and losses of voice that end by themselves.
 
-use crate::stage::{Stage, admin, check, configure, join, list};
+use crate::stage::{Stage, Transcript, admin, configure, join, list};
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
 use expect_test::expect;
@@ -25,29 +25,17 @@ fn a_ban_ends_when_its_time_is_over() {
     let mut stage = Stage::opened();
     stage.play(&join("ann", "Ann"));
     let ban = format!("<item jid='ann@h' affiliation='outcast'><reason>noise</reason>{TWO_HOURS}</item>");
-    check(
-        &mut stage,
-        &admin("owner", &ban),
-        &expect![[r#"
+    stage.play(&admin("owner", &ban)).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none' jid='ann@h/1'><actor nick='Owner'/><reason>noise</reason></item><status code='110'/></x></presence>
         owner < <presence from='r@c/Ann' type='unavailable'><x #='user'><status code='301'/><item affiliation='outcast' role='none' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/><reason>noise</reason></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &list("owner", "<item affiliation='outcast'/>"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&list("owner", "<item affiliation='outcast'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='l' type='result'><query #='admin'><item affiliation='outcast' jid='ann@h'><reason>noise</reason><ends xmlns='urn:conclave:moderation:1' at='2023-11-15T00:13:20.000Z'/></item></query></iq>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &join("ann", "Ann"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&join("ann", "Ann")).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann' type='error'><x #='muc'/><error type='auth' code='403' by='r@c'><forbidden/><text>you are banned from this room until 2023-11-15T00:13:20.000Z</text></error></presence>
-    "#]],
-    );
+    "#]]);
     assert_eq!(stage.room.next_end(), Some(ClockTime(stage.now.0 + 7_200_000)));
     assert_eq!(later(&mut stage, 7199), "");
     expect![[r#"
@@ -62,10 +50,7 @@ fn a_loss_of_voice_outlasts_leaving_and_ends_by_itself() {
     let mut stage = Stage::opened();
     stage.play(&format!("{}{}", join("ann", "Ann"), join("ann/2", "Anna")));
     let mute = format!("<item nick='Ann' role='visitor'><reason>hush</reason>{TWO_HOURS}</item>");
-    check(
-        &mut stage,
-        &admin("owner", &mute),
-        &expect![[r#"
+    stage.play(&admin("owner", &mute)).assert_is(expect![[r#"
         ann < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'><actor nick='Owner'/><reason>hush</reason></item><status code='110'/></x></presence>
         ann/2 < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor'><actor nick='Owner'/><reason>hush</reason></item></x></presence>
         owner < <presence from='r@c/Ann'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/1'><actor nick='Owner' jid='owner@h/1'/><reason>hush</reason></item></x></presence>
@@ -73,25 +58,16 @@ fn a_loss_of_voice_outlasts_leaving_and_ends_by_itself() {
         ann < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor'><actor nick='Owner'/><reason>hush</reason></item></x></presence>
         owner < <presence from='r@c/Anna'><x #='user'><item affiliation='none' role='visitor' jid='ann@h/2'><actor nick='Owner' jid='owner@h/1'/><reason>hush</reason></item></x></presence>
         owner < <iq from='r@c' id='a' type='result'/>
-    "#]],
-    );
-    check(
-        &mut stage,
-        &say("ann"),
-        &expect![[r#"
+    "#]]);
+    stage.play(&say("ann")).assert_is(expect![[r#"
         ann < <message from='r@c' id='m' type='error'><error type='auth'><forbidden/><text>you have no voice in this room until 2023-11-15T00:13:20.000Z; a moderator can give it to you</text></error></message>
-    "#]],
-    );
+    "#]]);
     stage.play("ann: <presence type='unavailable' to='r@c/Ann'/>");
     assert!(stage.play(&join("ann", "Other")).contains("role='visitor'"), "she has no voice under another nick either");
     assert!(stage.play(&admin("owner", "<item jid='ann@h' affiliation='member'/>")).contains("role='visitor'"));
-    check(
-        &mut stage,
-        &list("owner", "<item role='visitor'/>"),
-        &expect![[r#"
+    stage.play(&list("owner", "<item role='visitor'/>")).assert_is(expect![[r#"
         owner < <iq from='r@c' id='l' type='result'><query #='admin'><item affiliation='member' jid='ann@h/2' nick='Anna' role='visitor'><ends xmlns='urn:conclave:moderation:1' at='2023-11-15T00:13:20.000Z'/></item><item affiliation='member' jid='ann@h/1' nick='Other' role='visitor'><ends xmlns='urn:conclave:moderation:1' at='2023-11-15T00:13:20.000Z'/></item></query></iq>
-    "#]],
-    );
+    "#]]);
     expect![[r#"
         ann/2 < <presence from='r@c/Anna'><x #='user'><item affiliation='member' role='participant' jid='ann@h/2'/><status code='110'/></x></presence>
         ann < <presence from='r@c/Anna'><x #='user'><item affiliation='member' role='participant'/></x></presence>

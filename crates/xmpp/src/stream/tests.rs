@@ -53,23 +53,31 @@ enum Way {
     Web,
 }
 
-/// Plays a script and compares the transcript.
-fn check(way: Way, script: &str, expected: Expect) {
-    let whole = play(way, script, usize::MAX);
-    assert_eq!(whole, play(way, script, 1), "byte by byte it is another conversation");
-    expected.assert_eq(&whole);
+/// Compares a transcript with its snapshot. Unlike `Expect::assert_eq`, it lets a test state the input before the output.
+trait Transcript {
+    fn assert_is(&self, expected: Expect);
 }
 
-/// Plays scripts with a common beginning, each on its own stream, and compares the output after that beginning.
-fn check_each(way: Way, before: &str, scripts: &[&str], expected: Expect) {
-    let transcript: String = scripts.iter().map(|script| play_after(way, before, script)).collect();
-    expected.assert_eq(&transcript);
+impl Transcript for str {
+    fn assert_is(&self, expected: Expect) {
+        expected.assert_eq(self);
+    }
+}
+
+/// Plays a script in whole pieces and byte by byte, and returns the transcript of both.
+fn transcript(way: Way, script: &str) -> String {
+    let whole = play(way, script, usize::MAX);
+    assert_eq!(whole, play(way, script, 1), "byte by byte it is another conversation");
+    whole
+}
+
+/// Plays scripts with a common beginning, each on its own stream, and returns the output after that beginning.
+fn transcripts(way: Way, before: &str, scripts: &[&str]) -> String {
+    scripts.iter().map(|script| play_after(way, before, script)).collect()
 }
 
 fn play_after(way: Way, before: &str, script: &str) -> String {
-    let script = format!("{before}\n{script}");
-    let whole = play(way, &script, usize::MAX);
-    assert_eq!(whole, play(way, &script, 1), "byte by byte it is another conversation");
+    let whole = transcript(way, &format!("{before}\n{script}"));
     whole[play(way, before, usize::MAX).len()..].to_owned()
 }
 

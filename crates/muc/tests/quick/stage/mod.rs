@@ -13,6 +13,7 @@ use conclave_muc::{
 };
 use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Message, Session, Stanza, Timestamp};
+use expect_test::Expect;
 
 const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: 4_000_000,
@@ -334,8 +335,13 @@ pub fn list(who: &str, item: &str) -> String {
     format!("{who}: <iq id='l' type='get' to='r@c'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>\n")
 }
 
-/// Plays a script and compares everything that was sent.
-#[track_caller]
-pub fn check(stage: &mut Stage, script: &str, expected: &expect_test::Expect) {
-    expected.assert_eq(&stage.play(script));
+/// Compares a transcript with its snapshot. Unlike `Expect::assert_eq`, it lets a test state the input before the output.
+pub trait Transcript {
+    fn assert_is(&self, expected: Expect);
+}
+
+impl Transcript for str {
+    fn assert_is(&self, expected: Expect) {
+        expected.assert_eq(self);
+    }
 }

@@ -12,116 +12,82 @@ fn we_may_end_it_at_any_moment() {
         "C: {header}{starttls}\nX: fail\nT: binding",
         "C: {header}</stream:stream>\nX: fail",
     ];
-    check_each(
-        Way::Plain,
-        "",
-        &scripts,
-        expect![[r#"
-            X: fail
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-              Close
-            X: close
-              S: [header from='localhost' version='1.0' xml:lang='en'] </stream:stream>
-              Close
-            C: <stream:str
-            X: fail
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-              Close
-            C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
-            X: fail
-              S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-              Close
-            X: fail
-            X: close
-            C: <a/>
-            C: {header}{starttls}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
-              S: <proceed xmlns='…tls'/>
-              StartTls
-            X: fail
-              Close
-            T: binding
-            C: {header}</stream:stream>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
-              Closing
-            X: fail
-              S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
-              Close
-        "#]],
-    );
-    check_each(
-        Way::Dev,
-        OPEN,
-        &["C: {plain}\nX: fail\nL: known"],
-        expect![[r#"
+    transcripts(Way::Plain, "", &scripts).assert_is(expect![[r#"
+        X: fail
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+          Close
+        X: close
+          S: [header from='localhost' version='1.0' xml:lang='en'] </stream:stream>
+          Close
+        C: <stream:str
+        X: fail
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+          Close
+        C: {header}
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
+        X: fail
+          S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+          Close
+        X: fail
+        X: close
+        C: <a/>
+        C: {header}{starttls}
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
+          S: <proceed xmlns='…tls'/>
+          StartTls
+        X: fail
+          Close
+        T: binding
+        C: {header}</stream:stream>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'><required/></starttls>[limits]</stream:features>
+          Closing
+        X: fail
+          S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
+          Close
+    "#]]);
+    transcripts(Way::Dev, OPEN, &["C: {plain}\nX: fail\nL: known"]).assert_is(expect![[r#"
         C: {plain}
           LookUp { account: user@localhost }
         X: fail
           S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
           Close
         L: known
-    "#]],
-    );
-    check_each(
-        Way::Dev,
-        LOGGED_IN,
-        &["X: fail"],
-        expect![[r#"
+    "#]]);
+    transcripts(Way::Dev, LOGGED_IN, &["X: fail"]).assert_is(expect![[r#"
         X: fail
           S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
           Close
-    "#]],
-    );
-    check_each(
-        Way::Dev,
-        RESTARTED,
-        &["C: {bind}\nX: fail\nB: r"],
-        expect![[r#"
+    "#]]);
+    transcripts(Way::Dev, RESTARTED, &["C: {bind}\nX: fail\nB: r"]).assert_is(expect![[r#"
         C: {bind}
           Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
         X: fail
           S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
           Close
         B: r
-    "#]],
-    );
-    check_each(
-        Way::Dev,
-        BOUND,
-        &["X: fail"],
-        expect![[r#"
+    "#]]);
+    transcripts(Way::Dev, BOUND, &["X: fail"]).assert_is(expect![[r#"
         X: fail
           S: <stream:error><system-shutdown xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>bye</text></stream:error></stream:stream>
           Close
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn broken_xml_ends_the_stream() {
-    check(
-        Way::Direct,
-        "C: hello",
-        expect![[r#"
-            C: hello
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream must start with a stream header</text></stream:error></stream:stream>
-              Close
-        "#]],
-    );
-    check_each(
-        Way::Direct,
-        OPEN,
-        &["C: <a></b>", "C: <!-- x --><a/>"],
-        expect![[r#"
-            C: <a></b>
-              S: <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 4 of the stanza: mismatched end tag</text></stream:error></stream:stream>
-              Close
-            C: <!-- x --><a/>
-              S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 3 of the stanza: comments are not allowed</text></stream:error></stream:stream>
-              Close
-        "#]],
-    );
+    transcript(Way::Direct, "C: hello").assert_is(expect![[r#"
+        C: hello
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream must start with a stream header</text></stream:error></stream:stream>
+          Close
+    "#]]);
+    transcripts(Way::Direct, OPEN, &["C: <a></b>", "C: <!-- x --><a/>"]).assert_is(expect![[r#"
+        C: <a></b>
+          S: <stream:error><not-well-formed xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 4 of the stanza: mismatched end tag</text></stream:error></stream:stream>
+          Close
+        C: <!-- x --><a/>
+          S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 3 of the stanza: comments are not allowed</text></stream:error></stream:stream>
+          Close
+    "#]]);
 }
 
 #[test]

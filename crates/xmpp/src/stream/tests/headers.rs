@@ -78,36 +78,26 @@ fn a_stream_of_something_else_is_refused() {
         "C: <stream:stream xmlns='jabber:client' xmlns:stream='urn:example' to='localhost' version='1.0'>",
         "C: <stream:stream xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>",
     ];
-    check_each(
-        Way::Plain,
-        "",
-        &scripts,
-        expect![[r#"
-            C: <stream:stream xmlns='jabber:server' xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client stream must be jabber:client</text></stream:error></stream:stream>
-              Close
-            C: <stream:stream xmlns='jabber:client' xmlns:stream='urn:example' to='localhost' version='1.0'>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream element must be in the namespace http://etherx.jabber.org/streams</text></stream:error></stream:stream>
-              Close
-            C: <stream:stream xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client stream must be jabber:client</text></stream:error></stream:stream>
-              Close
-        "#]],
-    );
+    transcripts(Way::Plain, "", &scripts).assert_is(expect![[r#"
+        C: <stream:stream xmlns='jabber:server' xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client stream must be jabber:client</text></stream:error></stream:stream>
+          Close
+        C: <stream:stream xmlns='jabber:client' xmlns:stream='urn:example' to='localhost' version='1.0'>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 1 of the header: the stream element must be in the namespace http://etherx.jabber.org/streams</text></stream:error></stream:stream>
+          Close
+        C: <stream:stream xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:error><invalid-namespace xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>the content namespace of a client stream must be jabber:client</text></stream:error></stream:stream>
+          Close
+    "#]]);
 }
 
 #[test]
 fn a_header_comes_once_and_stays_the_same() {
-    check_each(
-        Way::Direct,
-        OPEN,
-        &["C: {header}<presence/>"],
-        expect![[r#"
-            C: {header}<presence/>
-              S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 2 of the stanza: processing instructions are not allowed, except for an XML declaration at the very start</text></stream:error></stream:stream>
-              Close
-        "#]],
-    );
+    transcripts(Way::Direct, OPEN, &["C: {header}<presence/>"]).assert_is(expect![[r#"
+        C: {header}<presence/>
+          S: <stream:error><restricted-xml xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>byte 2 of the stanza: processing instructions are not allowed, except for an XML declaration at the very start</text></stream:error></stream:stream>
+          Close
+    "#]]);
     for (attributes, expected) in [
         (
             "to='example.org'",
@@ -127,6 +117,6 @@ fn a_header_comes_once_and_stays_the_same() {
         ),
     ] {
         let header = header(&format!("{attributes} version='1.0'"));
-        check_each(Way::Direct, LOGGED_IN, &[&format!("C: {header}")], expected);
+        transcripts(Way::Direct, LOGGED_IN, &[&format!("C: {header}")]).assert_is(expected);
     }
 }

@@ -20,56 +20,51 @@ fn one_success_has_all_outcomes_and_a_resource_is_bound_only_if_no_session_is_re
         format!("{}\nL: known\nC: {{bind}}\nB: phone", authenticate("")),
         format!("{}\nL: known\nB: phone\n{}", authenticate("<bind xmlns='urn:xmpp:bind:0'/>"), authenticate("")),
     ];
-    check_each(
-        Way::Direct,
-        OPEN,
-        &scripts.each_ref().map(String::as_str),
-        expect![[r#"
-            C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><resume xmlns='urn:xmpp:sm:3' previd='t' h='7'/><user-agent id='d4565fa7'/><bind xmlns='urn:xmpp:bind:0'><tag>App</tag><enable xmlns='urn:xmpp:sm:3' resume='true'/><inactive xmlns='urn:xmpp:csi:0'/></bind></authenticate><presence/>
-              LookUp { account: user@localhost }
-            L: known
-              Authenticated { account: user@localhost }
-              Manage(Resume { token: "t", has: 7 })
-            R: phone
-              S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><resumed xmlns='urn:xmpp:sm:3' previd='t' h='3'/></success>
-              stanza: Presence(Presence { head: Head { to: None, to_written: None, from: Some(user@localhost/phone), id: None, lang: None }, kind: Available, payloads: [] })
-            C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><resume xmlns='urn:xmpp:sm:3' previd='t' h='7'/><user-agent id='d4565fa7'/><bind xmlns='urn:xmpp:bind:0'><tag>App</tag><enable xmlns='urn:xmpp:sm:3' resume='true'/><inactive xmlns='urn:xmpp:csi:0'/></bind></authenticate><presence/>
-              LookUp { account: user@localhost }
-            L: known
-              Authenticated { account: user@localhost }
-              Manage(Resume { token: "t", has: 7 })
-            R: gone
-              Bind { resource: "App/e8a225d88a8cbd93ea" }
-            B: phone
-              Active(false)
-              Manage(Enable { seconds: 4294967295 })
-            E: u
-              S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><failed xmlns='urn:xmpp:sm:3' h='3'><item-not-found xmlns='…stanzas'/></failed><bound xmlns='urn:xmpp:bind:0'><enabled xmlns='urn:xmpp:sm:3' id='u' resume='true' max='300'/></bound></success>
-              S: <stream:features><csi xmlns='urn:xmpp:csi:0'/>[limits]</stream:features>
-              stanza: Presence(Presence { head: Head { to: None, to_written: None, from: Some(user@localhost/phone), id: None, lang: None }, kind: Available, payloads: [] })
-            C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
-              LookUp { account: user@localhost }
-            L: known
-              Authenticated { account: user@localhost }
-              S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost</authorization-identifier></success>
-              S: <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
-            C: {bind}
-              Bind { resource: "TER7YcS_3Hlw9tiH6KxUoC0G" }
-            B: phone
-              S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/phone</jid></bind></iq>
-            C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><bind xmlns='urn:xmpp:bind:0'/></authenticate>
-              LookUp { account: user@localhost }
-            L: known
-              Authenticated { account: user@localhost }
-              Bind { resource: "TER7YcS_3Hlw9tiH6KxUoC0G" }
-            B: phone
-              S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><bound xmlns='urn:xmpp:bind:0'/></success>
-              S: <stream:features><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
-            C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
-              S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not supported here</text></stream:error></stream:stream>
-              Close
-        "#]],
-    );
+    transcripts(Way::Direct, OPEN, &scripts.each_ref().map(String::as_str)).assert_is(expect![[r#"
+        C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><resume xmlns='urn:xmpp:sm:3' previd='t' h='7'/><user-agent id='d4565fa7'/><bind xmlns='urn:xmpp:bind:0'><tag>App</tag><enable xmlns='urn:xmpp:sm:3' resume='true'/><inactive xmlns='urn:xmpp:csi:0'/></bind></authenticate><presence/>
+          LookUp { account: user@localhost }
+        L: known
+          Authenticated { account: user@localhost }
+          Manage(Resume { token: "t", has: 7 })
+        R: phone
+          S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><resumed xmlns='urn:xmpp:sm:3' previd='t' h='3'/></success>
+          stanza: Presence(Presence { head: Head { to: None, to_written: None, from: Some(user@localhost/phone), id: None, lang: None }, kind: Available, payloads: [] })
+        C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><resume xmlns='urn:xmpp:sm:3' previd='t' h='7'/><user-agent id='d4565fa7'/><bind xmlns='urn:xmpp:bind:0'><tag>App</tag><enable xmlns='urn:xmpp:sm:3' resume='true'/><inactive xmlns='urn:xmpp:csi:0'/></bind></authenticate><presence/>
+          LookUp { account: user@localhost }
+        L: known
+          Authenticated { account: user@localhost }
+          Manage(Resume { token: "t", has: 7 })
+        R: gone
+          Bind { resource: "App/e8a225d88a8cbd93ea" }
+        B: phone
+          Active(false)
+          Manage(Enable { seconds: 4294967295 })
+        E: u
+          S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><failed xmlns='urn:xmpp:sm:3' h='3'><item-not-found xmlns='…stanzas'/></failed><bound xmlns='urn:xmpp:bind:0'><enabled xmlns='urn:xmpp:sm:3' id='u' resume='true' max='300'/></bound></success>
+          S: <stream:features><csi xmlns='urn:xmpp:csi:0'/>[limits]</stream:features>
+          stanza: Presence(Presence { head: Head { to: None, to_written: None, from: Some(user@localhost/phone), id: None, lang: None }, kind: Available, payloads: [] })
+        C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
+          LookUp { account: user@localhost }
+        L: known
+          Authenticated { account: user@localhost }
+          S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost</authorization-identifier></success>
+          S: <stream:features><bind xmlns='…bind'/><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
+        C: {bind}
+          Bind { resource: "TER7YcS_3Hlw9tiH6KxUoC0G" }
+        B: phone
+          S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/phone</jid></bind></iq>
+        C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><bind xmlns='urn:xmpp:bind:0'/></authenticate>
+          LookUp { account: user@localhost }
+        L: known
+          Authenticated { account: user@localhost }
+          Bind { resource: "TER7YcS_3Hlw9tiH6KxUoC0G" }
+        B: phone
+          S: <success xmlns='urn:xmpp:sasl:2'><authorization-identifier>user@localhost/phone</authorization-identifier><bound xmlns='urn:xmpp:bind:0'/></success>
+          S: <stream:features><csi xmlns='urn:xmpp:csi:0'/><sm xmlns='urn:xmpp:sm:3'/>[limits]</stream:features>
+        C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
+          S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not supported here</text></stream:error></stream:stream>
+          Close
+    "#]]);
 }
 
 #[test]
@@ -82,11 +77,7 @@ fn a_login_that_fails_takes_no_step_along() {
         "C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'/>{plain}".to_owned(),
         format!("{}\nL: known", authenticate("<resume xmlns='urn:xmpp:sm:3' previd='t' h='many'/>")),
     ];
-    check_each(
-        Way::Direct,
-        OPEN,
-        &scripts.each_ref().map(String::as_str),
-        expect![[r#"
+    transcripts(Way::Direct, OPEN, &scripts.each_ref().map(String::as_str)).assert_is(expect![[r#"
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response><user-agent id='d4565fa7'/><bind xmlns='urn:xmpp:bind:0'><tag>App</tag><enable xmlns='urn:xmpp:sm:3' resume='true'/><inactive xmlns='urn:xmpp:csi:0'/></bind></authenticate>
           LookUp { account: user@localhost }
         L: unknown
@@ -119,34 +110,23 @@ fn a_login_that_fails_takes_no_step_along() {
           Authenticated { account: user@localhost }
           S: <stream:error><bad-format xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>h of &lt;resume/&gt; is not an unsigned 32-bit integer</text></stream:error></stream:stream>
           Close
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
 fn it_needs_tls_and_the_account_of_the_header() {
     let other = format!("C: {}", header("to='localhost' from='other@localhost' version='1.0'"));
-    check_each(
-        Way::Direct,
-        &other,
-        &[&format!("{}\nL: known", authenticate(""))],
-        expect![[r#"
+    transcripts(Way::Direct, &other, &[&format!("{}\nL: known", authenticate(""))]).assert_is(expect![[r#"
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
           LookUp { account: user@localhost }
         L: known
           S: <failure xmlns='urn:xmpp:sasl:2'><invalid-authzid xmlns='…sasl'/><text>the account does not match the from attribute of the stream</text></failure>
-    "#]],
-    );
-    check_each(
-        Way::Dev,
-        OPEN,
-        &[&authenticate("")],
-        expect![[r#"
+    "#]]);
+    transcripts(Way::Dev, OPEN, &[&authenticate("")]).assert_is(expect![[r#"
         C: <authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>AHVzZXIAc2VjcmV0</initial-response></authenticate>
           S: <stream:error><unsupported-stanza-type xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>&lt;authenticate xmlns='urn:xmpp:sasl:2'/&gt; is not supported here</text></stream:error></stream:stream>
           Close
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]

@@ -8,9 +8,7 @@ use crate::sasl::{Attempt, Hash};
 
 #[test]
 fn attempts_fail_and_may_be_repeated() {
-    check(
-        Way::Dev,
-        "C: {header}
+    let script = "C: {header}
          C: {plain}
          L: unknown
          C: <auth xmlns='…sasl' mechanism='PLAIN'>AHVzZXIAd3Jvbmc=</auth>
@@ -19,41 +17,36 @@ fn attempts_fail_and_may_be_repeated() {
          C: <abort xmlns='…sasl'/>
          C: <auth xmlns='…sasl' mechanism='PLAIN'/>
          C: <response xmlns='…sasl'>AHVzZXIAc2VjcmV0</response>
-         L: known",
-        expect![[r#"
-            C: {header}
-              S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms>[limits]</stream:features>
-            C: {plain}
-              LookUp { account: user@localhost }
-            L: unknown
-              S: <failure xmlns='…sasl'><not-authorized/></failure>
-            C: <auth xmlns='…sasl' mechanism='PLAIN'>AHVzZXIAd3Jvbmc=</auth>
-              LookUp { account: user@localhost }
-            L: known
-              S: <failure xmlns='…sasl'><not-authorized/></failure>
-            C: <auth xmlns='…sasl' mechanism='PLAIN'/>
-              S: <challenge xmlns='…sasl'/>
-            C: <abort xmlns='…sasl'/>
-              S: <failure xmlns='…sasl'><aborted/></failure>
-            C: <auth xmlns='…sasl' mechanism='PLAIN'/>
-              S: <challenge xmlns='…sasl'/>
-            C: <response xmlns='…sasl'>AHVzZXIAc2VjcmV0</response>
-              LookUp { account: user@localhost }
-            L: known
-              S: <success xmlns='…sasl'/>
-              Authenticated { account: user@localhost }
-        "#]],
-    );
+         L: known";
+    transcript(Way::Dev, script).assert_is(expect![[r#"
+        C: {header}
+          S: [header from='localhost' version='1.0' xml:lang='en'] <stream:features><starttls xmlns='…tls'/><mechanisms xmlns='…sasl'><mechanism>SCRAM-SHA-256 SCRAM-SHA-1 PLAIN</mechanism></mechanisms>[limits]</stream:features>
+        C: {plain}
+          LookUp { account: user@localhost }
+        L: unknown
+          S: <failure xmlns='…sasl'><not-authorized/></failure>
+        C: <auth xmlns='…sasl' mechanism='PLAIN'>AHVzZXIAd3Jvbmc=</auth>
+          LookUp { account: user@localhost }
+        L: known
+          S: <failure xmlns='…sasl'><not-authorized/></failure>
+        C: <auth xmlns='…sasl' mechanism='PLAIN'/>
+          S: <challenge xmlns='…sasl'/>
+        C: <abort xmlns='…sasl'/>
+          S: <failure xmlns='…sasl'><aborted/></failure>
+        C: <auth xmlns='…sasl' mechanism='PLAIN'/>
+          S: <challenge xmlns='…sasl'/>
+        C: <response xmlns='…sasl'>AHVzZXIAc2VjcmV0</response>
+          LookUp { account: user@localhost }
+        L: known
+          S: <success xmlns='…sasl'/>
+          Authenticated { account: user@localhost }
+    "#]]);
 }
 
 #[test]
 fn but_not_for_ever() {
     let script = format!("C: {}", "<abort xmlns='…sasl'/>".repeat(9));
-    check_each(
-        Way::Dev,
-        OPEN,
-        &[&script],
-        expect![[r#"
+    transcripts(Way::Dev, OPEN, &[&script]).assert_is(expect![[r#"
         C: <abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/><abort xmlns='…sasl'/>
           S: <failure xmlns='…sasl'><aborted/></failure>
           S: <failure xmlns='…sasl'><aborted/></failure>
@@ -62,8 +55,7 @@ fn but_not_for_ever() {
           S: <failure xmlns='…sasl'><aborted/></failure>
           S: <stream:error><policy-violation xmlns='…streams'/><text xmlns='…streams' xml:lang='en'>5 login attempts have failed</text></stream:error></stream:stream>
           Close
-    "#]],
-    );
+    "#]]);
 }
 
 #[test]
@@ -211,35 +203,30 @@ fn a_resource_is_wished_or_made() {
         "C: <iq type='set' id='b'><bind xmlns='…bind'><resource>\u{1f600}</resource></bind></iq>\nC: {bind}",
         "C: {bind}\nB: taken\nC: {bind}\nB: mine",
     ];
-    check_each(
-        Way::Dev,
-        RESTARTED,
-        &scripts,
-        expect![[r#"
-            C: {bind}
-              Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
-            B: made
-              S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/made</jid></bind></iq>
-            C: <iq type='set' id='b'><bind xmlns='…bind'><resource/></bind></iq>
-              Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
-            C: <iq type='set' id='b'><bind xmlns='…bind'><resource>ﬁeld</resource></bind></iq>
-              Bind { resource: "field" }
-            B: other
-              S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/other</jid></bind></iq>
-            C: <iq type='set' id='b'><bind xmlns='…bind'><resource>😀</resource></bind></iq>
-              S: <iq id='b' type='error'><error type='modify'><bad-request xmlns='…stanzas'/><text xmlns='…stanzas'>resource: "😀" is not a JID: '😀' (U+1F600) is not allowed in a nickname or resource, nor are other emoji or characters newer than Unicode 3.2</text></error></iq>
-            C: {bind}
-              Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
-            C: {bind}
-              Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
-            B: taken
-              S: <iq id='b' type='error'><error type='cancel'><conflict xmlns='…stanzas'/></error></iq>
-            C: {bind}
-              Bind { resource: "5StNnb1jYOJ6_AcSTAM86JMo" }
-            B: mine
-              S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/mine</jid></bind></iq>
-        "#]],
-    );
+    transcripts(Way::Dev, RESTARTED, &scripts).assert_is(expect![[r#"
+        C: {bind}
+          Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
+        B: made
+          S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/made</jid></bind></iq>
+        C: <iq type='set' id='b'><bind xmlns='…bind'><resource/></bind></iq>
+          Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
+        C: <iq type='set' id='b'><bind xmlns='…bind'><resource>ﬁeld</resource></bind></iq>
+          Bind { resource: "field" }
+        B: other
+          S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/other</jid></bind></iq>
+        C: <iq type='set' id='b'><bind xmlns='…bind'><resource>😀</resource></bind></iq>
+          S: <iq id='b' type='error'><error type='modify'><bad-request xmlns='…stanzas'/><text xmlns='…stanzas'>resource: "😀" is not a JID: '😀' (U+1F600) is not allowed in a nickname or resource, nor are other emoji or characters newer than Unicode 3.2</text></error></iq>
+        C: {bind}
+          Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
+        C: {bind}
+          Bind { resource: "YbHnpZ05MEJhaGRB4gx5RT0v" }
+        B: taken
+          S: <iq id='b' type='error'><error type='cancel'><conflict xmlns='…stanzas'/></error></iq>
+        C: {bind}
+          Bind { resource: "5StNnb1jYOJ6_AcSTAM86JMo" }
+        B: mine
+          S: <iq id='b' type='result'><bind xmlns='…bind'><jid>user@localhost/mine</jid></bind></iq>
+    "#]]);
     let refused = "C: {bind}\nB: taken\n".repeat(BIND_TRIES_MAX.into());
     let transcript = play_after(Way::Dev, RESTARTED, &refused);
     expect![[r#"
@@ -249,25 +236,21 @@ fn a_resource_is_wished_or_made() {
 
 #[test]
 fn stream_management_before_the_login_fails_and_the_login_goes_on() {
-    check_each(
-        Way::Dev,
-        OPEN,
-        &["C: <enable xmlns='urn:xmpp:sm:3' resume='true'/>
+    let scripts = ["C: <enable xmlns='urn:xmpp:sm:3' resume='true'/>
            C: <resume xmlns='urn:xmpp:sm:3' previd='t' h='0'/>
            C: <r xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>
            C: {plain}
-           L: known"],
-        expect![[r#"
-            C: <enable xmlns='urn:xmpp:sm:3' resume='true'/>
-              S: <failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='…stanzas'/></failed>
-            C: <resume xmlns='urn:xmpp:sm:3' previd='t' h='0'/>
-              S: <failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='…stanzas'/></failed>
-            C: <r xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>
-            C: {plain}
-              LookUp { account: user@localhost }
-            L: known
-              S: <success xmlns='…sasl'/>
-              Authenticated { account: user@localhost }
-        "#]],
-    );
+           L: known"];
+    transcripts(Way::Dev, OPEN, &scripts).assert_is(expect![[r#"
+        C: <enable xmlns='urn:xmpp:sm:3' resume='true'/>
+          S: <failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='…stanzas'/></failed>
+        C: <resume xmlns='urn:xmpp:sm:3' previd='t' h='0'/>
+          S: <failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='…stanzas'/></failed>
+        C: <r xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>
+        C: {plain}
+          LookUp { account: user@localhost }
+        L: known
+          S: <success xmlns='…sasl'/>
+          Authenticated { account: user@localhost }
+    "#]]);
 }
