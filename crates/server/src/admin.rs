@@ -10,7 +10,6 @@ pub mod client;
 pub mod cluster;
 pub mod events;
 pub mod identity;
-mod line;
 pub mod listener;
 pub mod node_states;
 mod of_node;

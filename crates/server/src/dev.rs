@@ -52,12 +52,13 @@ const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error
 const LOG_QUIET: &str = "error";
 
 /// The nodes of a local cluster. Dropping this kills their processes.
-pub struct Nodes {
+struct Nodes {
     dir: PathBuf,
     launcher: Launcher,
     places: Vec<NodeLayout>,
     /// The child processes that have not exited.
     running: Vec<Node>,
+    /// The addresses of the nodes, including those that have exited.
     lines: Vec<DevNodeLine>,
     _lock: File,
 }
@@ -71,12 +72,12 @@ pub async fn run(dev: Dev, log: Option<String>) -> Result<(), DevError> {
     let mut nodes = tokio::select! {
         // Dropping the unfinished start kills the nodes that it has spawned.
         _ = &mut signalled => return Ok(()),
-        started = Nodes::start_logging(&dev, log.as_deref()) => started?,
+        started = Nodes::start(&dev, log.as_deref()) => started?,
     };
     let (supervisor, control) = Supervisor::new(&nodes);
     let page = Page::start(dev.port, control).await.map_err(DevError::Page)?;
     // The cluster keeps running if standard output is closed.
-    let _ = io::Write::write_all(&mut io::stdout(), banner::of(&nodes.lines, page.url()).as_bytes());
+    let _ = io::Write::write_all(&mut io::stdout(), banner::of(&nodes.lines, &page.url).as_bytes());
     let last_exit = tokio::select! {
         _ = &mut signalled => None,
         last_exit = supervisor.run(&mut nodes) => Some(last_exit),
@@ -88,11 +89,7 @@ pub async fn run(dev: Dev, log: Option<String>) -> Result<(), DevError> {
 
 impl Nodes {
     /// Starts the nodes. Returns when all are ready and every shard has a leader and its replicas.
-    pub async fn start(dev: &Dev) -> Result<Nodes, DevError> {
-        Nodes::start_logging(dev, None).await
-    }
-
-    async fn start_logging(dev: &Dev, log: Option<&str>) -> Result<Nodes, DevError> {
+    async fn start(dev: &Dev, log: Option<&str>) -> Result<Nodes, DevError> {
         create_directory(&dev.dir)?;
         let dir = std::path::absolute(&dev.dir).map_err(|cause| DevError::File(dev.dir.clone(), cause))?;
         let lock = lock(&dir)?;
@@ -116,17 +113,7 @@ impl Nodes {
         Ok(Nodes { dir, launcher, places, running, lines, _lock: lock })
     }
 
-    /// The addresses of the nodes, including those that have exited.
-    pub fn lines(&self) -> &[DevNodeLine] {
-        &self.lines
-    }
-
-    /// Waits until a child process exits, and reaps it.
-    pub async fn ended(&mut self) -> DevError {
-        self.next_exit().await.1
-    }
-
-    /// Like [`Nodes::ended`], with the number of the node. Cancel-safe.
+    /// Waits until a child process exits, and reaps it. Returns the number of its node, and how it exited. Cancel-safe.
     async fn next_exit(&mut self) -> (usize, DevError) {
         if self.running.is_empty() {
             return std::future::pending().await;
@@ -136,7 +123,7 @@ impl Nodes {
     }
 
     /// Stops all child processes.
-    pub async fn end(self) -> Result<(), DevError> {
+    async fn end(self) -> Result<(), DevError> {
         nodes_json::remove(&self.dir)?;
         if self.launcher.log.as_deref() == Some(LOG) {
             // When all nodes stop at once, each would warn that no other takes over its sessions.

@@ -15,11 +15,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use conclave_node::telemetry::metrics::{Format, Metrics};
 use http_body_util::Full;
-use hyper::header::{ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
+use hyper::header::{
+    ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+};
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
-use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 
 pub use board::{Board, BoardSnapshot, Looking};
 
@@ -39,11 +39,6 @@ pub struct Answers {
     pub ready: Check,
     /// To `/status.json` and `/can-stop`.
     pub board: Board,
-}
-
-/// Answers until the node ends.
-pub async fn serve(listener: TcpListener, answers: Arc<Answers>, shutdown: CancellationToken) {
-    listener::serve(listener, answers, shutdown).await;
 }
 
 impl listener::Routes for Answers {
@@ -67,7 +62,7 @@ impl Answers {
             return refused;
         }
         match path {
-            "/" => page::answer(),
+            "/" => html(page::PAGE, page::POLICY),
             "/status.json" => answer(StatusCode::OK, "application/json", self.board.now().await.json.clone()),
             "/can-stop" => checked(self.board.now().await.can_stop.clone(), StatusCode::CONFLICT),
             "/healthz" => checked((self.healthy)(), StatusCode::SERVICE_UNAVAILABLE),
@@ -86,6 +81,15 @@ fn checked(outcome: Result<String, String>, otherwise: StatusCode) -> Response<F
 
 pub(crate) fn text(status: StatusCode, text: String) -> Response<Full<Bytes>> {
     answer(status, "text/plain; charset=utf-8", text)
+}
+
+pub(crate) fn html(page: &'static str, policy: &'static str) -> Response<Full<Bytes>> {
+    let mut response = answer(StatusCode::OK, "text/html; charset=utf-8", page);
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    response
 }
 
 pub(crate) fn answer(status: StatusCode, kind: &'static str, text: impl Into<Bytes>) -> Response<Full<Bytes>> {

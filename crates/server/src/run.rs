@@ -16,8 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-use conclave_config::Addresses;
-use conclave_config::Settings;
+use conclave_config::{Addresses, Settings};
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
 use conclave_node::telemetry::about::About;
@@ -49,28 +48,6 @@ const HOMES_MAX: Duration = Duration::from_secs(10);
 
 /// How often a starting node checks whether all shards have homes.
 const HOMES_LOOK_AGAIN: Duration = Duration::from_millis(5);
-
-pub struct Listeners {
-    /// For clients with STARTTLS.
-    pub c2s: Vec<TcpListener>,
-    /// For clients with TLS from the first byte.
-    pub c2s_tls: Vec<TcpListener>,
-    pub websocket: Vec<TcpListener>,
-    pub http: Vec<TcpListener>,
-}
-
-impl Listeners {
-    fn addresses(&self) -> Addresses {
-        let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
-        Addresses {
-            c2s: of(&self.c2s),
-            c2s_tls: of(&self.c2s_tls),
-            websocket: of(&self.websocket),
-            http: of(&self.http),
-            peer: None,
-        }
-    }
-}
 
 pub struct Running {
     pub node: Arc<Node>,
@@ -150,29 +127,26 @@ impl Running {
     pub async fn start_seen(settings: Settings, health: Arc<Health>) -> Result<Running, StartError> {
         let dir = settings.dir.clone();
         conclave_raft::directory::make(&dir).map_err(|cause| StartError::Directory(dir.clone(), cause))?;
-        let renewal = settings
-            .certificate
-            .as_ref()
-            .map(|files| Renewal::begin(files, settings.domain.as_str()))
-            .transpose()
-            .map_err(StartError::Tls)?;
+        let renewal = settings.certificate.as_ref().map(|files| Renewal::begin(files, settings.domain.as_str()));
+        let renewal = renewal.transpose().map_err(StartError::Tls)?;
         let tls = renewal.as_ref().map(Renewal::current);
-        let listeners = Listeners {
-            c2s: listen(&settings, "c2s", &settings.c2s).await?,
-            c2s_tls: listen(&settings, "c2s_tls", &settings.c2s_tls).await?,
-            websocket: listen(&settings, "websocket", &settings.websocket.addresses).await?,
-            http: listen(&settings, "http", &settings.http).await?,
-        };
-        let (addresses, settings) = (listeners.addresses(), Arc::new(settings));
+        let c2s = listen(&settings, "c2s", &settings.c2s).await?;
+        let c2s_tls = listen(&settings, "c2s_tls", &settings.c2s_tls).await?;
+        let websocket = listen(&settings, "websocket", &settings.websocket.addresses).await?;
+        let http = listen(&settings, "http", &settings.http).await?;
+        let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
+        let addresses =
+            Addresses { c2s: of(&c2s), c2s_tls: of(&c2s_tls), websocket: of(&websocket), http: of(&http), peer: None };
+        let settings = Arc::new(settings);
         let (shutdown, ended, connections) = (CancellationToken::new(), CancellationToken::new(), TaskTracker::new());
         // If the start fails or is cancelled, dropping this guard stops the listeners that are already running.
         let given_up = ended.clone().drop_guard();
         let metrics = Arc::new(Metrics::new());
         metrics.register_directory(dir.clone());
         let answers = Arc::new(health.answers(metrics.clone(), settings.clone()));
-        for (listener, address) in listeners.http.into_iter().zip(&addresses.http) {
+        for (listener, address) in http.into_iter().zip(&addresses.http) {
             info!("metrics and health on http://{address}");
-            tokio::spawn(http::serve(listener, answers.clone(), ended.clone()));
+            tokio::spawn(http::listener::serve(listener, answers.clone(), ended.clone()));
         }
         let socket = admin::socket(&dir);
         let bound = admin::startup::bind(&socket).await;
@@ -189,7 +163,6 @@ impl Running {
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
         let Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics } = parts;
-        let streams_ended = OnceCell::new();
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
         let node = Node {
@@ -209,7 +182,7 @@ impl Running {
             ended,
             restart: CancellationToken::new(),
             connections,
-            streams_ended,
+            streams_ended: OnceCell::new(),
             linger_seconds: AtomicU32::new(0),
         };
         let running = Running { node: Arc::new(node), _socket: socket };
@@ -222,17 +195,14 @@ impl Running {
         tokio::spawn(admin::events::record(running.node.clone()));
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
-            let ended = running.node.ended.clone();
-            tokio::spawn(async move { ended.run_until_cancelled(renewal.follow(hangups)).await });
+            tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(renewal.follow(hangups)));
         }
         let caught_up = health.clone().follow_replicas(running.node.clone());
-        let until = running.node.ended.clone();
-        tokio::spawn(async move { until.run_until_cancelled(caught_up).await });
+        tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
         health.waits("for homes of its shards".to_owned());
         running.await_homes().await;
         let web = Entrance::Web(running.node.settings.websocket.clone());
-        let entrances =
-            [(listeners.c2s, Entrance::StartTls), (listeners.c2s_tls, Entrance::DirectTls), (listeners.websocket, web)];
+        let entrances = [(c2s, Entrance::StartTls), (c2s_tls, Entrance::DirectTls), (websocket, web)];
         let entrances =
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
         clients::take(&running.node, tls.as_ref(), entrances);

@@ -15,9 +15,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::Refusal;
-use super::listener::say;
-use super::{AdminResponse, line};
+use super::listener::{read_line, say};
+use super::{AdminResponse, Refusal};
 
 /// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
@@ -44,7 +43,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
     }
     match collected.await.map_err(io::Error::other)? {
         Ok(time) => {
-            if timeout(SILENCE_MAX, line::read(&mut stream)).await?? == Some(KEPT.into()) {
+            if timeout(SILENCE_MAX, read_line(&mut stream)).await?? == Some(KEPT.into()) {
                 note(node, time).await;
             }
             Ok(())

@@ -1,6 +1,5 @@
 //! The blocking client of the admin socket.
 
-use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -20,19 +19,23 @@ pub struct AdminClient {
 }
 
 /// Why there is no response. Each error names the socket or its directory.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// No node runs with this directory.
+    #[error(
+        "no node is running here: nothing is listening on {0}. Start one with `conclave serve`, or pass the data directory of \
+         a running node with --dir"
+    )]
     NoNode(PathBuf),
-    /// The node of this directory has exited, because it was removed from its cluster.
+    #[error("no node is running here: the node of {0} was removed from its cluster; run this command on another node")]
     Removed(PathBuf),
-    /// The socket belongs to another user.
+    #[error("permission denied on {0}; run this command as the user that the node runs as")]
     Forbidden(PathBuf),
-    /// Connecting failed for another reason.
+    #[error("cannot connect to the node at {0}: {1}")]
     Unreachable(PathBuf, io::Error),
     /// The node closed the connection before it responded, or the request timed out.
+    #[error("no response from the node at {0} ({1}); the request may have taken effect, so check before you retry")]
     NoAnswer(PathBuf, io::Error),
-    /// The response cannot be parsed.
+    #[error("invalid response from the node at {0} ({1}); check that it runs the same version as this command")]
     Strange(PathBuf, String),
 }
 
@@ -82,37 +85,3 @@ impl AdminClient {
         if line.ends_with('\n') { Ok(line) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 }
-
-impl fmt::Display for ClientError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ClientError::NoNode(path) => write!(
-                f,
-                "no node is running here: nothing is listening on {}. Start one with `conclave serve`, or pass the data \
-                 directory of a running node with --dir",
-                path.display()
-            ),
-            ClientError::Removed(dir) => write!(
-                f,
-                "no node is running here: the node of {} was removed from its cluster; run this command on another node",
-                dir.display()
-            ),
-            ClientError::Forbidden(path) => {
-                write!(f, "permission denied on {}; run this command as the user that the node runs as", path.display())
-            }
-            ClientError::Unreachable(path, cause) => write!(f, "cannot connect to the node at {}: {cause}", path.display()),
-            ClientError::NoAnswer(path, cause) => write!(
-                f,
-                "no response from the node at {} ({cause}); the request may have taken effect, so check before you retry",
-                path.display()
-            ),
-            ClientError::Strange(path, cause) => write!(
-                f,
-                "invalid response from the node at {} ({cause}); check that it runs the same version as this command",
-                path.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for ClientError {}

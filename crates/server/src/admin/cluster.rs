@@ -5,8 +5,6 @@ mod health;
 mod tests;
 mod warnings;
 
-use std::pin::Pin;
-
 use conclave_node::telemetry::about::NodeEvent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,22 +12,20 @@ use serde::{Deserialize, Serialize};
 use crate::http::api::schema::Health;
 pub use warnings::{day, utc};
 
-/// A future response. An error says what failed, and what the operator can do.
-pub type PendingResponse<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
-
-/// A node as a member of its cluster. Any node can answer requests to the cluster.
+/// A node as a member of its cluster. Any node can answer these requests. An error tells the operator what to do.
+#[tonic::async_trait]
 pub trait Membership: Send + Sync {
     /// The state of the cluster, as far as this node knows it.
-    fn status(&self) -> PendingResponse<'_, ClusterStatus>;
+    async fn status(&self) -> Result<ClusterStatus, String>;
     /// Makes a token with which one new node can join. The others will reach that node at `peer`, `host:port`.
-    fn invite(&self, peer: String) -> PendingResponse<'_, String>;
+    async fn invite(&self, peer: String) -> Result<String, String>;
     /// Moves leadership and clients off a node. Returns when the decision is committed, not when the drain is complete.
-    fn drain(&self, node: u32) -> PendingResponse<'_, ()>;
+    async fn drain(&self, node: u32) -> Result<(), String>;
     /// Removes a node permanently. Its number is never used again.
-    fn remove(&self, node: u32) -> PendingResponse<'_, ()>;
+    async fn remove(&self, node: u32) -> Result<(), String>;
     /// Raises the feature level to the highest that all nodes support. Refused if only some of the nodes support a higher level than
     /// the cluster's.
-    fn upgrade(&self) -> PendingResponse<'_, Upgraded>;
+    async fn upgrade(&self) -> Result<Upgraded, String>;
 }
 
 /// The result of an upgrade.
@@ -41,7 +37,7 @@ pub struct Upgraded {
 }
 
 /// A cluster at one moment, as one node knows it.
-#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
 pub struct ClusterStatus {
     /// The name of the cluster.
     pub cluster: String,
@@ -77,9 +73,10 @@ pub struct ClusterStatus {
     pub failovers: Vec<NodeEvent>,
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 #[serde(rename_all = "snake_case")]
 pub enum ClusterHealth {
+    #[default]
     Healthy,
     /// Everything is served, but the cluster would survive fewer failures than it should, or a node has raised an alarm.
     Degraded,
@@ -188,23 +185,14 @@ impl ClusterStatus {
     /// Nodes from 1 on, which all vote in meta and in one shard. The first node leads both.
     pub(crate) fn for_tests(stands: &[NodeStands]) -> ClusterStatus {
         let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, *stands)).collect();
-        let group = |shard| GroupLine {
-            shard,
-            leader: Some(1),
-            preferred: None,
-            voters: nodes.iter().map(|line| line.node).collect(),
-            learners: Vec::new(),
-            committed: Some(9),
-            applied: Some(9),
-            behind: Vec::new(),
-        };
-        let groups = vec![group(None), group(Some(0))];
+        let voters: Vec<u32> = nodes.iter().map(|line| line.node).collect();
+        let groups = [None, Some(0)].map(|shard| GroupLine::for_tests(shard, Some(1), &voters, &[])).to_vec();
         ClusterStatus::new("c".to_owned(), 1, 1, nodes, groups)
     }
 }
 
 /// One Raft group: a shard, or meta.
-#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
 pub struct GroupLine {
     /// The number of the shard. Null: meta.
     #[schemars(with = "Option<u64>")]
@@ -242,6 +230,13 @@ impl GroupLine {
     /// Whether its leader has answered. Other nodes may only have heard of one.
     pub fn is_led(&self) -> bool {
         self.leader.is_some() && self.applied.is_some()
+    }
+
+    /// `behind` has nodes with their lag in entries.
+    #[cfg(test)]
+    pub(crate) fn for_tests(shard: Option<u16>, leader: Option<u32>, voters: &[u32], behind: &[(u32, u64)]) -> GroupLine {
+        let behind = behind.iter().map(|&(node, entries)| Behind { node, entries }).collect();
+        GroupLine { shard, leader, voters: voters.to_vec(), committed: Some(9), applied: Some(9), behind, ..Default::default() }
     }
 }
 

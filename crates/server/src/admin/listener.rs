@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_node::Node;
-use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixSocket, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
-use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, Reason, backup, line};
+use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, LINE_BYTES_MAX, Reason, backup};
 use crate::cli::terminal;
 
 /// How many administrators are served at one time; others wait. Deriving the keys of a password costs milliseconds of computing.
@@ -99,7 +99,7 @@ where
 async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
     loop {
-        let asked = match timeout(SILENCE_MAX, line::read(&mut stream)).await? {
+        let asked = match timeout(SILENCE_MAX, read_line(&mut stream)).await? {
             Ok(Some(asked)) => asked,
             Ok(None) => return Ok(()),
             Err(cause) if cause.kind() == io::ErrorKind::InvalidData => {
@@ -123,6 +123,20 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, &answer).await?;
+    }
+}
+
+/// Reads the next line, without its end. `None`: the other side has closed its end.
+pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Option<Vec<u8>>> {
+    let mut line = Vec::new();
+    from.take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line).await?;
+    match line.pop() {
+        None => Ok(None),
+        Some(b'\n') => Ok(Some(line)),
+        Some(_) if line.len() >= LINE_BYTES_MAX => {
+            Err(io::Error::new(io::ErrorKind::InvalidData, format!("a line is longer than {LINE_BYTES_MAX} bytes")))
+        }
+        Some(_) => Err(io::ErrorKind::UnexpectedEof.into()),
     }
 }
 

@@ -1,15 +1,17 @@
 //! The state of all nodes and groups. Each node is asked for itself, and for the groups that it leads: see `proto/standing.proto`.
 
-mod figures;
 mod installed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
+use conclave_node::Node;
+use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
 use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
 use futures_util::future::join_all;
+use rustix::fs::statvfs;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
@@ -41,7 +43,7 @@ pub struct StandingService(Arc<Answering>);
 struct Answering {
     raft: OnceLock<RaftNode>,
     /// Weak, because the node owns this service.
-    node: OnceLock<Weak<conclave_node::Node>>,
+    node: OnceLock<Weak<Node>>,
 }
 
 impl StandingService {
@@ -52,13 +54,13 @@ impl StandingService {
     }
 
     /// Answers for the node itself, too.
-    pub fn know(&self, node: &Arc<conclave_node::Node>) {
+    pub fn know(&self, node: &Arc<Node>) {
         // It is set only here, and once.
         let _ = self.0.node.set(Arc::downgrade(node));
     }
 
     /// `None` before the node has started and after it was dropped.
-    pub fn node(&self) -> Option<Arc<conclave_node::Node>> {
+    pub fn node(&self) -> Option<Arc<Node>> {
         self.0.node.get().and_then(Weak::upgrade)
     }
 }
@@ -151,6 +153,45 @@ pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTree
 async fn ask_events(raft: &RaftNode, node: NodeId, most: u32) -> Option<Vec<wire::Event>> {
     let mut client = StandingClient::new(raft.channel(node)?);
     Some(timeout(ANSWER_MAX, client.events(wire::EventsRequest { most })).await.ok()?.ok()?.into_inner().events)
+}
+
+impl NodeFigures {
+    /// Those of this node.
+    pub async fn of(node: &Node) -> NodeFigures {
+        let disk = statvfs(&node.settings.dir).ok();
+        let disk_size = disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize));
+        let count = |gauge: &conclave_node::telemetry::metrics::Gauge| u64::try_from(gauge.get()).unwrap_or(0);
+        let end = (node.about.certificate_end)();
+        NodeFigures {
+            began_ms: node.about.began_ms,
+            sessions: count(&node.metrics.sessions),
+            rooms: count(&node.metrics.rooms),
+            disk_free: disk.as_ref().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
+            disk_size,
+            disk_reserve: space::reserve_bytes(node.settings.limits.disk_reserve_bytes, disk_size.unwrap_or(0)),
+            certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
+            installed: installed::instead_of_this_program().await,
+            alarms: node.metrics.alarms.raised(),
+        }
+    }
+}
+
+impl From<NodeFigures> for wire::Figures {
+    fn from(figures: NodeFigures) -> wire::Figures {
+        let NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms } =
+            figures;
+        let alarms = alarms.into_iter().collect();
+        wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms }
+    }
+}
+
+impl From<wire::Figures> for NodeFigures {
+    fn from(figures: wire::Figures) -> NodeFigures {
+        let wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms } =
+            figures;
+        let alarms = alarms.into_iter().collect();
+        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms }
+    }
 }
 
 impl wire::Event {

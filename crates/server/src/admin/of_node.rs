@@ -8,7 +8,7 @@ use conclave_node::{Node, ticks};
 use conclave_raft::{Group, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, PendingResponse, Upgraded};
+use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered};
 use crate::run::health::PAUSE_MAX;
@@ -19,39 +19,34 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// The number of recent failovers in the status. `conclave cluster events` lists the others.
 const FAILOVERS_SHOWN: usize = 3;
 
+#[tonic::async_trait]
 impl Membership for Node {
-    fn status(&self) -> PendingResponse<'_, ClusterStatus> {
-        Box::pin(async {
-            let (status, events) = tokio::join!(cluster_status(self), events::gather(self, EVENTS_MAX));
-            Ok(complete(status, self, &events))
-        })
+    async fn status(&self) -> Result<ClusterStatus, String> {
+        let (status, events) = tokio::join!(cluster_status(self), events::gather(self, EVENTS_MAX));
+        Ok(complete(status, self, &events))
     }
 
-    fn invite(&self, peer: String) -> PendingResponse<'_, String> {
-        Box::pin(async move {
-            let token = self.cluster.invite(peer).await.map_err(|error| error.to_string())?;
-            Ok(token.to_string())
-        })
+    async fn invite(&self, peer: String) -> Result<String, String> {
+        let token = self.cluster.invite(peer).await.map_err(|error| error.to_string())?;
+        Ok(token.to_string())
     }
 
-    fn drain(&self, node: u32) -> PendingResponse<'_, ()> {
-        Box::pin(async move { ask(self, MetaRequest::Drain { node }).await })
+    async fn drain(&self, node: u32) -> Result<(), String> {
+        ask(self, MetaRequest::Drain { node }).await
     }
 
-    fn remove(&self, node: u32) -> PendingResponse<'_, ()> {
-        Box::pin(async move { ask(self, MetaRequest::Remove { node }).await })
+    async fn remove(&self, node: u32) -> Result<(), String> {
+        ask(self, MetaRequest::Remove { node }).await
     }
 
-    fn upgrade(&self) -> PendingResponse<'_, Upgraded> {
-        Box::pin(async {
-            let (from, to) = {
-                let meta = self.cluster.meta();
-                let meta = meta.borrow();
-                (meta.feature_level(), meta.feature_level_to_ask_for())
-            };
-            ask(self, MetaRequest::RaiseFeatureLevel { to }).await?;
-            Ok(Upgraded { from, to })
-        })
+    async fn upgrade(&self) -> Result<Upgraded, String> {
+        let (from, to) = {
+            let meta = self.cluster.meta();
+            let meta = meta.borrow();
+            (meta.feature_level(), meta.feature_level_to_ask_for())
+        };
+        ask(self, MetaRequest::RaiseFeatureLevel { to }).await?;
+        Ok(Upgraded { from, to })
     }
 }
 
@@ -126,8 +121,7 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
 /// A group whose leader did not respond, as the local replica knows it. The leader is unconfirmed, and the lag of the replicas is
 /// unknown.
 fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> GroupLine {
-    let (preferred, learners, behind) = (None, Vec::new(), Vec::new());
-    let said = GroupLine { shard, leader: home, preferred, voters, learners, committed: None, applied: None, behind };
+    let said = GroupLine { shard, leader: home, voters, ..GroupLine::default() };
     let Some(status) = group.map(Group::status) else { return said };
     GroupLine {
         leader: status.leader.and_then(number),

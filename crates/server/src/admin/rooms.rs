@@ -8,23 +8,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::addresses::Domains;
-use super::cluster::PendingResponse;
 use super::operations::in_time;
 use super::room_actions::NotDone;
 use super::{AdminResponse, Outcome, Refusal};
 use crate::http::api::schema::Affiliation;
 
 /// The rooms of the whole cluster, on all nodes.
+#[tonic::async_trait]
 pub trait Rooms: Send + Sync {
     fn domains(&self) -> Domains;
-    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>>;
+    async fn list(&self) -> Result<Vec<RoomRow>, String>;
     /// If the room does not exist, the result names the home that it would have.
-    fn show(&self, room: BareJid) -> PendingResponse<'_, RoomShown>;
+    async fn show(&self, room: BareJid) -> Result<RoomShown, String>;
     /// Sends a request from the service to the home of a room. Returns the payload of the response, if it has one.
-    fn act(&self, room: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>>;
-    fn search(&self, search: Search) -> PendingResponse<'_, Vec<FoundRoom>>;
+    async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String>;
+    async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String>;
     /// Sends an invitation from the room. Returns whether a session of the account received it.
-    fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> PendingResponse<'_, bool>;
+    async fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Result<bool, String>;
 }
 
 impl dyn Rooms + '_ {

@@ -8,79 +8,70 @@ use conclave_node::Node;
 use conclave_xmpp::{BareJid, Condition, Element};
 
 use super::addresses::Domains;
-use super::cluster::{PendingResponse, ranges};
+use super::cluster::ranges;
 use super::room_actions::{self, NotDone};
 use super::rooms::{RoomRow, RoomShown, Rooms};
 
 /// The feature level from which rooms record when they were last used.
 const USE_NOTED_SINCE: u32 = 3;
 
+#[tonic::async_trait]
 impl Rooms for Node {
     fn domains(&self) -> Domains {
         Domains { accounts: self.settings.domain.clone(), rooms: self.settings.service_domain.clone() }
     }
 
-    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>> {
-        Box::pin(async {
-            let rooms = self.hub.rooms().await.map_err(|shards| {
-                format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
-            })?;
-            Ok(rooms.into_iter().map(room_line).collect())
+    async fn list(&self) -> Result<Vec<RoomRow>, String> {
+        let rooms = self.hub.rooms().await.map_err(|shards| {
+            format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
+        })?;
+        Ok(rooms.into_iter().map(room_line).collect())
+    }
+
+    async fn show(&self, room: BareJid) -> Result<RoomShown, String> {
+        let shard = self.hub.shard_of(&room);
+        let (line, home_answered) = self.hub.room(&room).await;
+        let figures = self.replicas.figures().get(&shard).copied();
+        Ok(RoomShown {
+            room: room.to_string(),
+            shard,
+            home: self.hub.home_of(shard),
+            epoch: figures.map(|figures| figures.epoch).filter(|epoch| *epoch != 0),
+            exists: line.map(room_line),
+            home_answered,
         })
     }
 
-    fn show(&self, room: BareJid) -> PendingResponse<'_, RoomShown> {
-        Box::pin(async move {
-            let shard = self.hub.shard_of(&room);
-            let (line, home_answered) = self.hub.room(&room).await;
-            let figures = self.replicas.figures().get(&shard).copied();
-            Ok(RoomShown {
-                room: room.to_string(),
-                shard,
-                home: self.hub.home_of(shard),
-                epoch: figures.map(|figures| figures.epoch).filter(|epoch| *epoch != 0),
-                exists: line.map(room_line),
-                home_answered,
-            })
+    async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String> {
+        if let ServiceRequest::Invite { jid, .. } = &request
+            && self.accounts.credentials(jid).is_none()
+        {
+            let text = format!("there is no account {jid}");
+            return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));
+        }
+        let done = room_actions::ask(&self.hub, &room, &request).await;
+        match &done {
+            Err(why) if why.may_come_from_an_older_home() => older_home(self, &room).map_or(Ok(done), Err),
+            _ => Ok(done),
+        }
+    }
+
+    async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String> {
+        if matches!(search, Search::IdleFor(_)) && self.cluster.meta().borrow().feature_level() < USE_NOTED_SINCE {
+            return Err("rooms do not record their last use at this feature level; upgrade all nodes to this version, \
+                then run `conclave cluster upgrade`"
+                .to_owned());
+        }
+        self.hub.search_rooms(&search).await.map_err(|shards| {
+            let shards = ranges(&shards);
+            format!("cannot search all rooms: the homes of shards {shards} are not responding or run an older version; retry")
         })
     }
 
-    fn act(&self, room: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>> {
-        Box::pin(async move {
-            if let ServiceRequest::Invite { jid, .. } = &request
-                && self.accounts.credentials(jid).is_none()
-            {
-                let text = format!("there is no account {jid}");
-                return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));
-            }
-            let done = room_actions::ask(&self.hub, &room, &request).await;
-            match &done {
-                Err(why) if why.may_come_from_an_older_home() => older_home(self, &room).map_or(Ok(done), Err),
-                _ => Ok(done),
-            }
-        })
-    }
-
-    fn search(&self, search: Search) -> PendingResponse<'_, Vec<FoundRoom>> {
-        Box::pin(async move {
-            if matches!(search, Search::IdleFor(_)) && self.cluster.meta().borrow().feature_level() < USE_NOTED_SINCE {
-                return Err("rooms do not record their last use at this feature level; upgrade all nodes to this version, \
-                    then run `conclave cluster upgrade`"
-                    .to_owned());
-            }
-            self.hub.search_rooms(&search).await.map_err(|shards| {
-                let shards = ranges(&shards);
-                format!("cannot search all rooms: the homes of shards {shards} are not responding or run an older version; retry")
-            })
-        })
-    }
-
-    fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> PendingResponse<'_, bool> {
-        Box::pin(async move {
-            room_actions::invite(&self.hub, &room, &to, invitation).await.map_err(|why| match why {
-                NotDone::Refused { text, .. } | NotDone::Unknown(text) => text,
-                NotDone::NoRoom => format!("there is no room {room}"),
-            })
+    async fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Result<bool, String> {
+        room_actions::invite(&self.hub, &room, &to, invitation).await.map_err(|why| match why {
+            NotDone::Refused { text, .. } | NotDone::Unknown(text) => text,
+            NotDone::NoRoom => format!("there is no room {room}"),
         })
     }
 }

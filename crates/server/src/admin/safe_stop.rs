@@ -144,16 +144,7 @@ mod tests {
 
     fn status(stands: [NodeStands; 3], behind: &[(u32, u64)]) -> ClusterStatus {
         let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands));
-        let group = |shard| GroupLine {
-            shard,
-            leader: Some(1),
-            preferred: None,
-            voters: vec![1, 2, 3],
-            learners: Vec::new(),
-            committed: Some(200),
-            applied: Some(200),
-            behind: behind.iter().map(|&(node, entries)| Behind { node, entries }).collect(),
-        };
+        let group = |shard| GroupLine::for_tests(shard, Some(1), &[1, 2, 3], behind);
         ClusterStatus::new("c".to_owned(), 1, 3, nodes.collect(), vec![group(None), group(Some(0)), group(Some(1))])
     }
 

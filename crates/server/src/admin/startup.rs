@@ -14,8 +14,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::identity::IdentitySummary;
-use super::listener::{self, SILENCE_MAX, SocketFile, malformed, say};
-use super::{AdminRequest, AdminResponse, Refusal, line};
+use super::listener::{self, SILENCE_MAX, SocketFile, malformed, read_line, say};
+use super::{AdminRequest, AdminResponse, Refusal};
 use crate::run::health::Health;
 
 /// The status of a node that is not registered yet.
@@ -66,7 +66,7 @@ impl Early {
     /// Closes the connection after one request, so that none outlasts the start.
     async fn answer_once(self, stream: UnixStream) -> io::Result<()> {
         let mut stream = BufReader::new(stream);
-        let Some(asked) = timeout(SILENCE_MAX, line::read(&mut stream)).await?? else { return Ok(()) };
+        let Some(asked) = timeout(SILENCE_MAX, read_line(&mut stream)).await?? else { return Ok(()) };
         let waits = self.health.waits_for().unwrap_or_else(|| "for nothing any more; retry".to_owned());
         let starting = Starting { waits, identity: IdentitySummary::read(&self.settings.dir), http: self.http };
         let answer = match serde_json::from_slice(&asked) {

@@ -8,8 +8,7 @@ use super::operations::accounts::page_of;
 use super::operations::messages::RoomSay;
 use super::operations::rooms::RoomSet;
 use super::*;
-use crate::run::Running;
-use crate::run::tests::settings;
+use crate::run::tests::lone_node;
 
 /// Sends `said`, and reads until the node closes the connection.
 async fn conversation(directory: &Path, said: &[u8]) -> String {
@@ -25,8 +24,7 @@ async fn conversation(directory: &Path, said: &[u8]) -> String {
 
 #[tokio::test]
 async fn every_line_is_answered_by_one() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(directory.path(), &[])).await.unwrap();
+    let (directory, running) = lone_node().await;
     let asked = r#"{"ask":"user_add","name":"romeo","password":"secret"}
 {"ask":"user_add","name":"romeo","password":"secret"}
 {"ask":"user_add","name":"romeo@example.org","password":"secret"}
@@ -53,8 +51,7 @@ async fn every_line_is_answered_by_one() {
 
 #[tokio::test]
 async fn what_is_no_request_is_said_and_does_no_harm() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(directory.path(), &[])).await.unwrap();
+    let (directory, running) = lone_node().await;
     let asked = b"\n{\n\xff\n{\"ask\":\"reboot\"}\n{\"ask\":\"user_add\",\"name\":\"romeo\"}\n{\"ask\":\"user_del\",\"name\":\"romeo\",\"force\":true}\n\
         [1]\n{\"ask\":\"user_list\"}\n{\"ask\":\"sta";
     expect![[r#"
@@ -72,8 +69,7 @@ async fn what_is_no_request_is_said_and_does_no_harm() {
 
 #[tokio::test]
 async fn a_line_without_end_is_not_read_to_its_end() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(directory.path(), &[])).await.unwrap();
+    let (directory, running) = lone_node().await;
     let answers = conversation(directory.path(), &vec![b' '; 4 * LINE_BYTES_MAX]).await;
     expect![[r#"
         {"answer":"refused","reason":"malformed","text":"invalid request: a line is longer than 65536 bytes"}
@@ -90,8 +86,7 @@ async fn a_line_without_end_is_not_read_to_its_end() {
 /// The clock stands still, and jumps to the next deadline.
 #[tokio::test(start_paused = true)]
 async fn who_says_nothing_is_sent_away() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(directory.path(), &[])).await.unwrap();
+    let (directory, running) = lone_node().await;
     let mut stream = UnixStream::connect(socket(directory.path())).await.unwrap();
     assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
     running.stop().await;
@@ -99,8 +94,7 @@ async fn who_says_nothing_is_sent_away() {
 
 #[tokio::test]
 async fn the_status_says_where_the_node_listens() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(directory.path(), &[])).await.unwrap();
+    let (directory, running) = lone_node().await;
     let answer = conversation(directory.path(), b"{\"ask\":\"status\"}\n").await;
     let expected = AdminResponse::Status(NodeStatus {
         pid: std::process::id(),
@@ -128,8 +122,7 @@ fn a_page_of_the_longest_names_fits_a_line() {
 
 #[tokio::test]
 async fn settings_of_the_service_are_listed_and_set() {
-    let directory = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(directory.path(), &[])).await.unwrap();
+    let (directory, running) = lone_node().await;
     let asked = r#"{"ask":"set","key":"admins","value":"b@localhost a@localhost"}
 {"ask":"set","key":"rooms_max","value":"10000"}
 {"ask":"set","key":"rooms_max","value":"none"}

@@ -74,9 +74,7 @@ pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), AskError> {
     match &asked.command {
         BackupCommand::Create { file, node } => create::create(file, node, out),
         BackupCommand::Check { file } => check::check(file, out),
-        BackupCommand::Restore { file, peer, node } => {
-            restore::restore(file, peer.clone(), &node.directory().map_err(AskError::Settings)?, out)
-        }
+        BackupCommand::Restore { file, peer, node } => restore::restore(file, peer.clone(), &node.directory()?, out),
         BackupCommand::Salvage { accept_loss: _, without_shards, file, dirs } => {
             salvage::salvage(file, dirs, without_shards, out)
         }

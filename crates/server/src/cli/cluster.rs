@@ -18,7 +18,7 @@ use clap::{Args, Subcommand};
 use conclave_node::membership;
 use conclave_node::storage::archives;
 
-use crate::admin::call::{AskError, connect, obey};
+use crate::admin::call::{AskError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};
 use crate::admin::operations::cluster::{Invite, RepairTime};
 use crate::admin::operations::undrain::Undrain;
@@ -143,7 +143,7 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), AskError> 
 }
 
 fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    let dir = directory(node)?;
+    let dir = node.directory()?;
     if let Some(peer) = init.peer.as_ref().filter(|peer| !membership::is_address(peer)) {
         let text = format!("\"{peer}\" is not a valid peer address: expected HOST:PORT, such as \"10.0.0.1:7400\"");
         return Err(AskError::Refused(text));
@@ -154,7 +154,7 @@ fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<()
 }
 
 fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    let dir = directory(node)?;
+    let dir = node.directory()?;
     let token = match (&join.token, &join.token_file) {
         (Some(token), _) => token.clone(),
         (None, Some(path)) => first_line::read(path)
@@ -162,19 +162,16 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
         (None, None) => String::new(),
     };
     let token = membership::join(&dir, &token).map_err(|error| AskError::Refused(error.to_string()))?;
-    let (node, address) = (token.node(), token.address());
+    let (dir, node, address) = (dir.display(), token.node(), token.address());
     say(
         out,
-        &format!(
-            "{} is node {node} now; start it with `conclave serve`. The other nodes will connect to it at {address}",
-            dir.display()
-        ),
+        &format!("{dir} is node {node} now; start it with `conclave serve`. The other nodes will connect to it at {address}"),
     )
 }
 
 /// The command that error messages about damaged files name.
 fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), AskError> {
-    let (dir, failed) = (directory(node)?, |error: &dyn std::fmt::Display| AskError::Refused(error.to_string()));
+    let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| AskError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
     let loss = loss.transpose().map_err(|error| failed(&error))?;
     // While this is open, the node cannot start.
@@ -190,7 +187,7 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
 
 /// Prints nothing but the token, because the output is meant for a file or a pipe.
 fn invite(request: &Invite, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    match connect(node)?.obtain(&AdminRequest::Invite(request.clone()))? {
+    match obtain(node, &AdminRequest::Invite(request.clone()))? {
         AdminResponse::Invited { token } => writeln!(out, "{token}").map_err(AskError::Output),
         _ => Err(AskError::strange()),
     }
@@ -214,7 +211,7 @@ fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), A
 }
 
 fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    let said = match connect(node)?.obtain(&AdminRequest::Upgrade)? {
+    let said = match obtain(node, &AdminRequest::Upgrade)? {
         AdminResponse::Upgraded(Upgraded { from, to }) if from == to => {
             format!("the feature level is already {to}, and no node supports a higher one")
         }
@@ -225,14 +222,10 @@ fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
 }
 
 fn decide(node: &WhichNode, ask: &AdminRequest, said: &str, out: &mut impl Write) -> Result<(), AskError> {
-    match connect(node)?.obtain(ask)? {
+    match obtain(node, ask)? {
         AdminResponse::Decided => writeln!(out, "{said}").map_err(AskError::Output),
         _ => Err(AskError::strange()),
     }
-}
-
-fn directory(node: &WhichNode) -> Result<PathBuf, AskError> {
-    node.directory().map_err(AskError::Settings)
 }
 
 fn say(out: &mut impl Write, text: &str) -> Result<(), AskError> {

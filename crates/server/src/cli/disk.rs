@@ -23,7 +23,7 @@ pub struct DiskArgs {
 
 /// Prints what uses the disk.
 pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), AskError> {
-    let dir = asked.node.directory().map_err(AskError::Settings)?;
+    let dir = asked.node.directory()?;
     let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| {
         AskError::Refused(format!(
             "cannot read the data of a node in {}: {cause}. Pass its data directory with --dir, and run this command as the \

@@ -3,9 +3,9 @@
 #[cfg(test)]
 mod tests;
 
+use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
-use std::{error, fmt, fs};
 
 use clap::{Command, CommandFactory};
 use clap_complete::{Shell, generate_to};
@@ -33,16 +33,8 @@ const FILES: [(&str, &str); 3] = [
 const EXIT_STATUS: [(&str, &str); 3] =
     [("0", "Success."), ("1", "Failure. The reason is printed to standard error."), ("2", "Invalid command line.")];
 
-/// The pages or the completions cannot be written.
-#[derive(Debug)]
-pub struct GenerateError {
-    dir: String,
-    cause: io::Error,
-}
-
-/// Writes them into a directory.
-pub fn run(dir: &Path) -> Result<(), GenerateError> {
-    write(dir).map_err(|cause| GenerateError { dir: dir.display().to_string(), cause })
+pub fn run(dir: &Path) -> Result<(), String> {
+    write(dir).map_err(|cause| format!("cannot write the man pages and completions to {}: {cause}", dir.display()))
 }
 
 fn write(dir: &Path) -> io::Result<()> {
@@ -140,11 +132,3 @@ fn below(command: &Command) -> impl Iterator<Item = &Command> {
 fn name_of(command: &Command) -> String {
     command.get_display_name().unwrap_or_else(|| command.get_name()).to_owned()
 }
-
-impl fmt::Display for GenerateError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cannot write the man pages and completions to {}: {}", self.dir, self.cause)
-    }
-}
-
-impl error::Error for GenerateError {}

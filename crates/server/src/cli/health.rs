@@ -1,17 +1,17 @@
 //! `conclave health`: what `/healthz` says, for supervisors that can only run a program.
 
-mod probe;
 #[cfg(test)]
 mod tests;
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
 use std::sync::mpsc;
-use std::time::Duration;
-use std::{env, error, fmt, io, thread};
+use std::time::{Duration, Instant};
+use std::{env, thread};
 
 use conclave_config::{SettingFlags, Settings, variable_of};
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
 
@@ -21,16 +21,20 @@ const ASK_MAX: Duration = Duration::from_secs(1);
 /// The timeout for `/healthz`. Together with [`ASK_MAX`] it stays below the five seconds that supervisors often allow.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
+/// The size limit of the response, whose body is a line or two.
+const ANSWER_BYTES_MAX: usize = 16 * 1024;
+
 /// Why the node does not count as alive.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum HealthError {
     /// The node's monitoring address cannot be determined.
+    #[error("{0}")]
     Nowhere(AskError),
-    /// It has no address for monitoring.
+    #[error("the node is running but has no monitoring address; set `http`, for example to \"127.0.0.1:9222\"")]
     Silent,
-    /// It does not answer there.
+    #[error("no response from the node at http://{0}/healthz: {1}")]
     Unanswered(SocketAddr, io::Error),
-    /// It says that it cannot do its work.
+    #[error("the node is not healthy: {0}")]
     Unhealthy(String),
 }
 
@@ -43,9 +47,9 @@ pub fn run(node: &WhichNode) -> Result<(), HealthError> {
     };
     let mut refused = None;
     for address in reachable(address) {
-        match probe::get(address, "/healthz", ANSWER_MAX) {
-            Ok(answer) if answer.status == 200 => return Ok(()),
-            Ok(answer) => return Err(HealthError::Unhealthy(answer.text)),
+        match get(address, "/healthz", ANSWER_MAX) {
+            Ok((200, _)) => return Ok(()),
+            Ok((_, body)) => return Err(HealthError::Unhealthy(body)),
             Err(cause) => refused = refused.or(Some(HealthError::Unanswered(address, cause))),
         }
     }
@@ -56,12 +60,8 @@ pub fn run(node: &WhichNode) -> Result<(), HealthError> {
 fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
     let node = WhichNode { dir: node.dir.clone(), config: node.config.clone() };
     let (said, hears) = mpsc::channel();
-    // The socket has longer limits of its own. The thread ends with the program.
-    thread::spawn(move || {
-        let answer = connect(&node).and_then(|mut client| client.obtain(&AdminRequest::Status));
-        // The receiver is gone if it has timed out.
-        drop(said.send(answer));
-    });
+    // The admin client's own timeout is too long, so it runs on a thread that the program does not wait for.
+    thread::spawn(move || drop(said.send(obtain(&node, &AdminRequest::Status))));
     match hears.recv_timeout(ASK_MAX) {
         Ok(Ok(AdminResponse::Status(status))) => Ok(status.addresses.http),
         Ok(Err(AskError::Starting(starting))) => Ok(starting.http),
@@ -89,19 +89,34 @@ fn reachable(address: SocketAddr) -> Vec<SocketAddr> {
     }
 }
 
-impl fmt::Display for HealthError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            HealthError::Nowhere(cause) => cause.fmt(f),
-            HealthError::Silent => {
-                f.write_str("the node is running but has no monitoring address; set `http`, for example to \"127.0.0.1:9222\"")
-            }
-            HealthError::Unanswered(address, cause) => {
-                write!(f, "no response from the node at http://{address}/healthz: {cause}")
-            }
-            HealthError::Unhealthy(text) => write!(f, "the node is not healthy: {text}"),
+/// Sends a GET request, and returns the status and the body. `max` is the timeout for the whole response.
+fn get(address: SocketAddr, path: &str, max: Duration) -> io::Result<(u16, String)> {
+    let until = Instant::now() + max;
+    let mut stream = TcpStream::connect_timeout(&address, max)?;
+    stream.set_write_timeout(Some(max))?;
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
+    let mut said = Vec::new();
+    let mut piece = [0; 1024];
+    while said.len() < ANSWER_BYTES_MAX {
+        let left = until.saturating_duration_since(Instant::now());
+        if left.is_zero() {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        stream.set_read_timeout(Some(left))?;
+        match stream.read(&mut piece) {
+            Ok(0) => break,
+            Ok(count) => said.extend_from_slice(&piece[..count]),
+            Err(cause) if cause.kind() == io::ErrorKind::Interrupted => {}
+            // A read timeout is reported as `WouldBlock`.
+            Err(cause) if cause.kind() == io::ErrorKind::WouldBlock => return Err(io::ErrorKind::TimedOut.into()),
+            Err(cause) => return Err(cause),
         }
     }
+    parse_http(&String::from_utf8_lossy(&said)).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "invalid HTTP response"))
 }
 
-impl error::Error for HealthError {}
+fn parse_http(answer: &str) -> Option<(u16, String)> {
+    let (head, text) = answer.split_once("\r\n\r\n")?;
+    let status = head.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok()?;
+    Some((status, text.trim().to_owned()))
+}

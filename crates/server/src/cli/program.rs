@@ -22,7 +22,7 @@ use crate::dev::{self, demo};
 use crate::run;
 
 pub fn main() -> ExitCode {
-    match run_command(Arguments::parse().command) {
+    match run_command(Arguments::parse().command, &mut std::io::stdout()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             complain(&error);
@@ -31,8 +31,7 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn run_command(command: Command) -> Result<(), Box<dyn Error>> {
-    let out = &mut std::io::stdout();
+fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Box<dyn Error>> {
     match command {
         Command::Serve(serve) => serve_node(&serve)?,
         Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
@@ -66,4 +65,14 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     // Tasks that still run have had their time to end.
     runtime.shutdown_background();
     Ok(served?)
+}
+
+/// Runs `conclave COMMAND WORDS`, and returns the output, followed by any error. `DIR` stands for `dir` in both directions.
+#[cfg(test)]
+pub(super) fn typed(command: &str, words: &str, dir: &std::path::Path) -> String {
+    let (dir, mut out) = (dir.to_str().unwrap(), Vec::new());
+    let line = format!("conclave {command} {words}").replace("DIR", dir);
+    let done = run_command(Arguments::try_parse_from(line.split(' ')).unwrap().command, &mut out);
+    let error = done.err().map_or_else(String::new, |error| format!("not done: {error}\n"));
+    (String::from_utf8(out).unwrap() + &error).replace(dir, "DIR")
 }

@@ -9,7 +9,7 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
 use crate::admin::operations::messages::{RoomInvite, RoomSay};
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
@@ -110,7 +110,7 @@ fn last_pair(text: &str) -> Result<(String, String), String> {
 
 pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), AskError> {
     // Sends a request that changes a room. The output is the room's address, followed by `done`.
-    let change = |done: &str, request| match connect(node)?.obtain(&request)? {
+    let change = |done: &str, request| match obtain(node, &request)? {
         AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
             Ok(terminal::line(&format!("{room}{done}")))
         }
@@ -156,7 +156,7 @@ fn grouped(options: Vec<(String, String)>) -> Options {
 /// A missing room is an error, except with `--json`, whose output has a field for it.
 fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
     let asked = AdminRequest::RoomShow(request);
-    let AdminResponse::Room(shown) = connect(node)?.obtain(&asked)? else { return Err(AskError::strange()) };
+    let AdminResponse::Room(shown) = obtain(node, &asked)? else { return Err(AskError::strange()) };
     if form.json {
         return json(&shown);
     }

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::operations::sessions::{SessionEnd, SessionLine, SessionList};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
@@ -34,7 +34,7 @@ pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), AskError> {
         }
         SessionCommand::End(request) => {
             let ask = AdminRequest::SessionEnd(request.clone());
-            let AdminResponse::SessionsEnded { sessions } = connect(&asked.node)?.obtain(&ask)? else {
+            let AdminResponse::SessionsEnded { sessions } = obtain(&asked.node, &ask)? else {
                 return Err(AskError::strange());
             };
             let plural = if sessions == 1 { "" } else { "s" };

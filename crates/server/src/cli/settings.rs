@@ -4,7 +4,7 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
@@ -31,11 +31,10 @@ pub enum SettingsCommand {
     },
 }
 
-pub fn run(asked: &SettingsArgs, out: &mut impl Write) -> Result<(), AskError> {
-    let mut client = connect(&asked.node)?;
-    let text = match &asked.command {
+pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) -> Result<(), AskError> {
+    let text = match command {
         SettingsCommand::List(form) => {
-            let AdminResponse::Settings { settings } = client.obtain(&AdminRequest::Settings)? else {
+            let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
                 return Err(AskError::strange());
             };
             if form.json {
@@ -47,7 +46,7 @@ pub fn run(asked: &SettingsArgs, out: &mut impl Write) -> Result<(), AskError> {
         }
         SettingsCommand::Set { key, values } => {
             let ask = AdminRequest::Set { key: key.clone(), value: values.join(" ") };
-            let AdminResponse::Set { from, to } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+            let AdminResponse::Set { from, to } = obtain(node, &ask)? else { return Err(AskError::strange()) };
             if from == to {
                 format!("`{key}` is {to:?}, as before\n")
             } else {

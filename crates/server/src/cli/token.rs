@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use conclave_xmpp::Timestamp;
 use serde::Serialize;
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenLine, now};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
@@ -38,25 +38,24 @@ pub enum TokenCommand {
     Del(TokenDel),
 }
 
-pub fn run(asked: &TokenArgs, out: &mut impl Write) -> Result<(), AskError> {
-    let mut client = connect(&asked.node)?;
-    let text = match &asked.command {
+pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Result<(), AskError> {
+    let text = match command {
         TokenCommand::Add(request) => {
             let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
             let ask = AdminRequest::TokenAdd(TokenAdd { may, ..request.clone() });
-            let AdminResponse::TokenMade { token } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+            let AdminResponse::TokenMade { token } = obtain(node, &ask)? else { return Err(AskError::strange()) };
             // Nothing else is printed, so that scripts can take the output as it is.
             token + "\n"
         }
         TokenCommand::List(form) => {
-            let AdminResponse::Tokens { tokens } = client.obtain(&AdminRequest::TokenList)? else {
+            let AdminResponse::Tokens { tokens } = obtain(node, &AdminRequest::TokenList)? else {
                 return Err(AskError::strange());
             };
             if form.json { json(&tokens, now())? } else { for_people(&tokens, now()) }
         }
         TokenCommand::Del(request) => {
             let ask = AdminRequest::TokenDel(request.clone());
-            let AdminResponse::TokenDeleted { name } = client.obtain(&ask)? else { return Err(AskError::strange()) };
+            let AdminResponse::TokenDeleted { name } = obtain(node, &ask)? else { return Err(AskError::strange()) };
             terminal::line(&format!("{name} deleted"))
         }
     };

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserList, UserPassword, UserRooms};
 use crate::admin::rooms::UserRoomLine;
@@ -55,7 +55,7 @@ pub struct WithPassword {
 
 pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), AskError> {
     // Read the settings file only once.
-    let node = &WhichNode { dir: Some(node.directory().map_err(AskError::Settings)?), config: None };
+    let node = &WhichNode { dir: Some(node.directory()?), config: None };
     // Connect before asking for a password, so that the command fails at once if no node runs. Connect again after that, because
     // typing may take longer than the node waits.
     drop(connect(node)?);
@@ -73,14 +73,14 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), As
 }
 
 fn change(request: &AdminRequest, done: &str, node: &WhichNode) -> Result<String, AskError> {
-    let AdminResponse::Done { account } = connect(node)?.obtain(request)? else { return Err(AskError::strange()) };
+    let AdminResponse::Done { account } = obtain(node, request)? else { return Err(AskError::strange()) };
     Ok(format!("{} {done}\n", escaped(&account)))
 }
 
 /// A wrong password is an error, so that scripts can use the exit status.
 fn check(request: UserPassword, node: &WhichNode) -> Result<String, AskError> {
     let name = escaped(&request.name);
-    match connect(node)?.obtain(&AdminRequest::UserCheck(request))? {
+    match obtain(node, &AdminRequest::UserCheck(request))? {
         AdminResponse::Checked { fits: true } => Ok(format!("the password of {name} is correct\n")),
         AdminResponse::Checked { fits: false } => {
             Err(AskError::Refused(format!("wrong password, or there is no account {name}")))

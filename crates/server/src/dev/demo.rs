@@ -24,7 +24,7 @@ use crate::cli::args::Dev;
 use crate::dev::{DevError, Nodes};
 use crate::run::Signals;
 use client::ClientFailure;
-use ledger::{DemoLog, DemoVerdict};
+use ledger::DemoLog;
 use speaker::DemoSpeaker;
 
 /// The accounts and nicks of the speakers. Speaker N is on node N. `conclave dev` has these accounts.
@@ -79,9 +79,9 @@ pub async fn run() -> Result<(), DemoError> {
 async fn show(dir: &Path) -> Result<(), DemoError> {
     say("starting three nodes on this machine; this takes a few seconds");
     let dev = Dev { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, quiet: true };
-    let mut nodes = Nodes::start(&dev).await.map_err(DemoError::Nodes)?;
+    let mut nodes = Nodes::start(&dev, None).await.map_err(DemoError::Nodes)?;
     let doors =
-        nodes.lines().iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));
+        nodes.lines.iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));
     let doors = doors.collect::<Result<Vec<SocketAddr>, DemoError>>()?;
     let ledger = Arc::new(Mutex::new(DemoLog::default()));
     let (talk, talking) = watch::channel(false);
@@ -94,7 +94,7 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
     kill(&nodes, home)?;
     let (killed, victim) = (Instant::now(), SPEAKERS[home - 1].1);
     say(&format!("killed node {home}, the home of the room, with kill -9; {victim} loses the connection"));
-    nodes.ended().await;
+    nodes.next_exit().await;
     let back = await_return(&ledger, victim, killed).await?;
     say(&format!("{victim} rejoined through another node after {} ms", back.as_millis()));
     sleep(BEHIND).await;
@@ -108,7 +108,8 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
     let verdict = locked(&ledger).verdict();
     drop(speakers);
     nodes.end().await.map_err(DemoError::Nodes)?;
-    tell(&verdict)
+    say(&verdict.to_string());
+    if verdict.holds() { Ok(()) } else { Err(DemoError::Broken) }
 }
 
 /// The result of a speaker's task, if it ends. An error has the speaker's nick.
@@ -153,7 +154,7 @@ async fn home(dir: &Path) -> Result<usize, DemoError> {
 }
 
 fn kill(nodes: &Nodes, node: usize) -> Result<(), DemoError> {
-    let line = nodes.lines().iter().find(|line| line.node == node);
+    let line = nodes.lines.iter().find(|line| line.node == node);
     let pid = line.and_then(|line| Pid::from_raw(i32::try_from(line.pid).ok()?));
     let pid = pid.ok_or_else(|| DemoError::Unexpected(format!("node {node} has no process")))?;
     kill_process(pid, Signal::KILL).map_err(|cause| DemoError::Nodes(DevError::Process(cause.into())))
@@ -176,11 +177,6 @@ async fn await_silence(ledger: &Mutex<DemoLog>) {
     while start.elapsed() < SOON && !locked(ledger).verdict().lost.is_empty() {
         sleep(LOOK_AGAIN).await;
     }
-}
-
-fn tell(verdict: &DemoVerdict) -> Result<(), DemoError> {
-    say(&verdict.to_string());
-    if verdict.holds() { Ok(()) } else { Err(DemoError::Broken) }
 }
 
 /// Ignores errors: a reader that closes our output does not want the rest.

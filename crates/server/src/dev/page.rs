@@ -27,13 +27,14 @@ use super::members::PAGE_OFFSET;
 use super::supervisor::{Action, Control, Refusal, State};
 use super::{DOMAIN, PASSWORD, ROOM, SERVICE_DOMAIN};
 use crate::http::listener::{self, Routes};
-use crate::http::{answer, text};
+use crate::http::{answer, html, text};
 use guard::Guard;
 use home::Home;
 
 /// The running listener. Dropping this stops it.
 pub(super) struct Page {
-    url: String,
+    /// The address to open, including the secret.
+    pub url: String,
     _shutdown: DropGuard,
 }
 
@@ -58,11 +59,6 @@ impl Page {
         let home = Home::watch(control.views.clone(), shutdown.clone());
         tokio::spawn(listener::serve(listener, Arc::new(Site { guard, control, home }), shutdown.clone()));
         Ok(Page { url, _shutdown: shutdown.drop_guard() })
-    }
-
-    /// The address to open, including the secret.
-    pub(super) fn url(&self) -> &str {
-        &self.url
     }
 }
 
@@ -94,7 +90,7 @@ impl Routes for Site {
             return response;
         }
         match route {
-            Route::Document => document::response(),
+            Route::Document => html(document::HTML, &document::POLICY),
             _ if !self.guard.accepts_secret(&request.headers) => {
                 let advice = "missing or wrong secret; open the whole address that `conclave dev` printed";
                 let mut response = refuse(StatusCode::UNAUTHORIZED, advice);

@@ -2,12 +2,12 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use expect_test::{Expect, expect};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::listener::{CONNECTION_MAX, CONNECTIONS_PER_ADDRESS_MAX, HEAD_BYTES_MAX, HEADERS_MAX};
+use super::listener::{CONNECTION_MAX, CONNECTIONS_PER_ADDRESS_MAX, HEAD_BYTES_MAX, HEADERS_MAX, serve};
 use super::*;
 
 struct Watched {
@@ -15,13 +15,7 @@ struct Watched {
     ready: Arc<AtomicBool>,
     /// How often somebody has looked at the cluster.
     looks: Arc<AtomicU32>,
-    shutdown: CancellationToken,
-}
-
-impl Drop for Watched {
-    fn drop(&mut self) {
-        self.shutdown.cancel();
-    }
+    _shutdown: DropGuard,
 }
 
 async fn watched() -> Watched {
@@ -43,7 +37,7 @@ async fn watched() -> Watched {
         })),
     };
     tokio::spawn(serve(listener, Arc::new(answers), shutdown.clone()));
-    Watched { address, ready, looks, shutdown }
+    Watched { address, ready, looks, _shutdown: shutdown.drop_guard() }
 }
 
 impl Watched {
@@ -58,76 +52,31 @@ impl Watched {
         answer.lines().filter(|line| !line.starts_with("date: ")).map(|line| format!("{line}\n")).collect()
     }
 
-    async fn check(&self, request: &str, expected: Expect) {
-        expected.assert_eq(&self.said(format!("{request} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await);
+    async fn ask(&self, request: &str) -> String {
+        self.said(format!("{request} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await
     }
+}
+
+/// A whole plain-text response. `headers` are those beyond the usual ones.
+fn plain(status: &str, headers: &str, length: usize, body: &str) -> String {
+    let usual = "content-type: text/plain; charset=utf-8\ncache-control: no-store\n";
+    format!("HTTP/1.1 {status}\n{usual}{headers}connection: close\ncontent-length: {length}\n\n{body}")
 }
 
 #[tokio::test]
 async fn health_and_readiness_are_told_with_the_reason() {
     let watched = watched().await;
-    watched
-        .check(
-            "GET /healthz",
-            expect![[r#"
-        HTTP/1.1 200 OK
-        content-type: text/plain; charset=utf-8
-        cache-control: no-store
-        connection: close
-        content-length: 3
-
-        ok
-    "#]],
-        )
-        .await;
-    watched
-        .check(
-            "GET /readyz",
-            expect![[r#"
-        HTTP/1.1 503 Service Unavailable
-        content-type: text/plain; charset=utf-8
-        cache-control: no-store
-        connection: close
-        content-length: 20
-
-        shard 3 has no home
-    "#]],
-        )
-        .await;
+    assert_eq!(watched.ask("GET /healthz").await, plain("200 OK", "", 3, "ok\n"));
+    assert_eq!(watched.ask("GET /readyz").await, plain("503 Service Unavailable", "", 20, "shard 3 has no home\n"));
     watched.ready.store(true, Ordering::SeqCst);
-    watched
-        .check(
-            "GET /readyz?verbose",
-            expect![[r#"
-        HTTP/1.1 200 OK
-        content-type: text/plain; charset=utf-8
-        cache-control: no-store
-        connection: close
-        content-length: 3
-
-        ok
-    "#]],
-        )
-        .await;
-    watched
-        .check(
-            "HEAD /readyz",
-            expect![[r#"
-        HTTP/1.1 200 OK
-        content-type: text/plain; charset=utf-8
-        cache-control: no-store
-        connection: close
-        content-length: 3
-
-    "#]],
-        )
-        .await;
+    assert_eq!(watched.ask("GET /readyz?verbose").await, plain("200 OK", "", 3, "ok\n"));
+    assert_eq!(watched.ask("HEAD /readyz").await, plain("200 OK", "", 3, ""));
 }
 
 #[tokio::test]
 async fn metrics_are_text_that_prometheus_reads() {
     let watched = watched().await;
-    let said = watched.said(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+    let said = watched.ask("GET /metrics").await;
     assert!(said.starts_with("HTTP/1.1 200 OK\n"), "{said}");
     assert!(said.contains("\ncontent-type: text/plain; version=0.0.4; charset=utf-8\n"), "{said}");
     assert!(said.contains("\nconclave_sessions 0\n") && !said.contains("# EOF"), "{said}");
@@ -146,9 +95,8 @@ async fn metrics_are_text_that_prometheus_reads() {
 async fn many_viewers_cost_one_look_a_second() {
     let watched = watched().await;
     let start = Instant::now();
-    let ask = async |path: &str| watched.said(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await;
-    let all = futures_util::future::join_all((0..20).map(|_| ask("/status.json"))).await;
-    let word = ask("/can-stop").await;
+    let all = futures_util::future::join_all((0..20).map(|_| watched.ask("GET /status.json"))).await;
+    let word = watched.ask("GET /can-stop").await;
     if start.elapsed() < Duration::from_secs(1) {
         assert_eq!(watched.looks.load(Ordering::SeqCst), 1);
         assert!(all.iter().all(|said| said.ends_with("\n{\"look\":0}\n")), "{all:?}");
@@ -159,7 +107,7 @@ async fn many_viewers_cost_one_look_a_second() {
 
 #[tokio::test]
 async fn the_page_for_people_may_load_nothing_from_elsewhere() {
-    let said = watched().await.said(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+    let said = watched().await.ask("GET /").await;
     assert!(said.starts_with("HTTP/1.1 200 OK\n"), "{said}");
     assert!(said.contains("\ncontent-security-policy: default-src 'none'; connect-src 'self'; "), "{said}");
     assert!(said.ends_with("</html>\n"), "{said}");
@@ -168,35 +116,10 @@ async fn the_page_for_people_may_load_nothing_from_elsewhere() {
 #[tokio::test]
 async fn anything_else_is_refused() {
     let watched = watched().await;
-    watched
-        .check(
-            "GET /rooms",
-            expect![[r#"
-                HTTP/1.1 404 Not Found
-                content-type: text/plain; charset=utf-8
-                cache-control: no-store
-                connection: close
-                content-length: 86
-
-                unknown path; valid paths are /, /status.json, /can-stop, /metrics, /healthz, /readyz
-            "#]],
-        )
-        .await;
-    watched
-        .check(
-            "POST /metrics",
-            expect![[r#"
-        HTTP/1.1 405 Method Not Allowed
-        content-type: text/plain; charset=utf-8
-        cache-control: no-store
-        allow: GET, HEAD
-        connection: close
-        content-length: 36
-
-        method not allowed; use GET or HEAD
-    "#]],
-        )
-        .await;
+    let body = "unknown path; valid paths are /, /status.json, /can-stop, /metrics, /healthz, /readyz\n";
+    assert_eq!(watched.ask("GET /rooms").await, plain("404 Not Found", "", 86, body));
+    let body = "method not allowed; use GET or HEAD\n";
+    assert_eq!(watched.ask("POST /metrics").await, plain("405 Method Not Allowed", "allow: GET, HEAD\n", 36, body));
     let head = format!("GET /healthz HTTP/1.1\r\nHost: localhost\r\nX: {}\r\n\r\n", "x".repeat(2 * HEAD_BYTES_MAX));
     assert!(watched.said(head.as_bytes()).await.starts_with("HTTP/1.1 431 "));
     let fields = "X: x\r\n".repeat(HEADERS_MAX + 1);

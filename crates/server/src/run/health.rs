@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use conclave_cluster::meta::NodeEntry;
 use conclave_node::membership::Cluster;
-use conclave_node::shards::shard_task::Replicas;
+use conclave_node::shards::shard_task::{ReplicaFigures, Replicas};
 use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
 use conclave_raft::{Group, Leader};
 
@@ -56,11 +56,7 @@ fn leads(group: &Group) -> bool {
     matches!(group.leader().now(), Leader::Us(_))
 }
 
-fn shard_figures(
-    cluster: &Cluster,
-    shard: u16,
-    figures: Option<&conclave_node::shards::shard_task::ReplicaFigures>,
-) -> ShardFigures {
+fn shard_figures(cluster: &Cluster, shard: u16, figures: Option<&ReplicaFigures>) -> ShardFigures {
     let status = cluster.group(shard).map(|group| group.status());
     ShardFigures {
         shard: Some(shard),

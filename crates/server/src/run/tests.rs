@@ -27,6 +27,12 @@ pub(crate) fn settings(dir: &Path, more: &[(&str, &str)]) -> Settings {
     Settings::load(None, environment, &SettingFlags::default()).unwrap()
 }
 
+pub(crate) async fn lone_node() -> (tempfile::TempDir, Running) {
+    let dir = tempfile::tempdir().unwrap();
+    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    (dir, running)
+}
+
 async fn refusal(settings: Settings, dir: &Path) -> String {
     let error = Running::start(settings).await.err().unwrap();
     error.to_string().replace(dir.to_str().unwrap(), "DIR")
@@ -34,8 +40,7 @@ async fn refusal(settings: Settings, dir: &Path) -> String {
 
 #[tokio::test]
 async fn a_node_that_stopped_listens_no_more_and_can_start_again() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let (dir, running) = lone_node().await;
     let address = running.node.addresses.c2s[0];
     assert_ne!(address.port(), 0);
     // This silent client must not delay the node's shutdown.
@@ -82,8 +87,7 @@ async fn only_its_user_can_administer_a_node() {
 
 #[tokio::test]
 async fn the_sessions_of_a_deleted_account_end() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let (_dir, running) = lone_node().await;
     running.node.accounts.add("romeo", "secret").await.unwrap();
     let handle = running.node.sessions.begin(&BareJid::parse("romeo@localhost").unwrap(), 0, "phone").unwrap();
     running.node.accounts.delete("romeo").await.unwrap();
@@ -99,11 +103,10 @@ async fn what_a_node_is_told_of_the_service_counts_at_the_beginning_only() {
     running.stop().await;
     let running = Running::start(settings(dir.path(), &[("CONCLAVE_ROOMS_MAX", "7")])).await.unwrap();
     assert_eq!(holds(&running, "rooms_max"), "5");
-    let terms = conclave_node::shards::home_terms::follow(&running.node.settings, [0; 32], running.node.cluster.meta());
+    let mut terms = conclave_node::shards::home_terms::follow(&running.node.settings, [0; 32], running.node.cluster.meta());
     assert_eq!(terms.borrow().rooms_max, 5);
     let set = |key: &str, value: &str| MetaRequest::Set { key: key.to_owned(), value: value.to_owned() };
     running.node.cluster.ask(set("rooms_max", "9")).await.unwrap();
-    let mut terms = terms;
     let followed = terms.wait_for(|terms| terms.rooms_max == 9);
     tokio::time::timeout(Duration::from_secs(10), followed).await.unwrap().unwrap();
     running.stop().await;

@@ -11,22 +11,7 @@ const VOTERS: usize = 3;
 impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
     pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeLine>, groups: Vec<GroupLine>) -> ClusterStatus {
-        let (health, reasons) = (ClusterHealth::Healthy, Vec::new());
-        let (time, last_backup, warnings, may_stop, failovers) = (0, None, Vec::new(), Vec::new(), Vec::new());
-        let mut status = ClusterStatus {
-            cluster,
-            told_by,
-            feature_level,
-            health,
-            reasons,
-            nodes,
-            groups,
-            time,
-            warnings,
-            may_stop,
-            last_backup,
-            failovers,
-        };
+        let mut status = ClusterStatus { cluster, told_by, feature_level, nodes, groups, ..ClusterStatus::default() };
         status.judge_leaders();
         status.judge_nodes();
         status.judge_replicas();
@@ -60,11 +45,8 @@ impl ClusterStatus {
     fn judge_leaders(&mut self) {
         let homeless: Vec<Option<u16>> = self.groups.iter().filter(|group| !group.is_led()).map(|group| group.shard).collect();
         if !homeless.is_empty() {
-            let verb = if homeless.len() == 1 { "has" } else { "have" };
-            self.say(
-                ClusterHealth::Unavailable,
-                format!("{} {verb} no reachable leader; check that a majority of the replicas is running", named(&homeless)),
-            );
+            let text = format!("{} no reachable leader; check that a majority of the replicas is running", have(&homeless));
+            self.say(ClusterHealth::Unavailable, text);
         }
     }
 
@@ -92,12 +74,8 @@ impl ClusterStatus {
             NodeStands::Silent if self.is_missed(line) => {
                 format!("node {node} is not responding: restart it if it is not running")
             }
-            NodeStands::Down => {
-                format!("node {node} is down: restart it, or remove it with `conclave cluster remove {node}`")
-            }
-            NodeStands::Silent => {
-                format!("node {node} is not responding; the other nodes have not declared it down yet")
-            }
+            NodeStands::Down => format!("node {node} is down: restart it, or remove it with `conclave cluster remove {node}`"),
+            NodeStands::Silent => format!("node {node} is not responding; the other nodes have not declared it down yet"),
             NodeStands::Drained => {
                 format!("node {node} is drained: it accepts no clients until a restart or `conclave cluster undrain {node}`")
             }
@@ -121,19 +99,11 @@ impl ClusterStatus {
     }
 
     fn judge_replicas(&mut self) {
-        let members = self.members();
-        let short = |group: &&GroupLine| group.voters.len() < members.min(VOTERS);
+        let replicas = self.members().min(VOTERS);
+        let short = |group: &&GroupLine| group.voters.len() < replicas;
         let few: Vec<Option<u16>> = self.groups.iter().filter(short).map(|group| group.shard).collect();
         if !few.is_empty() {
-            let replicas = members.min(VOTERS);
-            self.say(
-                ClusterHealth::Degraded,
-                format!(
-                    "{} {} fewer than {replicas} replicas; more are being added",
-                    named(&few),
-                    if few.len() == 1 { "has" } else { "have" }
-                ),
-            );
+            self.say(ClusterHealth::Degraded, format!("{} fewer than {replicas} replicas; more are being added", have(&few)));
         }
         let is_up = |node: u32| self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
         let late = |group: &&GroupLine| group.behind.iter().any(|behind| behind.entries > BEHIND_MAX && is_up(behind.node));
@@ -153,4 +123,9 @@ impl ClusterStatus {
         self.health = self.health.max(health);
         self.reasons.push(reason);
     }
+}
+
+/// `shard 3 has`, or `meta and shard 3 have`.
+fn have(groups: &[Option<u16>]) -> String {
+    format!("{} {}", named(groups), if groups.len() == 1 { "has" } else { "have" })
 }

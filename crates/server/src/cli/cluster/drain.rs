@@ -9,7 +9,7 @@ use clap::Args;
 use super::say;
 use super::wait::{Pending, look, poll};
 use crate::admin::after_drain::AfterDrain;
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::cluster::{ClusterStatus, NodeLine};
 use crate::admin::operations::undrain::Undrain;
 use crate::admin::{AdminRequest, AdminResponse};
@@ -39,8 +39,8 @@ pub struct ClusterDrain {
 }
 
 pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    let number = number.map_or_else(|| asked_node(which), Ok)?;
-    let AdminResponse::CanStop { reasons } = ask(which, &AdminRequest::CanStop { node: number })? else {
+    let number = number.map_or_else(|| status(which).map(|status| status.told_by), Ok)?;
+    let AdminResponse::CanStop { reasons } = obtain(which, &AdminRequest::CanStop { node: number })? else {
         return Err(AskError::strange());
     };
     if reasons.is_empty() {
@@ -53,7 +53,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     let number = match asked.node {
         Some(number) if asked.linger == 0 => number,
         number => {
-            let itself = asked_node(which)?;
+            let itself = status(which)?.told_by;
             if number.is_some_and(|number| number != itself) {
                 let text = format!(
                     "--linger works only for the local node, which is node {itself}; run the command on the node to drain"
@@ -64,12 +64,12 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         }
     };
     if asked.linger > 0 {
-        ask(which, &AdminRequest::Linger { seconds: asked.linger })?;
+        obtain(which, &AdminRequest::Linger { seconds: asked.linger })?;
     }
     if asked.when_safe {
         drain_when_safe(number, None, which, out)?;
     } else {
-        ask(which, &AdminRequest::Drain { node: number })?;
+        obtain(which, &AdminRequest::Drain { node: number })?;
     }
     if !asked.wait {
         let said = format!("node {number} is draining; it is done when `conclave cluster status` shows `drained`");
@@ -92,7 +92,7 @@ pub(super) fn drain_when_safe(
 ) -> Result<(), AskError> {
     let (began, mut said) = (Instant::now(), Vec::new());
     loop {
-        let AdminResponse::Drains { waits, .. } = ask(which, &AdminRequest::DrainWhenSafe { node: number })? else {
+        let AdminResponse::Drains { waits, .. } = obtain(which, &AdminRequest::DrainWhenSafe { node: number })? else {
             return Err(AskError::strange());
         };
         if waits.is_empty() {
@@ -115,7 +115,7 @@ pub(super) fn drain_when_safe(
 /// Waits until a node that is being drained has no clients any more.
 pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), AskError> {
     loop {
-        match ask(which, &AdminRequest::DrainWhenSafe { node: number })? {
+        match obtain(which, &AdminRequest::DrainWhenSafe { node: number })? {
             AdminResponse::Drains { is_done: true, .. } => return Ok(()),
             AdminResponse::Drains { .. } => sleep(AGAIN / 5),
             _ => return Err(AskError::strange()),
@@ -144,7 +144,7 @@ fn not_safe(number: u32, reasons: &[String]) -> String {
 
 pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
     let number = request.node;
-    let AdminResponse::Undrains { ending } = ask(which, &AdminRequest::Undrain(request.clone()))? else {
+    let AdminResponse::Undrains { ending } = obtain(which, &AdminRequest::Undrain(request.clone()))? else {
         return Err(AskError::strange());
     };
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
@@ -158,18 +158,8 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
 }
 
 pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, AskError> {
-    match ask(which, &AdminRequest::ClusterStatus)? {
+    match obtain(which, &AdminRequest::ClusterStatus)? {
         AdminResponse::Cluster(status) => Ok(status),
         _ => Err(AskError::strange()),
     }
-}
-
-/// The number of the node that is asked.
-fn asked_node(which: &WhichNode) -> Result<u32, AskError> {
-    Ok(status(which)?.told_by)
-}
-
-/// Each request opens a new connection, because the node closes idle ones.
-fn ask(which: &WhichNode, ask: &AdminRequest) -> Result<AdminResponse, AskError> {
-    connect(which)?.obtain(ask)
 }

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::cluster::utc;
 use crate::admin::events::NodeEvent;
 use crate::admin::{AdminRequest, AdminResponse};
@@ -10,7 +10,7 @@ use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
 
 pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
-    let AdminResponse::Events { events } = connect(which)?.obtain(&AdminRequest::Events)? else {
+    let AdminResponse::Events { events } = obtain(which, &AdminRequest::Events)? else {
         return Err(AskError::strange());
     };
     let text = if form.json { listing::json(&events)? } else { lines(&events) };

@@ -144,16 +144,7 @@ mod tests {
         use NodeStands::{Down, Drained, Invited, Serving};
         let stands = [Serving, Serving, Drained, Down, Invited];
         let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands)).collect();
-        let meta = GroupLine {
-            shard: None,
-            leader: Some(1),
-            preferred: None,
-            voters: vec![1, 2, 3],
-            learners: Vec::new(),
-            committed: None,
-            applied: None,
-            behind: Vec::new(),
-        };
+        let meta = GroupLine { leader: Some(1), voters: vec![1, 2, 3], ..GroupLine::default() };
         let status = ClusterStatus::new("c".to_owned(), 1, 3, nodes, vec![meta]);
         assert_eq!(in_turn(&status).iter().map(|node| node.node).collect::<Vec<_>>(), [3, 4, 2, 1]);
     }

@@ -7,10 +7,12 @@ use clap::Parser;
 use expect_test::expect;
 
 use super::*;
-use crate::admin::cluster::{Behind, ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, PendingResponse};
+use crate::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands};
 use crate::admin::events::NodeEvent;
 use crate::admin::{Target, scripted_node};
-use crate::cli::args::{Arguments, Command};
+use crate::cli::args::Arguments;
+use crate::cli::program;
+use crate::run::tests::lone_node;
 
 /// A cluster that records its requests. Before the third upgrade the last node gets the new version.
 #[derive(Default)]
@@ -26,34 +28,34 @@ impl Target for Asked {
     }
 }
 
+#[tonic::async_trait]
 impl Membership for Asked {
-    fn status(&self) -> PendingResponse<'_, ClusterStatus> {
-        Box::pin(async { Ok(three()) })
+    async fn status(&self) -> Result<ClusterStatus, String> {
+        Ok(three())
     }
 
-    fn invite(&self, peer: String) -> PendingResponse<'_, String> {
+    async fn invite(&self, peer: String) -> Result<String, String> {
         self.0.lock().unwrap().push(format!("invite {peer}"));
-        Box::pin(async { Ok("TOKEN".to_owned()) })
+        Ok("TOKEN".to_owned())
     }
 
-    fn drain(&self, node: u32) -> PendingResponse<'_, ()> {
+    async fn drain(&self, node: u32) -> Result<(), String> {
         self.0.lock().unwrap().push(format!("drain {node}"));
-        Box::pin(async { Ok(()) })
+        Ok(())
     }
 
-    fn remove(&self, node: u32) -> PendingResponse<'_, ()> {
-        Box::pin(async move { Err(format!("node {node} still has replicas; drain it first")) })
+    async fn remove(&self, node: u32) -> Result<(), String> {
+        Err(format!("node {node} still has replicas; drain it first"))
     }
 
-    fn upgrade(&self) -> PendingResponse<'_, Upgraded> {
+    async fn upgrade(&self) -> Result<Upgraded, String> {
         let mut asked = self.0.lock().unwrap();
         asked.push("upgrade".to_owned());
-        let outcome = match asked.iter().filter(|what| *what == "upgrade").count() {
+        match asked.iter().filter(|what| *what == "upgrade").count() {
             1 => Ok(Upgraded { from: 1, to: 1 }),
             2 => Err("node 3 does not speak feature level 2".to_owned()),
             _ => Ok(Upgraded { from: 1, to: 2 }),
-        };
-        Box::pin(async { outcome })
+        }
     }
 }
 
@@ -77,20 +79,11 @@ fn three() -> ClusterStatus {
         });
         NodeLine { version, feature_level, incarnation, figures, ..NodeLine::for_tests(node, stands) }
     };
-    let group = |shard: Option<u16>, leader, behind: &[Behind]| GroupLine {
-        shard,
-        leader,
-        preferred: None,
-        voters: vec![1, 2, 3],
-        learners: Vec::new(),
-        committed: leader.map(|_| 4711),
-        applied: leader.map(|_| 4711),
-        behind: behind.to_vec(),
-    };
+    let group = |shard, leader, behind: &[(u32, u64)]| GroupLine::for_tests(shard, leader, &[1, 2, 3], behind);
     let mut groups = vec![group(None, Some(1), &[])];
     groups.extend((0..5).map(|shard| group(Some(shard), Some(1 + u32::from(shard) % 2), &[])));
-    groups.push(group(Some(5), None, &[]));
-    groups.push(group(Some(6), Some(2), &[Behind { node: 3, entries: 12 }]));
+    groups.push(GroupLine { committed: None, applied: None, ..group(Some(5), None, &[]) });
+    groups.push(group(Some(6), Some(2), &[(3, 12)]));
     groups.push(GroupLine { learners: vec![4], ..group(Some(7), Some(2), &[]) });
     let nodes =
         [(1, NodeStands::Serving, 4), (2, NodeStands::Draining, 1), (3, NodeStands::Down, 12), (4, NodeStands::Invited, 0)];
@@ -103,16 +96,8 @@ fn three() -> ClusterStatus {
     status
 }
 
-/// Runs the words as typed after `conclave cluster`. Returns the output, or the reason why it failed.
 fn typed(words: &str, dir: &Path) -> String {
-    let line = words.replace("DIR", dir.to_str().unwrap());
-    let arguments = ["conclave", "cluster"].into_iter().chain(line.split(' '));
-    let Command::Cluster(cluster) = Arguments::try_parse_from(arguments).unwrap().command else { panic!("{words}") };
-    let mut out = Vec::new();
-    let done = run(&cluster, &mut out);
-    let not = done.err().map_or_else(String::new, |error| format!("not done: {error}\n"));
-    let said = String::from_utf8(out).unwrap() + &not;
-    said.replace(dir.to_str().unwrap(), "DIR")
+    program::typed("cluster", words, dir)
 }
 
 #[test]
@@ -154,16 +139,7 @@ fn a_cluster_is_seen_at_a_glance() {
     "#]]
     .assert_eq(&table::of(&three()));
     let alone = NodeLine { feature_level: 2, ..NodeLine::for_tests(1, NodeStands::Serving) };
-    let group = |shard| GroupLine {
-        shard,
-        leader: Some(1),
-        preferred: None,
-        voters: vec![1],
-        learners: Vec::new(),
-        committed: Some(1),
-        applied: Some(1),
-        behind: Vec::new(),
-    };
+    let group = |shard| GroupLine::for_tests(shard, Some(1), &[1], &[]);
     let groups = [None].into_iter().chain((0..16).map(Some)).map(group).collect();
     expect![[r#"
         healthy
@@ -244,8 +220,7 @@ fn a_token_comes_from_the_command_line_or_a_file() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_the_messages_about_damage_name_exists() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = crate::run::Running::start(crate::run::tests::settings(dir.path(), &[])).await.unwrap();
+    let (dir, running) = lone_node().await;
     let path = dir.path().to_owned();
     let refused = tokio::task::spawn_blocking(move || typed("accept-loss --dir DIR", &path)).await.unwrap();
     assert!(refused.contains("another process"), "{refused}");

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -64,6 +62,6 @@ fn each_shell_completes_the_commands_and_flags_that_people_use() {
 #[test]
 fn a_directory_that_cannot_be_made_is_named() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let error = run(file.path()).unwrap_err().to_string();
+    let error = run(file.path()).unwrap_err();
     assert!(error.contains(file.path().to_str().unwrap()), "{error}");
 }

@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used)]
-
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::net::UnixListener;
@@ -9,7 +7,7 @@ use std::time::Duration;
 use conclave_config::Addresses;
 use tempfile::tempdir;
 
-use super::{probe, reachable, run};
+use super::{get, reachable, run};
 use crate::admin::{AdminResponse, NodeStatus, scripted_node, socket};
 use crate::cli::args::WhichNode;
 
@@ -92,9 +90,9 @@ fn each_reason_says_what_to_do() {
 #[test]
 fn a_listener_that_says_nothing_or_nonsense_is_no_node() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let error = probe::get(silent.local_addr().unwrap(), "/healthz", Duration::from_millis(50)).unwrap_err();
+    let error = get(silent.local_addr().unwrap(), "/healthz", Duration::from_millis(50)).unwrap_err();
     assert_eq!(error.kind(), std::io::ErrorKind::TimedOut);
-    let error = probe::get(http("OK", ""), "/healthz", Duration::from_secs(20)).unwrap_err();
+    let error = get(http("OK", ""), "/healthz", Duration::from_secs(20)).unwrap_err();
     assert_eq!(error.kind(), std::io::ErrorKind::InvalidData);
 }
 

@@ -26,7 +26,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     let mut destroyed = Vec::new();
     for IdleRoomLine { room, .. } in rooms {
         let ask = AdminRequest::RoomDestroy(RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days) });
-        match client.ask(&ask).map_err(AskError::Client)? {
+        match client.ask(&ask)? {
             AdminResponse::RoomDestroyed { room } => {
                 if !form.json {
                     writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(AskError::Output)?;

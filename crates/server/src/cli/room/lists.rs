@@ -1,7 +1,7 @@
 //! What `conclave room` lists.
 
 use super::of_room;
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{AskError, obtain};
 use crate::admin::cluster::utc;
 use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
 use crate::admin::operations::occupants::RoomOccupants;
@@ -19,7 +19,7 @@ pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, AskError>
 
 /// `membersonly=0  Only members may enter`
 pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
-    let AdminResponse::Options { options } = connect(node)?.obtain(&AdminRequest::RoomOptions(request))? else {
+    let AdminResponse::Options { options } = obtain(node, &AdminRequest::RoomOptions(request))? else {
         return Err(AskError::strange());
     };
     listing::print(&options, form, "the room has no options", |OptionLine { name, label, values, choices }| {

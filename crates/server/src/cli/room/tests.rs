@@ -1,6 +1,5 @@
 use std::path::Path;
 
-use clap::Parser;
 use conclave_cluster::delivery::answer::FoundRoom;
 use conclave_cluster::delivery::request::Search;
 use conclave_muc::change::Destruction;
@@ -10,11 +9,10 @@ use expect_test::expect;
 
 use super::*;
 use crate::admin::addresses::Domains;
-use crate::admin::cluster::PendingResponse;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
 use crate::admin::{Target, scripted_node};
-use crate::cli::args::{Arguments, Command};
+use crate::cli::program;
 
 /// A node with this many rooms. Only the first two have something special.
 struct House(usize);
@@ -35,55 +33,43 @@ impl Target for House {
     }
 }
 
+#[tonic::async_trait]
 impl Rooms for House {
     fn domains(&self) -> Domains {
         Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("conference.localhost").unwrap() }
     }
 
-    fn list(&self) -> PendingResponse<'_, Vec<RoomRow>> {
-        Box::pin(async { Ok((0..self.0).rev().map(room).collect()) })
+    async fn list(&self) -> Result<Vec<RoomRow>, String> {
+        Ok((0..self.0).rev().map(room).collect())
     }
 
-    fn show(&self, asked: BareJid) -> PendingResponse<'_, RoomShown> {
+    async fn show(&self, asked: BareJid) -> Result<RoomShown, String> {
         let exists = (0..self.0).map(room).find(|line| line.room == asked.as_str());
         let (home, epoch) = if asked.as_str().starts_with("lost") { (None, None) } else { (Some(2), Some(17)) };
-        Box::pin(async move {
-            Ok(RoomShown { room: asked.to_string(), shard: 3, home, epoch, exists, home_answered: home.is_some() })
-        })
+        Ok(RoomShown { room: asked.to_string(), shard: 3, home, epoch, exists, home_answered: home.is_some() })
     }
 
     /// Refuses with the request in its text, so that the test can see it.
-    fn act(&self, asked: BareJid, request: ServiceRequest) -> PendingResponse<'_, Result<Option<Element>, NotDone>> {
+    async fn act(&self, asked: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String> {
         let exists = (0..self.0).map(room).any(|line| line.room == asked.as_str());
-        Box::pin(async move {
-            match request {
-                _ if !exists => Ok(Err(NotDone::NoRoom)),
-                ServiceRequest::Destroy { end, idle_days: None } if end == Destruction::default() => Ok(Ok(None)),
-                request => Err(format!("{asked} is asked to {request:?}")),
-            }
-        })
+        match request {
+            _ if !exists => Ok(Err(NotDone::NoRoom)),
+            ServiceRequest::Destroy { end, idle_days: None } if end == Destruction::default() => Ok(Ok(None)),
+            request => Err(format!("{asked} is asked to {request:?}")),
+        }
     }
 
-    fn search(&self, _: Search) -> PendingResponse<'_, Vec<FoundRoom>> {
-        Box::pin(async { Ok(Vec::new()) })
+    async fn search(&self, _: Search) -> Result<Vec<FoundRoom>, String> {
+        Ok(Vec::new())
     }
 
-    fn invite(&self, _: BareJid, _: BareJid, _: Element) -> PendingResponse<'_, bool> {
-        Box::pin(async { Ok(false) })
+    async fn invite(&self, _: BareJid, _: BareJid, _: Element) -> Result<bool, String> {
+        Ok(false)
     }
 }
 
-/// Runs the words as typed after `conclave room`. Returns the output, or the reason why it failed.
 fn typed(words: &str, dir: &Path) -> String {
-    let line = words.replace("DIR", dir.to_str().unwrap());
-    let arguments = ["conclave", "room"].into_iter().chain(line.split(' '));
-    let Command::Room(room) = Arguments::try_parse_from(arguments).unwrap().command else { panic!("{words}") };
-    let mut out = Vec::new();
-    let said = match run(&room, &mut out) {
-        Ok(()) => String::from_utf8(out).unwrap(),
-        Err(error) => format!("not done: {error}\n"),
-    };
-    said.replace(dir.to_str().unwrap(), "DIR")
+    program::typed("room", words, dir)
 }
 
 #[test]

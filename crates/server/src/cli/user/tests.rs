@@ -1,26 +1,14 @@
 use std::path::Path;
 
-use clap::Parser;
 use expect_test::expect;
 
-use super::*;
-use crate::cli::args::{Arguments, Command};
+use crate::cli::program;
 use crate::run::Running;
 use crate::run::tests::settings;
 
-/// Runs the words as typed after `conclave user`. Returns the output, or the reason why it failed.
-async fn typed(words: &str, dir: &Path) -> String {
-    let line = words.replace("DIR", dir.to_str().unwrap());
-    let arguments = ["conclave", "user"].into_iter().chain(line.split(' '));
-    let Command::User(user) = Arguments::try_parse_from(arguments).unwrap().command else { panic!("{words}") };
-    let said = tokio::task::spawn_blocking(move || {
-        let mut out = Vec::new();
-        match run(&user, &mut out) {
-            Ok(()) => String::from_utf8(out).unwrap(),
-            Err(error) => format!("not done: {error}\n"),
-        }
-    });
-    said.await.unwrap().replace(dir.to_str().unwrap(), "DIR")
+async fn typed(words: &'static str, dir: &Path) -> String {
+    let dir = dir.to_owned();
+    tokio::task::spawn_blocking(move || program::typed("user", words, &dir)).await.unwrap()
 }
 
 #[tokio::test]

@@ -8,8 +8,7 @@ use conclave_client::{Connection, ConnectionError};
 use conclave_xmpp::{Element, FullJid};
 use tokio::time::Instant;
 
-/// The password of all accounts of `conclave dev`.
-const PASSWORD: &str = "password";
+use crate::dev::PASSWORD;
 
 /// A timeout that is longer than any demo. Callers set their own.
 const PATIENCE: Duration = Duration::from_secs(3600);

@@ -159,12 +159,11 @@ impl fmt::Display for DemoVerdict {
 
 #[cfg(test)]
 mod tests {
-    use expect_test::{Expect, expect};
 
     use super::*;
 
     /// `A` and `B` stay, and `C` comes back. `hears` has the messages that each of them hears, and when, in milliseconds.
-    fn check(hears: [&[(&str, u64)]; 3], more: impl FnOnce(&mut DemoLog), expected: Expect) {
+    fn verdict(hears: [&[(&str, u64)]; 3], more: impl FnOnce(&mut DemoLog)) -> (bool, String) {
         let (mut ledger, start) = (DemoLog::default(), Instant::now());
         for nick in ["A", "B", "C"] {
             ledger.enter(nick, start);
@@ -177,7 +176,14 @@ mod tests {
         }
         more(&mut ledger);
         let verdict = ledger.verdict();
-        expected.assert_eq(&format!("{verdict}\n{}\n", if verdict.holds() { "holds" } else { "broken" }));
+        (verdict.holds(), verdict.to_string())
+    }
+
+    fn report(left: &str, messages: usize, lost: &str, duplicated: &str, same_order: &str) -> String {
+        format!(
+            "longest pause for a connected client: 250 ms\nseen leaving the room: {left}\n\
+             {messages} messages; lost: {lost}; duplicated: {duplicated}; same order for all: {same_order}"
+        )
     }
 
     const ALL: &[(&str, u64)] = &[("A-1", 0), ("B-1", 50), ("C-1", 100), ("A-2", 350), ("B-2", 400)];
@@ -186,101 +192,28 @@ mod tests {
     fn all_is_well_when_those_who_stay_hear_everything_in_one_order() {
         // Nobody heard the last message of `C`, whose connection broke. `C` did not get it back either, so it does not count as
         // lost.
-        check(
-            [ALL, ALL, &[("A-1", 0), ("B-2", 400)]],
-            |_| {},
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            4 messages; lost: 0; duplicated: 0; same order for all: yes
-            holds
-        "#]],
-        );
-        check(
-            [&ALL[..4], &ALL[..4], &[]],
-            |ledger| ledger.refuse("B-2"),
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            3 messages; lost: 0; duplicated: 0; same order for all: yes
-            holds
-        "#]],
-        );
+        let expected = report("nobody", 4, "0", "0", "yes");
+        assert_eq!(verdict([ALL, ALL, &[("A-1", 0), ("B-2", 400)]], |_| {}), (true, expected));
+        let expected = report("nobody", 3, "0", "0", "yes");
+        assert_eq!(verdict([&ALL[..4], &ALL[..4], &[]], |ledger| ledger.refuse("B-2")), (true, expected));
     }
 
     #[test]
     fn each_broken_promise_is_named() {
-        check(
-            [ALL, &ALL[..4], &[]],
-            |_| {},
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            4 messages; lost: 1 (B-2); duplicated: 0; same order for all: yes
-            broken
-        "#]],
-        );
-        check(
-            [ALL, ALL, &[("C-2", 120)]],
-            |_| {},
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            5 messages; lost: 1 (C-2); duplicated: 0; same order for all: yes
-            broken
-        "#]],
-        );
-        check(
-            [ALL, ALL, &[("A-1", 0), ("A-1", 1)]],
-            |_| {},
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            4 messages; lost: 0; duplicated: 1 (A-1); same order for all: yes
-            broken
-        "#]],
-        );
-        check(
-            [ALL, ALL, &[("B-2", 0), ("A-1", 1)]],
-            |_| {},
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            4 messages; lost: 0; duplicated: 0; same order for all: no, C saw a different order
-            broken
-        "#]],
-        );
-        check(
-            [ALL, ALL, &[]],
-            |ledger| ledger.see_leave("A", "C"),
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: 1 (C)
-            4 messages; lost: 0; duplicated: 0; same order for all: yes
-            broken
-        "#]],
-        );
-        check(
-            [ALL, ALL, &[]],
-            |ledger| ledger.see_leave("C", "C"),
-            expect![[r#"
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            4 messages; lost: 0; duplicated: 0; same order for all: yes
-            holds
-        "#]],
-        );
-        check(
-            [ALL, ALL, &[]],
-            |ledger| ledger.enter("B", Instant::now()),
-            expect![[r#"
-            more than one client lost its connection: B, C
-            longest pause for a connected client: 250 ms
-            seen leaving the room: nobody
-            4 messages; lost: 0; duplicated: 0; same order for all: yes
-            broken
-        "#]],
-        );
+        let expected = report("nobody", 4, "1 (B-2)", "0", "yes");
+        assert_eq!(verdict([ALL, &ALL[..4], &[]], |_| {}), (false, expected));
+        let expected = report("nobody", 5, "1 (C-2)", "0", "yes");
+        assert_eq!(verdict([ALL, ALL, &[("C-2", 120)]], |_| {}), (false, expected));
+        let expected = report("nobody", 4, "0", "1 (A-1)", "yes");
+        assert_eq!(verdict([ALL, ALL, &[("A-1", 0), ("A-1", 1)]], |_| {}), (false, expected));
+        let expected = report("nobody", 4, "0", "0", "no, C saw a different order");
+        assert_eq!(verdict([ALL, ALL, &[("B-2", 0), ("A-1", 1)]], |_| {}), (false, expected));
+        let expected = report("1 (C)", 4, "0", "0", "yes");
+        assert_eq!(verdict([ALL, ALL, &[]], |ledger| ledger.see_leave("A", "C")), (false, expected));
+        let expected = report("nobody", 4, "0", "0", "yes");
+        assert_eq!(verdict([ALL, ALL, &[]], |ledger| ledger.see_leave("C", "C")), (true, expected));
+        let expected = format!("more than one client lost its connection: B, C\n{}", report("nobody", 4, "0", "0", "yes"));
+        assert_eq!(verdict([ALL, ALL, &[]], |ledger| ledger.enter("B", Instant::now())), (false, expected));
         assert!(!DemoLog::default().verdict().holds());
     }
 }

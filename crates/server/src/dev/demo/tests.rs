@@ -1,12 +1,10 @@
 use super::*;
-use crate::run::Running;
-use crate::run::tests::settings;
+use crate::run::tests::lone_node;
 
 /// The speakers share one node. That is enough to see that they enter, speak and hear.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_three_chat() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let (_dir, running) = lone_node().await;
     for (account, _) in SPEAKERS {
         running.node.accounts.add(account, "password").await.unwrap();
     }

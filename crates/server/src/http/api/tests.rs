@@ -20,6 +20,10 @@ fn example(call: &'static Call) -> Arguments {
     arguments(call, path, query, body).unwrap_or_else(|problem| panic!("{}: {problem:?}", call.id))
 }
 
+fn call(id: &str) -> &'static Call {
+    all().find(|call| call.id == id).unwrap()
+}
+
 /// Whether a response conforms to its schema.
 fn conforms(schema: &Value, value: &Value) -> bool {
     match (type_of(schema), value) {
@@ -71,18 +75,14 @@ fn calls_have_examples_that_they_take_and_names_of_their_own() {
 
 #[test]
 fn what_is_told_to_the_log_has_no_secret() {
-    let add = all().find(|call| call.id == "add_account").unwrap();
-    assert_eq!(add.loggable(&example(add)), r#"name="romeo""#);
-    let affiliate = all().find(|call| call.id == "set_affiliation").unwrap();
-    assert_eq!(
-        affiliate.loggable(&example(affiliate)),
-        r#"room="garden" jid="juliet@example.org" affiliation="member" seconds=1"#
-    );
+    let logged = |id| call(id).loggable(&example(call(id)));
+    assert_eq!(logged("add_account"), r#"name="romeo""#);
+    assert_eq!(logged("set_affiliation"), r#"room="garden" jid="juliet@example.org" affiliation="member" seconds=1"#);
 }
 
 #[test]
 fn every_wrong_field_is_named_with_its_place() {
-    let create = all().find(|call| call.id == "create_room").unwrap();
+    let create = call("create_room");
     let body = json!({"owner": 7, "options": {"a/b": null}, "affiliations": {"a@b": "king"}, "colour": "red"});
     let problem = arguments(create, Vec::new(), vec![("x".to_owned(), String::new())], Some(body)).err().unwrap();
     let said = "x is an unknown parameter; this request takes no query parameters; #/name is missing; #/owner must be a \
@@ -94,7 +94,7 @@ fn every_wrong_field_is_named_with_its_place() {
 
 #[test]
 fn options_are_texts_for_the_form() {
-    let set = all().find(|call| call.id == "set_room_options").unwrap();
+    let set = call("set_room_options");
     let options = json!({"a": true, "b": false, "c": 50, "d": "x", "e": ["x", "y"], "f": []});
     let body = Some(json!({"options": options}));
     let given = arguments(set, vec![("room", "garden".to_owned())], Vec::new(), body).unwrap_or_else(|_| panic!());

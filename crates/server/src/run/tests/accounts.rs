@@ -1,11 +1,6 @@
-use std::path::Path;
-
 use conclave_node::membership::accounts::*;
-use expect_test::expect;
 
 use super::*;
-use crate::run::Running;
-use crate::run::tests::settings;
 
 async fn start(directory: &Path) -> Running {
     Running::start(settings(directory, &[("CONCLAVE_DOMAIN", "example.org")])).await.unwrap()

@@ -9,8 +9,6 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::*;
-use crate::run::Running;
-use crate::run::tests::settings;
 
 /// No step of these tests takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -28,8 +26,7 @@ async fn talk(tcp: &mut TcpStream, say: &str, hear: &str) {
 /// Simulating a peer that stops acknowledging needs privileges, so the test reads the socket's timeout option instead.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_is_gone_is_noticed() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let (_dir, running) = lone_node().await;
     running.node.accounts.add("romeo", "password").await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -57,8 +54,7 @@ async fn a_client_that_is_gone_is_noticed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_does_not_outlast_its_account() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let (_dir, running) = lone_node().await;
     let accounts = &running.node.accounts;
     accounts.add("romeo", "password").await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -7,7 +7,6 @@ use NodeStands::{Down, Drained, Serving};
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::*;
-use crate::run::Running;
 
 /// Every drain is over at once. `script` gets whether a drain was asked for, and how many statuses were since.
 fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'static) -> tempfile::TempDir {
@@ -114,8 +113,7 @@ fn alarms_keep_no_node_from_stopping() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_status_shows_the_alarm_of_a_running_node() {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(crate::run::tests::settings(dir.path(), &[])).await.unwrap();
+    let (dir, running) = lone_node().await;
     // The node's periodic checks would clear any other alarm whose cause is missing.
     running.node.metrics.alarms.set(Alarm::OpenFiles, Some("no files\nare left".to_owned()));
     let path = dir.path().to_owned();
