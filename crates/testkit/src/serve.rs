@@ -27,9 +27,7 @@ pub struct Serving {
 impl Program {
     /// Returns when the node answers commands.
     pub fn serve(self, dir: &Path, settings: &str) -> Serving {
-        let node = self.spawn_serve(dir, settings, &[]);
-        node.await_said("listening for clients on ");
-        node
+        self.spawn_serve(dir, settings, &[]).listening()
     }
 
     /// Returns at once. `settings` is TOML, without the directory of the data, which this function sets.
@@ -54,6 +52,13 @@ impl Program {
 }
 
 impl Serving {
+    /// Waits until the node answers commands.
+    #[track_caller]
+    pub fn listening(self) -> Serving {
+        self.await_said("listening for clients on ");
+        self
+    }
+
     /// Waits for the next notification to the service manager that contains `word`.
     #[track_caller]
     pub fn await_word(&self, word: &str) -> String {
@@ -84,6 +89,12 @@ impl Serving {
 
     pub fn signal(&self, signal: Signal) {
         send_signal(self.process.0.id(), signal);
+    }
+
+    /// Sends the signal, and waits for the exit.
+    pub fn end(&mut self, signal: Signal) -> ExitStatus {
+        self.signal(signal);
+        self.wait()
     }
 
     /// Waits until the node has ended.

@@ -5,7 +5,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use conclave_client::login;
@@ -13,6 +13,10 @@ use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::{AdminRequest, AdminResponse, NodeStatus};
 use conclave_testkit::{Dev, Program, Serving, net};
 use conclave_xmpp::{FullJid, Jid};
+use rcgen::{CertificateParams, KeyPair};
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore};
 
 pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
 
@@ -112,6 +116,10 @@ impl Reach for Serving {
 
 pub static HEADER: LazyLock<String> = LazyLock::new(|| login::header(&Jid::parse("localhost").unwrap()));
 
+pub fn join(room: &str, nick: &str) -> String {
+    format!("<presence to='{room}@conference.localhost/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+}
+
 /// A client that sends and reads plain bytes.
 pub struct Client {
     pub tcp: TcpStream,
@@ -130,8 +138,7 @@ impl Client {
         let jid = FullJid::parse(&format!("{user}@localhost/{resource}")).unwrap();
         let mut client = Client::connect(c2s);
         for step in &login::steps(&jid, "password")[..steps] {
-            client.send(&step.say);
-            client.until(step.mark);
+            client.ask(&step.say, step.mark);
         }
         client
     }
@@ -156,6 +163,13 @@ impl Client {
             }
             assert!(self.read() && start.elapsed() < LIMIT, "\"{what}\" did not come, but: {}", self.received);
         }
+    }
+
+    /// Sends `text`, and reads until `what` has come.
+    #[track_caller]
+    pub fn ask(&mut self, text: &str, what: &str) -> String {
+        self.send(text);
+        self.until(what)
     }
 
     /// Reads to the end of the connection.
@@ -188,10 +202,13 @@ impl Client {
 
     /// Enters a room and waits until it is in.
     pub fn enter(&mut self, room: &str, nick: &str) {
-        self.send(&format!(
-            "<presence to='{room}@conference.localhost/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
-        ));
-        self.until("<subject");
+        self.ask(&join(room, nick), "<subject");
+    }
+
+    /// Enters a new room, and unlocks it.
+    pub fn create_room(&mut self, room: &str, nick: &str) {
+        self.enter(room, nick);
+        self.open_room(room);
     }
 
     /// Opens a room that it has just created.
@@ -244,8 +261,7 @@ pub struct Bystanders {
 impl Bystanders {
     pub fn of(server: &Running) -> Bystanders {
         let mut one = server.bind("user2", "bystander");
-        one.enter("bench", "One");
-        one.open_room("bench");
+        one.create_room("bench", "One");
         let mut other = server.bind("user3", "bystander");
         other.enter("bench", "Other");
         Bystanders { one, other, said: 0 }
@@ -258,4 +274,40 @@ impl Bystanders {
         self.one.say("bench", &text);
         self.other.until(&format!("<body>{text}</body>"));
     }
+}
+
+/// A self-signed certificate with its key.
+pub struct SelfSigned {
+    pub certificate: rcgen::Certificate,
+    pub key: KeyPair,
+}
+
+impl SelfSigned {
+    pub fn of(name: &str) -> SelfSigned {
+        let key = KeyPair::generate().unwrap();
+        SelfSigned { certificate: CertificateParams::new([name.to_owned()]).unwrap().self_signed(&key).unwrap(), key }
+    }
+
+    /// For "localhost", valid until this day.
+    pub fn ending((year, month, day): (i32, u8, u8)) -> SelfSigned {
+        let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
+        params.not_after = rcgen::date_time_ymd(year, month, day);
+        let key = KeyPair::generate().unwrap();
+        SelfSigned { certificate: params.self_signed(&key).unwrap(), key }
+    }
+
+    /// Writes one file after the other, as all programs do that renew certificates.
+    pub fn store(&self, dir: &Path) {
+        std::fs::write(dir.join("cert.pem"), self.certificate.pem()).unwrap();
+        std::fs::write(dir.join("key.pem"), self.key.serialize_pem()).unwrap();
+    }
+}
+
+/// A TLS client for "localhost" that trusts only this certificate.
+pub fn tls_client(trusted: CertificateDer<'static>) -> ClientConnection {
+    let mut roots = RootCertStore::empty();
+    roots.add(trusted).unwrap();
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
+    ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap()
 }

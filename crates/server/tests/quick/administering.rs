@@ -80,8 +80,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
     let mut owner = server.bind("user", "spade");
     let mut guest = server.bind("user3", "rake");
     // What follows the presence is answered when that is in force.
-    guest.send("<presence/><iq type='get' id='ping' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>");
-    guest.until("id='ping'");
+    guest.ask("<presence/><iq type='get' id='ping' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>", "id='ping'");
     owner.enter("garden", "Ada");
     let there = play(
         &server,
@@ -182,8 +181,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
 fn text_that_xml_does_not_allow_reaches_no_client() {
     let server = Running::start();
     let mut owner = server.bind("user", "spade");
-    owner.enter("pit", "Ada");
-    owner.open_room("pit");
+    owner.create_room("pit", "Ada");
     let (done, _, error) = typed(&server, 1, "room say pit a\u{1}b");
     assert!(!done && error.contains("a character that XML does not allow"), "{error}");
     let (done, _, error) = typed(&server, 1, "room kick pit Ada --reason a\u{1}b");

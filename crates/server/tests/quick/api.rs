@@ -3,16 +3,13 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
-use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
-use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use tokio_rustls::rustls::StreamOwned;
 
-use crate::common::CONCLAVE;
+use crate::common::{CONCLAVE, SelfSigned, tls_client};
 
 const JSON: &str = "Content-Type: application/json";
 
@@ -246,19 +243,13 @@ fn a_token_is_listed_and_refused_once_it_is_deleted() {
 #[test]
 fn other_machines_have_to_speak_tls() {
     let dir = tempfile::tempdir().unwrap();
-    let key = KeyPair::generate().unwrap();
-    let certificate = CertificateParams::new(vec!["localhost".to_owned()]).unwrap().self_signed(&key).unwrap();
-    std::fs::write(dir.path().join("cert.pem"), certificate.pem()).unwrap();
-    std::fs::write(dir.path().join("key.pem"), key.serialize_pem()).unwrap();
+    let own = SelfSigned::of("localhost");
+    own.store(dir.path());
     let settings = "domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = [\"127.0.0.1:0\"]\ncertificate = \"cert.pem\"\n\
                     key = \"key.pem\"\napi = [\"[::ffff:127.0.0.1]:0\"]\n";
     let node = CONCLAVE.serve(dir.path(), settings);
     let address = address(&node.await_said("HTTP API on https://"));
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate.der().clone()).unwrap();
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
-    let tls = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
+    let tls = tls_client(own.certificate.der().clone());
     let mut stream = BufReader::new(StreamOwned::new(tls, TcpStream::connect(address).unwrap()));
     let said = ask(&mut stream, "GET /v1/openapi.json", &[], b"");
     assert_eq!((said.status, said.json()["openapi"].as_str()), (200, Some("3.1.0")));

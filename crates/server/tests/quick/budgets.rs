@@ -2,11 +2,7 @@
 
 use conclave_testkit::{STEP_LIMIT, within};
 
-use crate::common::{Bystanders, Client, Running};
-
-fn join(room: &str) -> String {
-    format!("<presence to='{room}@conference.localhost/A'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
-}
+use crate::common::{Bystanders, Client, Running, join};
 
 fn set(server: &Running, key: &str, value: &str) {
     server.dev.on(1, &["settings", "set", key, value]);
@@ -19,8 +15,7 @@ fn is_counted(server: &Running, refusals: usize) {
 
 /// Sends a message of so many bytes to the client's own session, and returns what comes back.
 fn echo(client: &mut Client, user: &str, bytes: usize) -> String {
-    client.send(&format!("<message to='{user}@localhost/1'><body>{}</body></message>", "x".repeat(bytes)));
-    client.until("</message>")
+    client.ask(&format!("<message to='{user}@localhost/1'><body>{}</body></message>", "x".repeat(bytes)), "</message>")
 }
 
 #[test]
@@ -28,7 +23,7 @@ fn racing_sessions_create_no_more_rooms_than_their_account_may() {
     let server = Running::start_with(&[("CONCLAVE_ROOMS_PER_ACCOUNT_MAX", "5")]);
     let mut clients = ["1", "2"].map(|resource| server.bind("user", resource));
     for (number, client) in clients.iter_mut().enumerate() {
-        client.send(&(0..10).map(|room| join(&format!("r{number}-{room}"))).collect::<String>());
+        client.send(&(0..10).map(|room| join(&format!("r{number}-{room}"), "A")).collect::<String>());
     }
     let answers: Vec<_> = (0..20).map(|at| clients[at % 2].until("</presence>")).collect();
     let refused = answers.iter().filter(|answer| answer.contains("type='wait'") && answer.contains("at most 5 rooms"));
@@ -39,8 +34,7 @@ fn racing_sessions_create_no_more_rooms_than_their_account_may() {
 
     set(&server, "rooms_per_account_max", "0");
     within(STEP_LIMIT, "the limit is off", || {
-        clients[0].send(&join("more"));
-        clients[0].until("</presence>").contains("code='201'").then_some(())
+        clients[0].ask(&join("more", "A"), "</presence>").contains("code='201'").then_some(())
     });
 }
 
@@ -62,15 +56,13 @@ fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
         client.send(&format!("<iq to='admin@localhost/1' type='result' id='q'><q xmlns='q'>{}</q></iq>", "x".repeat(bytes)));
         assert!(admin.until("</iq>").contains(kind));
     }
-    client.send(&format!("<presence type='unavailable'><status>{}</status></presence>", "x".repeat(3000)));
-    client.until("code='110'");
+    client.ask(&format!("<presence type='unavailable'><status>{}</status></presence>", "x".repeat(3000)), "code='110'");
     is_counted(&server, 3);
     assert!((0..2).all(|_| !echo(&mut admin, "admin", 100_000).contains("<error")));
     bystanders.still_chat();
 
     set(&server, "account_bytes_per_minute", "0");
-    client.send("<message to='user@localhost/1'><body>mark</body></message>");
-    client.until("mark</body></message>");
+    client.ask("<message to='user@localhost/1'><body>mark</body></message>", "mark</body></message>");
     within(STEP_LIMIT, "the limit is off", || (!echo(&mut client, "user", 3000).contains("<error")).then_some(()));
 }
 
@@ -78,8 +70,7 @@ fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
 fn parked_sessions_end_when_their_queues_together_exceed_the_memory_of_their_account() {
     let server = Running::start_with(&[("CONCLAVE_ACCOUNT_MEMORY_BYTES_MAX", "1000000")]);
     let mut talker = server.bind("user2", "1");
-    talker.enter("r", "Talker");
-    talker.open_room("r");
+    talker.create_room("r", "Talker");
     for nick in ["One", "Two"] {
         let mut parked = server.bind("user", nick);
         parked.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>");

@@ -13,8 +13,7 @@ const PAGES: usize = 40;
 fn librarian(server: &Running) -> Client {
     let mut owner = server.bind("user2", "desk");
     for room in ["library", "cafe"] {
-        owner.enter(room, "Desk");
-        owner.open_room(room);
+        owner.create_room(room, "Desk");
     }
     (0..MESSAGES).for_each(|number| owner.say("library", &format!("{number} {}", "x".repeat(8000))));
     owner
@@ -120,7 +119,6 @@ fn a_session_whose_queue_another_user_has_filled_gets_the_answer_to_its_iq() {
     phone.rest();
     desk.send(&"<presence to='user@localhost/phone'/>".repeat(200));
     desk.send("<iq type='result' id='asked' to='user@localhost/phone'/>");
-    desk.send("<message type='chat' id='more' to='user@localhost/phone'><body>there?</body></message>");
-    desk.until("<error type='wait'");
+    desk.ask("<message type='chat' id='more' to='user@localhost/phone'><body>there?</body></message>", "<error type='wait'");
     resume(&server, "user", &token, 0).until("id='asked' type='result'");
 }

@@ -21,8 +21,7 @@ fn an_operator_destroys_a_room_that_its_owner_will_not() {
     assert!(told.contains("<destroy jid='hill@conference.localhost'><reason>flood &amp; mud</reason></destroy>"), "{told}");
     let (done, said) = destroy(&server, &["pit"]);
     assert!(!done && said.contains("there is no room pit@conference.localhost"), "{said}");
-    owner.enter("pit", "Ada");
-    owner.open_room("pit");
+    owner.create_room("pit", "Ada");
     let (done, said) = destroy(&server, &["pit", "--reason", &"x".repeat(1001)]);
     assert!(!done && said.contains("at most 1000 characters"), "{said}");
     assert!(destroy(&server, &["pit"]).0);

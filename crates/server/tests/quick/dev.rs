@@ -12,15 +12,9 @@ use crate::common::CONCLAVE;
 fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
     let dev = CONCLAVE.dev(&["--user", "romeo:montague"]);
     let node = &dev.nodes()[0];
-    for (field, kind) in [
-        ("node", "number"),
-        ("c2s", "string"),
-        ("c2s_tls", "string"),
-        ("http", "string"),
-        ("websocket", "string"),
-        ("peer", "string"),
-    ] {
-        assert_eq!(kind_of(&node[field]), kind, "{field} in {node}");
+    assert!(node["node"].is_number(), "{node}");
+    for field in ["c2s", "c2s_tls", "http", "websocket", "peer"] {
+        assert!(node[field].is_string(), "{field} in {node}");
     }
     assert!(dev.watched(0, "/readyz").starts_with("HTTP/1.1 200 OK\r\n"));
     assert!(dev.watched(0, "/metrics").contains("\nconclave_sessions 0\n"));
@@ -143,13 +137,4 @@ fn a_newcomer_is_told_where_to_log_in_and_no_more() {
     assert!(dev.end(Signal::TERM).status.success());
     let dev = CONCLAVE.dev(&["--log", "info"]);
     assert!(dev.said().contains("listening for clients on "), "{}", dev.said());
-}
-
-fn kind_of(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "null",
-        Value::Number(_) => "number",
-        Value::String(_) => "string",
-        _ => "other",
-    }
 }

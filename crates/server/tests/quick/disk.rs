@@ -25,8 +25,7 @@ fn the_operator_finds_the_largest_room_and_gets_space_back() {
     let dir = server.dir().join("node1");
     let mut owner = server.bind("user", "disk");
     for (room, count) in [("diary", 20), ("dump", 40)] {
-        owner.enter(room, "Ada");
-        owner.open_room(room);
+        owner.create_room(room, "Ada");
         (0..count).for_each(|number| owner.say(room, &format!("{number} {}", "x".repeat(20_000))));
     }
     // The command reads the files one after the other, while the node still writes them.

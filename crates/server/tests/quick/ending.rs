@@ -12,7 +12,7 @@ use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, Client, HEADER, LIMIT, Reach, Running};
+use crate::common::{CONCLAVE, Client, HEADER, LIMIT, Reach, Running, join};
 
 /// The guarantee is one second, which another test checks with a node that has no clients. A node that waits for a client would
 /// take at least five.
@@ -33,7 +33,7 @@ fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
     node.user("add", "romeo");
     node.user("add", "juliet");
     let mut occupant = node.bound("romeo");
-    talk(&mut occupant, ENTER, "<subject");
+    talk(&mut occupant, &join("hall", "Nick"), "<subject");
     let bound = node.bound("juliet");
     // The node accepts connections in order. When the stranger gets its features, the node has accepted the silent client too.
     let silent = node.connect();
@@ -78,8 +78,7 @@ fn a_client_that_does_not_read_does_not_hold_the_end_up() {
 fn a_resource_that_is_bound_twice_is_the_newer_ones() {
     let server = Running::start();
     let mut witness = server.bind("user2", "witness");
-    witness.enter("nest", "Witness");
-    witness.open_room("nest");
+    witness.create_room("nest", "Witness");
     let mut older = server.bind("user", "home");
     older.enter("nest", "Bird");
     let came = witness.until("</presence>");
@@ -110,8 +109,7 @@ fn the_newer_one_need_not_wait_for_the_older_ones_seat() {
     for round in 0..20 {
         let room = format!("nest{round}");
         let mut older = server.bind("user", "home");
-        older.enter(&room, "Bird");
-        older.open_room(&room);
+        older.create_room(&room, "Bird");
         let mut newer = server.bind("user", "home");
         newer.enter(&room, "Bird");
         newer.send(&format!("<message type='groupchat' to='{room}@conference.localhost'><body>mine</body></message>"));
@@ -127,8 +125,7 @@ fn the_newer_one_need_not_wait_for_the_older_ones_seat() {
 fn an_account_that_is_deleted_takes_its_sessions_along() {
     let server = Running::start();
     let mut witness = server.bind("user2", "witness");
-    witness.enter("ward", "Witness");
-    witness.open_room("ward");
+    witness.create_room("ward", "Witness");
     let mut occupant = server.bind("user", "one");
     occupant.enter("ward", "Patient");
     witness.until("</presence>");
@@ -152,8 +149,7 @@ fn an_account_that_is_deleted_takes_its_sessions_along() {
 fn a_connection_that_is_cut_leaves_its_rooms() {
     let server = Running::start();
     let mut witness = server.bind("user2", "witness");
-    witness.enter("cliff", "Witness");
-    witness.open_room("cliff");
+    witness.create_room("cliff", "Witness");
     for unread in [false, true] {
         let mut lost = server.bind("user", "lost");
         lost.enter("cliff", "Lost");
@@ -188,8 +184,6 @@ fn assert_gone(client: &mut Client, room: &str) {
     assert!(answer.contains("<item-not-found "), "{answer}");
 }
 
-const ENTER: &str = "<presence to='hall@conference.localhost/Nick'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
-
 /// A single node. Its queues are long enough to keep everything for clients that do not read.
 struct Alone(Serving);
 
@@ -221,8 +215,7 @@ impl Alone {
     /// Ends the node with SIGTERM. It must succeed, and in time.
     fn end(mut self) {
         let told = Instant::now();
-        self.0.signal(Signal::TERM);
-        let status = self.0.wait();
+        let status = self.0.end(Signal::TERM);
         let took = told.elapsed();
         assert_eq!(status.code(), Some(0));
         assert!(took < END_MAX, "it took {took:?}");

@@ -27,8 +27,7 @@ fn resume(success: &str) -> String {
 
 #[track_caller]
 fn still_lives(client: &mut Secure) {
-    client.send("<iq type='get' id='alive' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>");
-    client.until("id='alive'");
+    client.ask("<iq type='get' id='alive' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>", "id='alive'");
 }
 
 /// The account has room for two sessions only, so the earlier one has to go first.
@@ -60,21 +59,18 @@ fn a_session_without_a_connection_is_resumed_under_any_tag_and_ended_by_a_new_on
 
     let _second = log_in(&server, 0, PHONE, "App 2", "");
     let mut late = server.log_in("user");
-    late.send(&resume(&first).replace("h='0'", "h='1'"));
-    late.until("<failed ");
+    late.ask(&resume(&first).replace("h='0'", "h='1'"), "<failed ");
 }
 
 #[test]
 fn the_features_announce_the_limits_of_the_settings() {
     let server = Running::start_with(&[("CONCLAVE_STANZA_BYTES_MAX", "100000"), ("CONCLAVE_PING_AFTER_SECONDS", "77")]);
     let mut stranger = server.connect();
-    stranger.send(&HEADER);
-    stranger.until(&format!("<max-bytes>{}</max-bytes></limits>", 8192 - HEADER.len()));
+    stranger.ask(&HEADER, &format!("<max-bytes>{}</max-bytes></limits>", 8192 - HEADER.len()));
 
     let mut client = Client::after(server.c2s, 2, "user", "unbound");
     client.send(&HEADER);
     client
         .until("<limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>100000</max-bytes><idle-seconds>77</idle-seconds></limits>");
-    client.send(&format!("<message><body>{}", "x".repeat(100_000)));
-    client.until("<stanza-too-big xmlns='urn:xmpp:errors'/></stream:error>");
+    client.ask(&format!("<message><body>{}", "x".repeat(100_000)), "<stanza-too-big xmlns='urn:xmpp:errors'/></stream:error>");
 }

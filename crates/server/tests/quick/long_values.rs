@@ -6,8 +6,7 @@ use crate::common::Running;
 fn a_queryid_does_not_multiply_the_answer_of_an_archive() {
     let server = Running::start();
     let (mut owner, mut reader) = (server.bind("user2", "desk"), server.bind("user", "phone"));
-    owner.enter("echo", "Desk");
-    owner.open_room("echo");
+    owner.create_room("echo", "Desk");
     (0..60).for_each(|number| owner.say("echo", &format!("line {number}")));
     for (quotes, end) in [(46_000, "a queryid may have at most 1024 bytes"), (1024, "<fin xmlns='urn:xmpp:mam:2'>")] {
         reader.send(&format!(

@@ -95,8 +95,7 @@ fn alerts_and_dashboard_ask_for_metrics_that_a_node_has() {
 fn refusals_and_ends_are_counted_by_reason() {
     let server = Running::start();
     let mut client = server.bind("user", "phone");
-    client.enter("garden", "One");
-    client.open_room("garden");
+    client.create_room("garden", "One");
     let long = "x".repeat(70_000);
     client.send(&format!("<message type='groupchat' to='garden@conference.localhost'><body>{long}</body></message>"));
     client.until("<policy-violation");

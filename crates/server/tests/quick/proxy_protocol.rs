@@ -2,15 +2,13 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::Arc;
 
 use conclave_testkit::net::talk;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
-use crate::common::{Client, HEADER, LIMIT, Running};
+use crate::common::{Client, HEADER, LIMIT, Running, tls_client};
 
 /// One connection for each client, and this machine is a balancer.
 const SETTINGS: [(&str, &str); 3] =
@@ -84,14 +82,10 @@ fn binary_header() -> Vec<u8> {
 }
 
 fn secure(server: &Running, address: SocketAddr) -> StreamOwned<ClientConnection, TcpStream> {
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(server.dir().join("ca.pem")).unwrap()).unwrap();
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
     let mut tcp = TcpStream::connect(address).unwrap();
     tcp.set_read_timeout(Some(LIMIT)).unwrap();
     tcp.write_all(&binary_header()).unwrap();
-    StreamOwned::new(ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap(), tcp)
+    StreamOwned::new(tls_client(CertificateDer::from_pem_file(server.dir().join("ca.pem")).unwrap()), tcp)
 }
 
 #[test]

@@ -24,8 +24,7 @@ fn talk(text: impl std::fmt::Display) -> String {
 
 /// Returns the token.
 pub fn enable(client: &mut Client) -> String {
-    client.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
-    client.until("<enabled");
+    client.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled");
     attribute(&client.until("/>"), "id")
 }
 
@@ -45,8 +44,7 @@ pub fn resumed(client: &mut Client) -> usize {
 /// A room with a desk and a phone in it, and the phone's token. Both counts of the phone are 0.
 fn train(server: &Running) -> (Client, Client, String) {
     let (mut desk, mut phone) = (server.bind("user2", "desk"), server.bind("user", "phone"));
-    desk.enter("train", "Desk");
-    desk.open_room("train");
+    desk.create_room("train", "Desk");
     phone.enter("train", "Phone");
     desk.until("/Phone'");
     let token = enable(&mut phone);
@@ -103,13 +101,11 @@ fn messages_and_presences_that_have_waited_say_once_when_they_were_sent() {
 fn an_acknowledgement_comes_after_the_answers_and_faulty_stanzas_count_both_ways() {
     let server = Running::start();
     let (_desk, mut phone, token) = train(&server);
-    phone.send(&format!("<iq type='get' id='empty'/>{}{REQUEST}", talk("sure")));
-    let before = phone.until(" h='2'/>");
+    let before = phone.ask(&format!("<iq type='get' id='empty'/>{}{REQUEST}", talk("sure")), " h='2'/>");
     assert!(before.contains("<bad-request") && before.contains("sure"), "{before}");
     phone.send("<a xmlns='urn:xmpp:sm:3' h='2'/><a xmlns='urn:xmpp:sm:3' h='1'/><enable xmlns='urn:xmpp:sm:3'/>");
     phone.until("<unexpected-request");
-    phone.send("<a xmlns='urn:xmpp:sm:3' h='3'/>");
-    phone.until("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='3' send-count='2'/>");
+    phone.ask("<a xmlns='urn:xmpp:sm:3' h='3'/>", "<handled-count-too-high xmlns='urn:xmpp:sm:3' h='3' send-count='2'/>");
     resume(&server, "user", &token, 2).until(" h='2'><item-not-found");
 }
 
@@ -120,8 +116,7 @@ fn only_the_account_resumes_and_only_with_a_count_that_fits() {
     for (user, token) in [("user2", &token), ("user", &format!("{}{:032}", &token[..16], 0)), ("user", &String::new())] {
         let mut stranger = resume(&server, user, token, 0);
         stranger.until("<failed xmlns='urn:xmpp:sm:3'><item-not-found");
-        stranger.send("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>");
-        stranger.until("</jid>");
+        stranger.ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "</jid>");
     }
     phone.say("train", "undisturbed");
     let mut twins = [(); 2].map(|()| resume(&server, "user", &token, 1));
@@ -159,8 +154,7 @@ fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
     let (mut desk, mut phone, _) = train(&server);
     let mut tablet = server.bind("user", "tablet");
     for client in [&mut phone, &mut tablet] {
-        client.send(&format!("<presence/>{PING}"));
-        client.until("type='result'/>");
+        client.ask(&format!("<presence/>{PING}"), "type='result'/>");
     }
     desk.send("<message type='chat' id='both' to='user@localhost'><body>one</body></message>");
     desk.send("<message type='chat' id='phone' to='user@localhost/phone'><body>two</body></message>");
@@ -175,10 +169,8 @@ fn a_parked_session_ends_when_its_queue_runs_over() {
     let server = Running::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
     let (mut desk, phone, token) = train(&server);
     drop(phone);
-    let has_left = (0..100).any(|_| {
-        desk.send(&(0..50).map(talk).collect::<String>());
-        desk.until(">49</body>").contains("type='unavailable'")
-    });
+    let has_left =
+        (0..100).any(|_| desk.ask(&(0..50).map(talk).collect::<String>(), ">49</body>").contains("type='unavailable'"));
     assert!(has_left);
     resume(&server, "user", &token, 0).until("<item-not-found");
 }
@@ -201,8 +193,7 @@ fn a_parked_session_keeps_nobody_out_and_a_closed_one_is_not_parked() {
 fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
     let server = Running::start();
     let (mut desk, mut phone, token) = train(&server);
-    phone.send(&format!("<inactive xmlns='urn:xmpp:csi:0'/>{PING}"));
-    phone.until("type='result'/>");
+    phone.ask(&format!("<inactive xmlns='urn:xmpp:csi:0'/>{PING}"), "type='result'/>");
     let status = |text| format!("<presence to='train@conference.localhost/Desk'><status>{text}</status></presence>");
     desk.send(&["older", "newer"].map(status).concat());
     desk.send("<message type='groupchat' to='train@conference.localhost'><composing xmlns='http://jabber.org/protocol/chatstates'/></message>");
@@ -210,8 +201,7 @@ fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
     desk.say("train", "wake up");
     let heard = phone.until("wake up");
     assert_eq!(["older", "newer", "composing"].map(|text| heard.contains(text)), [false, true, false], "{heard}");
-    desk.send(&status("held"));
-    desk.until("held");
+    desk.ask(&status("held"), "held");
     let again = resume(&server, "user", &token, 2).until("held");
     assert!(bodies(&again) == ["wake up"] && !again.contains("newer"), "{again}");
 }
@@ -220,8 +210,7 @@ fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
 fn a_node_that_stops_says_how_much_it_has_handled() {
     let server = Running::start_with(&[NOT_RESUMING]);
     let mut phone = server.bind("user", "phone");
-    phone.send(&format!("{REQUEST}<enable xmlns='urn:xmpp:sm:3' resume='true'/>{PING}"));
-    phone.until("<enabled xmlns='urn:xmpp:sm:3'/>");
+    phone.ask(&format!("{REQUEST}<enable xmlns='urn:xmpp:sm:3' resume='true'/>{PING}"), "<enabled xmlns='urn:xmpp:sm:3'/>");
     phone.until("type='result'/>");
     drop(server);
     phone.until("<a xmlns='urn:xmpp:sm:3' h='1'/><stream:error><system-shutdown");
@@ -232,7 +221,6 @@ fn stream_management_is_offered_only_with_resumption() {
     for (settings, is_offered) in [(&[NOT_RESUMING][..], false), (&[], true)] {
         let server = Running::start_with(settings);
         let mut client = Client::after(server.c2s, 2, "user", "r");
-        client.send(&HEADER);
-        assert_eq!(client.until("</stream:features>").contains("urn:xmpp:sm:3"), is_offered);
+        assert_eq!(client.ask(&HEADER, "</stream:features>").contains("urn:xmpp:sm:3"), is_offered);
     }
 }

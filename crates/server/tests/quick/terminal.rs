@@ -28,8 +28,7 @@ fn what_an_owner_wrote_forges_no_line_and_moves_no_cursor() {
     let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}password_iterations = 4096\n"));
     assert!(typed(&node.dir, &["user", "add", "romeo", "--password-file", "/dev/stdin"], b"password").0);
     let mut owner = node.bind("romeo", "phone");
-    owner.enter("garden", "Romeo");
-    owner.open_room("garden");
+    owner.create_room("garden", "Romeo");
     let reason = FORGED.replace('\r', "&#13;");
     owner.send(&format!(
         "<iq type='set' id='b' to='garden@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#admin'>\

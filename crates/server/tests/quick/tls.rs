@@ -38,8 +38,7 @@ fn starttls_then_a_login() {
     assert_eq!(mechanisms(&features), ALL);
     assert!(features.contains("<channel-binding type='tls-exporter'/>"), "{features}");
     assert!(!features.contains("<starttls"), "{features}");
-    client.send(&plain("user", "password"));
-    client.until("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>");
+    client.ask(&plain("user", "password"), "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>");
     client.bind("secure");
     client.send("</stream:stream>");
     // TLS announces the end, too. Without that, the client could not tell the end from a connection that somebody cut.
@@ -131,8 +130,7 @@ fn direct_tls_is_for_those_who_name_xmpp_or_nothing() {
         let features = client.header();
         assert_eq!(mechanisms(&features), ALL);
         assert!(!features.contains("<starttls"), "{features}");
-        client.send(&plain("user", "password"));
-        client.until("<success");
+        client.ask(&plain("user", "password"), "<success");
         client.bind("direct");
     }
     for named in [&["http/1.1"][..], &["xmpp-server", "h2"]] {
@@ -201,8 +199,7 @@ fn nobody_learns_which_accounts_there_are() {
     let again = client.scram(&Scram { user: "nobody", ..SCRAM });
     assert_eq!(salt(&again.first), salt(&unknown.first));
     for (user, password) in [("user", "wrong"), ("nobody", "password")] {
-        client.send(&plain(user, password));
-        assert_eq!(client.until("</failure>"), REJECTED, "{user}");
+        assert_eq!(client.ask(&plain(user, password), "</failure>"), REJECTED, "{user}");
     }
 }
 
@@ -218,8 +215,7 @@ fn what_is_behind_starttls_is_never_used() {
     assert!(!end.contains("<proceed") && !end.contains("<success"), "{end}");
 
     let mut client = server.open();
-    client.send(STARTTLS);
-    client.until(PROCEED);
+    client.ask(STARTTLS, PROCEED);
     client.send(&injected);
     assert!(!client.rest().contains("xmpp-sasl"), "the server answers nothing but a handshake");
 }
@@ -228,21 +224,18 @@ fn what_is_behind_starttls_is_never_used() {
 fn without_tls_there_is_only_the_way_to_it() {
     let server = Running::start_with(&[("CONCLAVE_PLAIN_WITHOUT_TLS", "never")]);
     let mut client = server.connect();
-    client.send(&HEADER);
-    let features = client.until("</stream:features>");
+    let features = client.ask(&HEADER, "</stream:features>");
     let (offered, limits) = features.split_once("<stream:features>").unwrap().1.split_once("<limits ").unwrap();
     assert!(limits.ends_with("</limits></stream:features>"), "{limits}");
     assert_eq!(offered, "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>");
     for auth in [plain("user", "password"), SCRAM.auth()] {
-        client.send(&auth);
-        let refused = client.until("</failure>");
+        let refused = client.ask(&auth, "</failure>");
         assert!(refused.contains("<encryption-required/>"), "{refused}");
     }
     let config = config(&server, &[&TLS13], &[]);
     let mut client = Secure::handshake(starttls(client), config, "localhost").unwrap();
     assert_eq!(mechanisms(&client.header()), ALL);
-    client.send(&plain("user", "password"));
-    client.until("<success");
+    client.ask(&plain("user", "password"), "<success");
 }
 
 /// A client over TLS.
@@ -287,6 +280,13 @@ impl Secure {
         }
     }
 
+    /// Sends `text`, and reads until `what` has come.
+    #[track_caller]
+    pub fn ask(&mut self, text: &str, what: &str) -> String {
+        self.send(text);
+        self.until(what)
+    }
+
     /// Reads until TLS announces the end.
     pub fn rest(&mut self) -> String {
         while self.read() {}
@@ -302,16 +302,14 @@ impl Secure {
 
     /// Opens a stream, and returns the features.
     pub fn header(&mut self) -> String {
-        self.send(&HEADER);
-        self.until("</stream:features>")
+        self.ask(&HEADER, "</stream:features>")
     }
 
     /// Binds a resource after the login.
     fn bind(&mut self, resource: &str) {
         self.header();
         let bind = format!("<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{resource}</resource></bind>");
-        self.send(&format!("<iq type='set' id='b'>{bind}</iq>"));
-        self.until(&format!("<jid>user@localhost/{resource}</jid>"));
+        self.ask(&format!("<iq type='set' id='b'>{bind}</iq>"), &format!("<jid>user@localhost/{resource}</jid>"));
         self.until("</iq>");
     }
 
@@ -455,8 +453,7 @@ fn binding_types(features: &str) -> Vec<&str> {
 }
 
 fn starttls(mut client: Client) -> TcpStream {
-    client.send(STARTTLS);
-    assert_eq!(client.until(">"), PROCEED);
+    assert_eq!(client.ask(STARTTLS, ">"), PROCEED);
     client.tcp
 }
 

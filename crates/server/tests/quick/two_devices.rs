@@ -12,8 +12,7 @@ const ROOM: &str = "pier@conference.localhost";
 
 /// Returns the token.
 fn enable(client: &mut Client, seconds: u32) -> String {
-    client.send(&format!("<enable xmlns='urn:xmpp:sm:3' resume='true' max='{seconds}'/>"));
-    client.until("<enabled");
+    client.ask(&format!("<enable xmlns='urn:xmpp:sm:3' resume='true' max='{seconds}'/>"), "<enabled");
     client.until(" id='");
     let token = client.until("'").replace('\'', "");
     client.until("/>");
@@ -33,15 +32,13 @@ fn lose(mut client: Client) {
 
 /// Returns when all presences of the login have come.
 fn available(mut client: Client) -> Client {
-    client.send("<presence><status>here</status></presence>");
-    client.until("here</status></presence>");
+    client.ask("<presence><status>here</status></presence>", "here</status></presence>");
     client
 }
 
 fn host(server: &Running) -> Client {
     let mut host = server.bind("user", "host");
-    host.enter("pier", "Host");
-    host.open_room("pier");
+    host.create_room("pier", "Host");
     host
 }
 
@@ -58,8 +55,7 @@ fn whisper(id: &str) -> String {
 
 /// All that a client gets until the room has answered its ping. The room sends answers and relayed errors in one order.
 fn until_pong(client: &mut Client) -> String {
-    client.send(&format!("<iq type='get' id='pong' to='{ROOM}'><ping xmlns='urn:xmpp:ping'/></iq>"));
-    client.until("id='pong'")
+    client.ask(&format!("<iq type='get' id='pong' to='{ROOM}'><ping xmlns='urn:xmpp:ping'/></iq>"), "id='pong'")
 }
 
 /// A client at a node, counted from 0, after so many steps of its login.

@@ -43,8 +43,7 @@ impl Page {
 fn a_page_talks_and_its_session_goes_on_over_the_other_transport() {
     let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "300")]);
     let mut desk = server.bind("user2", "desk");
-    desk.enter("web", "Desk");
-    desk.open_room("web");
+    desk.create_room("web", "Desk");
     let mut page = Page::logged_in(&server);
     page.ask("<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>page</resource></bind></iq>", "</jid>");
     page.ask("<presence to='web@conference.localhost/Page'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject");
@@ -65,8 +64,7 @@ fn a_page_talks_and_its_session_goes_on_over_the_other_transport() {
     while page.0.read().is_ok() {}
     desk.say("web", "meanwhile");
     let mut plain = server.log_in("user");
-    plain.send(&resume(2));
-    plain.until("meanwhile");
+    plain.ask(&resume(2), "meanwhile");
     let mut page = Page::logged_in(&server);
     page.ask(&resume(2), "meanwhile");
     page.ask("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'/>", "<close");

@@ -10,8 +10,7 @@ fn set_vcard(client: &mut Client, note: &str) {
 }
 
 fn vcard_at(client: &mut Client, address: &str) -> String {
-    client.send(&format!("<iq type='get' id='g' to='{address}'><vCard xmlns='vcard-temp'/></iq>"));
-    client.until("</iq>")
+    client.ask(&format!("<iq type='get' id='g' to='{address}'><vCard xmlns='vcard-temp'/></iq>"), "</iq>")
 }
 
 fn knock(room: &str) -> String {
@@ -39,8 +38,7 @@ fn the_largest_vcard_survives_a_backup_and_a_restart() {
         assert!(vcard_at(&mut owner, "user@localhost").contains(&format!("<NOTE>{kept}</NOTE>")));
         set_vcard(&mut owner, "after the restore");
         owner.until("type='result'/>");
-        node.signal(Signal::KILL);
-        node.wait();
+        node.end(Signal::KILL);
     }
 }
 
@@ -48,8 +46,7 @@ fn the_largest_vcard_survives_a_backup_and_a_restart() {
 fn no_answer_through_a_room_names_the_account() {
     let server = Running::start();
     let (mut hidden, mut curious) = (server.bind("user3", "r"), server.bind("user2", "r"));
-    hidden.enter("ball", "Mask");
-    hidden.open_room("ball");
+    hidden.create_room("ball", "Mask");
     curious.enter("ball", "Nose");
     let without = vcard_at(&mut curious, "ball@conference.localhost/Mask");
     assert!(without.contains("<service-unavailable ") && !without.contains("user3"), "{without}");
@@ -70,19 +67,15 @@ fn a_session_sits_in_no_more_rooms_than_it_may() {
     let (mut ada, mut other) = (server.bind("user", "one"), server.bind("user2", "two"));
     other.enter("locked", "Bruno");
     // All are under way at once, and the room that refuses her does not count.
-    ada.send(&["a", "locked", "b", "c", "d"].map(knock).concat());
-    let heard = ada.until("a session may be in at most 3 rooms");
+    let heard = ada.ask(&["a", "locked", "b", "c", "d"].map(knock).concat(), "a session may be in at most 3 rooms");
     assert_eq!(heard.matches("code='110'").count(), 3, "{heard}");
     let refusal = heard.rsplit("<presence").next().unwrap();
     assert!(refusal.contains("from='d@conference.localhost/Ada'") && refusal.contains("<resource-constraint "), "{refusal}");
 
     ada.enter("a", "Ada");
-    ada.send("<presence to='a@conference.localhost/Adele'/>");
-    ada.until("code='303'");
-    ada.send(&knock("d"));
-    ada.until("at most 3 rooms");
-    ada.send(&format!("<presence type='unavailable' to='b@conference.localhost/Ada'/>{}", knock("d")));
-    ada.until("<subject");
+    ada.ask("<presence to='a@conference.localhost/Adele'/>", "code='303'");
+    ada.ask(&knock("d"), "at most 3 rooms");
+    ada.ask(&format!("<presence type='unavailable' to='b@conference.localhost/Ada'/>{}", knock("d")), "<subject");
     CONCLAVE.at(&server.dir().join("node1"), &["room", "destroy", "c"]).execute().success();
     ada.until("<destroy");
     ada.enter("e", "Ada");
@@ -93,8 +86,7 @@ fn a_session_sits_in_no_more_rooms_than_it_may() {
 fn a_client_that_answers_no_ping_leaves_its_rooms() {
     let server = Running::start_with(&[("CONCLAVE_PING_AFTER_SECONDS", "1"), ("CONCLAVE_PING_ANSWER_SECONDS_MAX", "4")]);
     let mut alive = server.bind("user", "alive");
-    alive.enter("attic", "Alive");
-    alive.open_room("attic");
+    alive.create_room("attic", "Alive");
     let mut ghost = server.bind("user2", "hung");
     ghost.enter("attic", "Ghost");
     let has_left = (0..20).any(|_| {
@@ -116,9 +108,7 @@ fn a_client_that_the_server_does_not_read_is_not_silent() {
     let mut hasty = server.bind("user", "hasty");
     let ask = |id| format!("<iq type='get' id='{id}' to='localhost'><time xmlns='urn:xmpp:time'/></iq>");
     // The server reads these at once, and then nothing for five seconds.
-    hasty.send(&(1..=6).map(ask).collect::<String>());
-    hasty.until("id='6'");
-    hasty.send(&ask(7));
-    let heard = hasty.until("id='7'");
+    hasty.ask(&(1..=6).map(ask).collect::<String>(), "id='6'");
+    let heard = hasty.ask(&ask(7), "id='7'");
     assert!(!heard.contains("<ping "), "{heard}");
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use conclave_node::loopback::{free_port, own_host};
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll, within};
 use rustix::process::Signal;
 
 use crate::common::{CONCLAVE, Client, LIMIT, Reach};
+use crate::rolling::Machines;
 
 /// The room is persistent, so that it outlives the node.
 const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#owner'>\
@@ -19,8 +19,7 @@ fn make_room(node: &Serving) -> Client {
     CONCLAVE.at(&node.dir, &["user", "add", "user"]).env("CONCLAVE_PASSWORD", "password").execute().success();
     let mut owner = log_in(node);
     owner.enter("annals", "Ada");
-    owner.send(OPEN);
-    owner.until("type='result'/>");
+    owner.ask(OPEN, "type='result'/>");
     owner
 }
 
@@ -53,8 +52,7 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     let mut owner = make_room(&node);
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
     assert_eq!(texts(&mut owner), "night rain door");
-    node.signal(Signal::KILL);
-    node.wait();
+    node.end(Signal::KILL);
 
     let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let mut owner = log_in(&node);
@@ -65,8 +63,7 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
     // The message of the retraction itself has no body.
     assert_eq!(texts(&mut owner), "night  door ");
     assert_eq!(owner.archive("annals")[1].0, rain, "its id and its place stay");
-    node.signal(Signal::KILL);
-    node.wait();
+    node.end(Signal::KILL);
 
     let node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     let mut owner = log_in(&node);
@@ -87,35 +84,14 @@ fn what_was_said_outlives_the_node_and_what_was_retracted_does_not() {
 
 /// Starts the node of one of two machines. The first one founds the cluster.
 fn two_machines() -> impl Fn(usize) -> Serving {
-    let host = own_host();
-    let held: Vec<_> = (0..4).map(|_| free_port(host).unwrap()).collect();
-    let ports: Vec<_> = held.iter().map(|port| port.local_addr().unwrap()).collect();
-    drop(held);
-    let root = tempfile::tempdir().unwrap();
-    std::fs::write(root.path().join("secret"), "0123456789abcdef".repeat(4)).unwrap();
-    move |machine: usize| {
-        let dir = root.path().join(machine.to_string());
-        std::fs::create_dir_all(&dir).unwrap();
-        let (peers, door) = (ports[2 * machine], ports[2 * machine + 1]);
-        let settings = format!(
-            "{WITHOUT_TLS}peer_listen = \"{peers}\"\npeer_advertise = \"{peers}\"\nenter_listen = \"{door}\"\nseeds = [\"{}\"]\n\
-             cluster_secret_file = {:?}\nshards = 2\ninitial_nodes = 1\n[limits]\nlog_entries_kept = 0\n",
-            ports[1],
-            root.path().join("secret")
-        );
-        CONCLAVE.spawn_serve(&dir, &settings, &[])
-    }
-}
-
-fn listening(node: Serving) -> Serving {
-    node.await_said("listening for clients on ");
-    node
+    let machines = Machines::new(2);
+    move |machine| machines.start_with(machine, 1, "shards = 2\ninitial_nodes = 1\n[limits]\nlog_entries_kept = 0\n")
 }
 
 #[test]
 fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
     let start = two_machines();
-    let first = listening(start(0));
+    let first = start(0).listening();
     let mut owner = make_room(&first);
     (0..20).for_each(|number| owner.say("annals", &format!("word {number}")));
     // The second node must get the state, and not the log. So the log has to forget, which takes a checkpoint.
@@ -126,7 +102,7 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
     }
     let (said, kept) = (texts(&mut owner), files(&first.dir));
     assert!(!kept.is_empty());
-    let second = listening(start(1));
+    let second = start(1).listening();
     // The first node is to go at once. It stays until the second one has the archive.
     CONCLAVE.at(&second.dir, &["cluster", "remove", "1", "--wait", "--timeout", "90"]).execute().success();
     assert_eq!(files(&second.dir), kept);
@@ -153,10 +129,10 @@ fn synced_segment(node: &Serving) -> std::path::PathBuf {
 #[test]
 fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
     let start = two_machines();
-    let first = listening(start(0));
+    let first = start(0).listening();
     let mut owner = make_room(&first);
     ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
-    let mut second = listening(start(1));
+    let mut second = start(1).listening();
     let paths = [&first, &second].map(synced_segment);
     let whole = std::fs::read(&paths[0]).unwrap();
     let mut flipped = whole.clone();
@@ -172,7 +148,7 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
 
     let dirs = [first, second].map(|node| node.dir.clone());
     paths.iter().for_each(|path| std::fs::write(path, &flipped).unwrap());
-    let nodes = [0, 1].map(&start).map(listening);
+    let nodes = [0, 1].map(&start).map(Serving::listening);
     let mut owner = log_in(&nodes[0]);
     owner.enter("annals", "Ada");
     owner.say("annals", "still");
@@ -187,7 +163,7 @@ fn damage_on_one_node_is_healed_and_damage_on_all_is_given_up() {
         let said = CONCLAVE.at(&dir, &["cluster", "accept-loss", "--archives"]).execute();
         assert!(said.stdout.starts_with("Discarded from a room archive"), "{said:?}");
     }
-    let nodes = [0, 1].map(&start).map(listening);
+    let nodes = [0, 1].map(&start).map(Serving::listening);
     assert_eq!(texts(&mut log_in(&nodes[0])), "night door still");
 }
 

@@ -26,9 +26,9 @@ fn done(words: &[&str], paths: &[&Path]) -> String {
 }
 
 #[track_caller]
-fn refused(words: &[&str], paths: &[&Path]) -> String {
+fn refused(words: &[&str], paths: &[&Path], part: &str) -> String {
     let (done, said) = conclave(words, paths);
-    assert!(!done, "{words:?}: {said}");
+    assert!(!done && said.contains(part), "{words:?}: {said}");
     said
 }
 
@@ -68,8 +68,7 @@ fn furnish(server: &Running) -> Client {
          <field var='muc#roomconfig_persistentroom'><value>1</value></field></x></query></iq>",
     );
     owner.until("type='result'/>");
-    owner.send("<message type='groupchat' to='library@conference.localhost'><subject>Silence</subject></message>");
-    owner.until("</subject>");
+    owner.ask("<message type='groupchat' to='library@conference.localhost'><subject>Silence</subject></message>", "</subject>");
     owner.send(
         "<iq type='set' id='b' to='library@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item affiliation='outcast' jid='user3@localhost'/></query></iq>",
@@ -139,8 +138,8 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     let full = fs::File::options().write(true).open("/dev/full").unwrap();
     let said = CONCLAVE.at(&asked, &["backup", "create", "-"]).stdout(full).execute().failure();
     assert!(said.contains("cannot write standard output: No space left on device"), "{said}");
-    let said = refused(&["backup", "create", "--dir"], &[&asked, &dir.path().join("absent/backup")]);
-    assert!(said.contains("cannot write ") && said.contains("No such file or directory"), "{said}");
+    let said = refused(&["backup", "create", "--dir"], &[&asked, &dir.path().join("absent/backup")], "cannot write ");
+    assert!(said.contains("No such file or directory"), "{said}");
     drop(server);
     faults_are_named(dir.path(), &backup);
 
@@ -148,8 +147,7 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     let [first, second] = [free_port(host).unwrap(), free_port(host).unwrap()].map(|port| port.local_addr().unwrap().to_string());
     let said = done(&["backup", "restore", "--peer", &first, "--dir"], &[&machine.join("data"), &backup]);
     assert!(said.contains("is node 4 of the new cluster conclave-"), "{said}");
-    let said = refused(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup]);
-    assert!(said.contains("data is not empty: it has "), "{said}");
+    refused(&["backup", "restore", "--dir"], &[&machine.join("data"), &backup], "data is not empty: it has ");
     let node = CONCLAVE.serve(&machine, WITHOUT_TLS);
     assert_eq!(status(&node.dir).last_backup, made);
     let kept = check(&node);
@@ -189,16 +187,13 @@ fn faults_are_named(dir: &Path, backup: &Path) {
         (b"something else", "is not a Conclave backup"),
     ] {
         fs::write(&broken, bytes).unwrap();
-        let said = refused(&["backup", "check"], &[&broken]);
-        assert!(said.contains(expected), "{said}");
-        let said = refused(&["backup", "restore", "--dir"], &[&target, &broken]);
-        assert!(said.contains(expected), "{said}");
+        refused(&["backup", "check"], &[&broken], expected);
+        refused(&["backup", "restore", "--dir"], &[&target, &broken], expected);
         assert!(!target.exists(), "a failed restore leaves nothing");
     }
     fs::create_dir(&target).unwrap();
     fs::write(target.join("letter"), "of somebody").unwrap();
-    let said = refused(&["backup", "restore", "--dir"], &[&target, backup]);
-    assert!(said.contains("is not empty: it has \"letter\""), "{said}");
+    refused(&["backup", "restore", "--dir"], &[&target, backup], "is not empty: it has \"letter\"");
     assert_eq!(fs::read_dir(&target).unwrap().count(), 1);
     fs::remove_file(&broken).unwrap();
 }
@@ -228,16 +223,15 @@ fn one_directory_of_three_is_enough_to_go_on() {
     (1..=40).for_each(|word| owner.say("library", &format!("word {word}")));
     let retracted = owner.archive("library").into_iter().find(|(_, text)| text == "word 3").unwrap().0;
     owner.retract("library", &retracted);
-    let said = refused(&["backup", "salvage", "--accept-loss"], &[&backup, &server.dir().join("node1")]);
-    assert!(said.contains("a running node is using the directory "), "{said}");
+    let salvage = ["backup", "salvage", "--accept-loss"];
+    refused(&salvage, &[&backup, &server.dir().join("node1")], "a running node is using the directory ");
     let saved = dir.path().join("saved");
     kill_all(&server, &saved);
     drop(server);
-    let said = refused(&["backup", "salvage"], &[&backup, &saved.join("node3")]);
-    assert!(said.contains("--accept-loss"), "{said}");
-    let said = refused(&["backup", "salvage", "--accept-loss"], &[&backup, &saved.join("node3"), &saved.join("nothing")]);
-    assert!(said.contains("nothing cannot be read: ") && said.contains("Is its disk mounted?"), "{said}");
-    let said = done(&["backup", "salvage", "--accept-loss"], &[&backup, &saved.join("node3")]);
+    refused(&["backup", "salvage"], &[&backup, &saved.join("node3")], "--accept-loss");
+    let said = refused(&salvage, &[&backup, &saved.join("node3"), &saved.join("nothing")], "nothing cannot be read: ");
+    assert!(said.contains("Is its disk mounted?"), "{said}");
+    let said = done(&salvage, &[&backup, &saved.join("node3")]);
     assert!(said.contains("shard 0: recovered up to entry "), "{said}");
     let machine = dir.path().join("machine");
     // A node that has waited there for its cluster leaves this.
@@ -247,16 +241,14 @@ fn one_directory_of_three_is_enough_to_go_on() {
     assert_eq!(check(&node).last(), Some(&40));
     let archived = archived(&mut log_in(&node, "user"));
     assert_eq!(archived, (1..=40).filter(|word| *word != 3).collect::<Vec<_>>());
-    node.signal(Signal::TERM);
-    assert!(node.wait().success());
+    assert!(node.end(Signal::TERM).success());
 }
 
 #[test]
 fn all_shards_of_a_young_lone_node_get_a_home_after_it_has_accepted_a_loss() {
     let machine = tempfile::tempdir().unwrap();
     let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
-    node.signal(Signal::KILL);
-    node.wait();
+    node.end(Signal::KILL);
     // Before the first checkpoint, only the log knows the voters of the groups that were created behind the damage.
     let segment = node.dir.join("raft/log/0000000000000001.segment");
     let mut bytes = fs::read(&segment).unwrap();

@@ -35,7 +35,7 @@ fn healthy(machines: &Machines) -> [(Serving, u32); 3] {
 
 #[test]
 fn a_drained_node_serves_again_in_the_same_process() {
-    let machines = Machines::new();
+    let machines = Machines::new(3);
     let [(first, _), (second, two), (third, three)] = healthy(&machines);
     let (pid, back) = (second.status().pid, format!("node {two} serves again"));
     expect(&first, "user add romeo", true, "added");
@@ -64,7 +64,7 @@ fn a_drained_node_serves_again_in_the_same_process() {
 
 #[test]
 fn a_node_confirms_its_own_removal() {
-    let machines = Machines::new();
+    let machines = Machines::new(3);
     let [_first, _second, (mut third, three)] = healthy(&machines);
     expect(&third, &format!("cluster remove {three} --wait --timeout 60"), true, "its directory can be deleted");
     assert!(third.wait().success());
@@ -73,7 +73,7 @@ fn a_node_confirms_its_own_removal() {
 
 #[test]
 fn a_restarted_node_without_a_majority_says_what_it_waits_for() {
-    let machines = Machines::new();
+    let machines = Machines::new(3);
     let [(first, one), (second, two), third] = healthy(&machines);
     drop((first, second, third));
     let mut first = machines.start(0);
@@ -93,8 +93,7 @@ fn a_restarted_node_without_a_majority_says_what_it_waits_for() {
     CONCLAVE.command(&["serve", "--config"]).arg(first.dir.with_file_name("conclave.toml")).execute().failure();
     expect(&first, "cluster status", false, "this node is running");
 
-    first.signal(Signal::TERM);
-    assert!(first.wait().success());
+    assert!(first.end(Signal::TERM).success());
     assert!(!conclave_server::admin::socket(&first.dir).exists());
     let (first, _second) = (machines.start(0), machines.start(1));
     await_status(&first, "a majority", ClusterStatus::are_leaders_heard);

@@ -1,58 +1,25 @@
 //! A certificate is renewed while the node runs, as certbot, cert-manager or a person does it.
 
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_testkit::net::talk;
 use conclave_testkit::poll;
-use rcgen::{CertificateParams, KeyPair};
 use rustix::process::Signal;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
-use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
-use crate::common::{CONCLAVE, HEADER, LIMIT, Reach};
-
-/// A certificate for "localhost" that is its own authority, with its key.
-struct Pair {
-    certificate: rcgen::Certificate,
-    key: KeyPair,
-}
-
-impl Pair {
-    fn new() -> Pair {
-        Pair::ending((2100, 1, 1))
-    }
-
-    fn ending((year, month, day): (i32, u8, u8)) -> Pair {
-        let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
-        params.not_after = rcgen::date_time_ymd(year, month, day);
-        let key = KeyPair::generate().unwrap();
-        Pair { certificate: params.self_signed(&key).unwrap(), key }
-    }
-
-    /// Writes one file after the other, as all programs do that renew certificates.
-    fn store(&self, dir: &Path) {
-        std::fs::write(dir.join("cert.pem"), self.certificate.pem()).unwrap();
-        std::fs::write(dir.join("key.pem"), self.key.serialize_pem()).unwrap();
-    }
-}
+use crate::common::{CONCLAVE, HEADER, LIMIT, Reach, SelfSigned, tls_client};
 
 const SETTINGS: &str = "domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = [\"127.0.0.1:0\"]\ncertificate = \"cert.pem\"\nkey = \"key.pem\"\n";
 
 type Secure = StreamOwned<ClientConnection, TcpStream>;
 
 /// Connects with TLS from the first byte. The client trusts only this certificate.
-fn connect(address: SocketAddr, trusted: &Pair) -> Result<Secure, std::io::Error> {
-    let mut roots = RootCertStore::empty();
-    roots.add(trusted.certificate.der().clone()).unwrap();
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
+fn connect(address: SocketAddr, trusted: &SelfSigned) -> Result<Secure, std::io::Error> {
     let mut tcp = TcpStream::connect(address)?;
     tcp.set_read_timeout(Some(LIMIT))?;
-    let mut tls = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
+    let mut tls = tls_client(trusted.certificate.der().clone());
     while tls.is_handshaking() {
         tls.complete_io(&mut tcp)?;
     }
@@ -70,7 +37,7 @@ fn greeted(client: &mut Secure) {
 #[test]
 fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
     let dir = tempfile::tempdir().unwrap();
-    let [old, new, other] = [Pair::new(), Pair::new(), Pair::new()];
+    let [old, new, other] = [(); 3].map(|()| SelfSigned::ending((2100, 1, 1)));
     old.store(dir.path());
     let mut node = CONCLAVE.serve(dir.path(), SETTINGS);
     let address = node.status().addresses.c2s_tls[0];
@@ -97,14 +64,13 @@ fn a_renewed_certificate_is_taken_and_nobody_is_disconnected() {
         node.signal(signal);
     }
     greeted(&mut connect(address, &other).unwrap());
-    node.signal(Signal::TERM);
-    assert!(node.wait().success());
+    assert!(node.end(Signal::TERM).success());
 }
 
 #[test]
 fn a_certificate_that_has_ended_is_warned_of() {
     let dir = tempfile::tempdir().unwrap();
-    Pair::ending((2001, 2, 3)).store(dir.path());
+    SelfSigned::ending((2001, 2, 3)).store(dir.path());
     let node = CONCLAVE.serve(dir.path(), SETTINGS);
     assert!(node.said().contains("cert.pem expired on 2001-02-03: clients reject it"), "{}", node.said());
 }

@@ -41,9 +41,7 @@ impl Machine {
             "{WITHOUT_TLS}shards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
              account_bytes_per_minute = 0\n"
         );
-        let node = CONCLAVE.spawn_serve(self.root.path(), &settings, &variables);
-        node.await_said("listening for clients on ");
-        node
+        CONCLAVE.spawn_serve(self.root.path(), &settings, &variables).listening()
     }
 }
 
@@ -60,8 +58,7 @@ fn is_full(node: &Serving) -> bool {
 
 fn enter(node: &Serving) -> Client {
     let mut client = node.bind("user", "disk");
-    client.enter("dump", "Ada");
-    client.open_room("dump");
+    client.create_room("dump", "Ada");
     client
 }
 
@@ -83,8 +80,7 @@ fn a_node_outlives_an_account_that_fills_its_disk_and_takes_messages_again_when_
     let taken = (0..1000).take_while(|_| dump(&mut client)).count();
     assert!((100..1000).contains(&taken), "{taken}");
     within(STEP_LIMIT, "a disk that stays full", || (!dump(&mut client) && is_full(&node)).then_some(()));
-    client.send("<presence to='dump@conference.localhost/Ada'><status>waiting</status></presence>");
-    client.until("<status>waiting</status>");
+    client.ask("<presence to='dump@conference.localhost/Ada'><status>waiting</status></presence>", "<status>waiting</status>");
     let (log, archives) = (bytes_below(&node.dir.join("raft/log")), bytes_below(&node.dir.join("archive")));
     assert!(log < archives, "the log keeps {log} bytes, and leaves {archives} to the archives");
     done(&["settings", "set", "archive_bytes_max", "1000000"], &node.dir);
@@ -99,8 +95,7 @@ fn a_node_starts_on_a_disk_that_is_full_to_the_last_byte() {
     let mut node = machine.start(0);
     done(&["user", "add", "user"], &node.dir);
     enter(&node).say("dump", "before");
-    node.signal(Signal::KILL);
-    node.wait();
+    node.end(Signal::KILL);
     let node = machine.start(machine.size - bytes_below(&node.dir));
     assert!(is_full(&node));
     done(&["room", "destroy", "dump"], &node.dir);

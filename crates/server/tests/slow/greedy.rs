@@ -136,8 +136,7 @@ impl Greed {
 fn try_to_bind(node: SocketAddr, session: usize) -> Option<Client> {
     let mut client = Client::after(node, 3, "user", "unbound");
     let bind = format!("<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{session}</resource></bind>");
-    client.send(&format!("<iq type='set' id='b'>{bind}</iq>"));
-    client.until("</iq>").contains("</bind>").then_some(client)
+    client.ask(&format!("<iq type='set' id='b'>{bind}</iq>"), "</iq>").contains("</bind>").then_some(client)
 }
 
 /// Has a bystander's message committed. On a busy machine, an unoptimised program may run into the timeout of an edge.
@@ -226,8 +225,7 @@ fn rooms_count_also_in_shards_that_have_no_replica_at_their_home() {
     dev.on(1, &["settings", "set", "rooms_per_account_max", &ROOMS_MAX.to_string()]);
     let mut client = Client::after(addresses(&dev)[0], 4, "user", "1");
     let is_created = |room: &usize| {
-        client.send(&join(&format!("r{room}"), 0, 0));
-        let answer = client.until("</presence>");
+        let answer = client.ask(&join(&format!("r{room}"), 0, 0), "</presence>");
         // A burst gains the time in which other nodes hear of its rooms, so this client keeps to a pace.
         thread::sleep(Duration::from_millis(30));
         answer.contains("code='201'")

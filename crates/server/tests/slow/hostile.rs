@@ -234,8 +234,7 @@ fn bad_stanzas_get_the_right_stanza_error() {
         ),
     ];
     for (name, stanza, condition) in rows {
-        client.send(&stanza);
-        let answer = client.until("</error>");
+        let answer = client.ask(&stanza, "</error>");
         assert!(answer.contains(&format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'")), "{name}: {answer}");
     }
     client.open_room("hut");
@@ -291,8 +290,7 @@ fn talk_until_memory_is_flat(server: &Running, clients: &mut (Client, Client)) -
 /// A room with a client that will talk, and one that will stop reading.
 fn hall(server: &Running) -> (Client, Client) {
     let mut talker = server.bind("user", "talker");
-    talker.enter("hall", "Talker");
-    talker.open_room("hall");
+    talker.create_room("hall", "Talker");
     let mut deaf = server.bind("user2", "deaf");
     deaf.enter("hall", "Deaf");
     talker.until("role='participant'");

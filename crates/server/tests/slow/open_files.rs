@@ -46,8 +46,7 @@ fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
     let flood = [idle(c2s, 300), idle(status.addresses.websocket[0], 100), idle(api, 100)];
     // The first message of each shard needs a new file.
     for room in (0..32).map(|number| format!("room{number}")) {
-        early.enter(&room, "Early");
-        early.open_room(&room);
+        early.create_room(&room, "Early");
         early.say(&room, "still here");
         assert_eq!(early.archive(&room).len(), 1);
     }

@@ -51,10 +51,8 @@ fn restore(backup: &Path, dir: &Path) -> Serving {
 
 fn check_media(c2s: SocketAddr) {
     let mut owner = Client::after(c2s, 4, "user", "media");
-    let mut vcard = |of: &str| {
-        owner.send(&format!("<iq type='get' id='vcard' to='{of}'><vCard xmlns='vcard-temp'/></iq>"));
-        owner.until("</iq>")
-    };
+    let mut vcard =
+        |of: &str| owner.ask(&format!("<iq type='get' id='vcard' to='{of}'><vCard xmlns='vcard-temp'/></iq>"), "</iq>");
     let (of_room, of_account) = (vcard("library@conference.localhost"), vcard("user@localhost"));
     assert!(of_room.contains(PICTURE), "{of_room}");
     assert!(of_account.contains(PICTURE) && of_account.contains("<FN>Ada of the Library</FN>"), "{of_account}");

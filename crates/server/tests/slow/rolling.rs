@@ -26,23 +26,28 @@ pub struct Machines {
 }
 
 impl Machines {
-    pub fn new() -> Machines {
+    pub fn new(count: usize) -> Machines {
         let host = own_host();
-        let held: Vec<_> = (0..6).map(|_| free_port(host).unwrap()).collect();
+        let held: Vec<_> = (0..2 * count).map(|_| free_port(host).unwrap()).collect();
         let ports: Vec<_> = held.iter().map(|port| port.local_addr().unwrap()).collect();
         let root = tempfile::tempdir().unwrap();
         std::fs::write(root.path().join("secret"), "0123456789abcdef".repeat(4)).unwrap();
-        (0..3).for_each(|machine| std::fs::create_dir(root.path().join(machine.to_string())).unwrap());
+        (0..count).for_each(|machine| std::fs::create_dir(root.path().join(machine.to_string())).unwrap());
         Machines { root, at: ports.chunks(2).map(|pair| (pair[0], pair[1])).collect() }
     }
 
     pub fn start(&self, machine: usize) -> Serving {
+        self.start_with(machine, self.at.len(), "shards = 6\n")
+    }
+
+    /// The first `seeds` machines are the seeds. `more` has further settings.
+    pub fn start_with(&self, machine: usize, seeds: usize, more: &str) -> Serving {
         let (peers, door) = self.at[machine];
-        let seeds: Vec<String> = self.at.iter().map(|(_, door)| door.to_string()).collect();
+        let seeds: Vec<String> = self.at[..seeds].iter().map(|(_, door)| door.to_string()).collect();
         let secret = self.root.path().join("secret");
         let settings = format!(
             "{WITHOUT_TLS}peer_listen = \"{peers}\"\npeer_advertise = \"{peers}\"\nenter_listen = \"{door}\"\nseeds = {seeds:?}\n\
-             cluster_secret_file = {secret:?}\nshards = 6\n"
+             cluster_secret_file = {secret:?}\n{more}"
         );
         CONCLAVE.spawn_serve(&self.root.path().join(machine.to_string()), &settings, &[])
     }
@@ -71,8 +76,7 @@ impl Machines {
                 continue;
             };
             let machine = self.at.iter().position(|(peers, _)| peers.to_string() == address.trim()).unwrap();
-            nodes[machine].signal(Signal::TERM);
-            assert!(nodes[machine].wait().success());
+            assert!(nodes[machine].end(Signal::TERM).success());
             nodes[machine] = self.start(machine);
             restarted.push(machine);
             std::fs::remove_file(&asked).unwrap();
@@ -87,7 +91,7 @@ fn lives(status: &ClusterStatus) -> BTreeMap<u32, u32> {
 
 #[test]
 fn a_cluster_forms_is_restarted_node_by_node_and_stops() {
-    let machines = Machines::new();
+    let machines = Machines::new(3);
     let mut nodes: Vec<Serving> = (0..3).rev().map(|machine| machines.start(machine)).collect();
     nodes.reverse();
     nodes.iter().for_each(|node| drop(node.await_said("listening for clients on ")));
