@@ -20,11 +20,8 @@ impl SettingFlags {
     pub(super) fn read(&self, given: &mut Vec<Given>) {
         for (name, words) in &self.flags {
             if let Some(key) = Key::named(name) {
-                given.push(Given {
-                    key,
-                    value: Value::Words(words.clone()),
-                    place: ValueSource::Flag(format!("--{}", key.flag())),
-                });
+                let place = ValueSource::Flag(format!("--{}", key.flag()));
+                given.push(Given { key, value: Value::Words(words.clone()), place });
             }
         }
     }

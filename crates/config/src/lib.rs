@@ -8,7 +8,6 @@
 #[macro_use]
 mod macros;
 
-mod addresses;
 mod complaint;
 mod contradictions;
 mod draft;
@@ -16,10 +15,8 @@ mod encoding;
 mod environment;
 mod file;
 mod flags;
-mod host;
 mod in_force;
 mod key;
-mod log;
 mod network;
 mod parser;
 #[cfg(test)]
@@ -37,16 +34,14 @@ use std::path::{Path, PathBuf};
 
 use draft::Draft;
 
-pub use addresses::Addresses;
 pub use complaint::SettingsError;
 pub use encoding::{EncodingError, decode_text};
 pub use environment::variable_of;
 pub use flags::SettingFlags;
-pub use host::is_host_and_port;
 pub use in_force::InForce;
-pub use log::{LogFormat, check_directives};
 pub use network::Network;
 pub use service_terms::{check as check_service_setting, check_in_cluster, service_keys};
+pub use syntax::{check_directives, is_host_and_port};
 pub use table::{Limits, ServiceTerms, Settings};
 
 /// The default data directory of a node.
@@ -62,6 +57,22 @@ const ENTER_PORT: u16 = 7401;
 /// The wildcard address. On Linux it accepts IPv4 connections too.
 fn everywhere(port: u16) -> SocketAddr {
     SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port)
+}
+
+/// Where a node listens, with the ports that the system chose for 0.
+#[derive(Clone, serde::Serialize, serde::Deserialize, PartialEq, Eq, Debug)]
+pub struct Addresses {
+    /// With STARTTLS.
+    pub c2s: Vec<SocketAddr>,
+    /// With TLS from the first byte.
+    pub c2s_tls: Vec<SocketAddr>,
+    /// With WebSocket. Nodes of earlier versions do not name any.
+    #[serde(default)]
+    pub websocket: Vec<SocketAddr>,
+    /// Metrics and health.
+    pub http: Vec<SocketAddr>,
+    /// For other nodes.
+    pub peer: Option<SocketAddr>,
 }
 
 /// The WebSocket listener for web clients (RFC 7395).
@@ -139,6 +150,14 @@ pub enum WhoMay {
     #[default]
     Anyone,
     Admins,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum LogFormat {
+    #[default]
+    Human,
+    /// One JSON object a line, for machines.
+    Json,
 }
 
 impl Settings {

@@ -1,12 +1,16 @@
 //! The syntax of single values: domains, addresses, URLs.
 
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 
 use conclave_muc::{RoomDefaults, Service};
 use conclave_xmpp::BareJid;
+use tracing::level_filters::LevelFilter;
 
+use crate::Network;
 use crate::parser::Parsed;
-use crate::{Network, check_directives, is_host_and_port};
+
+/// RFC 1035 §2.3.4, for a name in text form.
+const NAME_BYTES_MAX: usize = 253;
 
 pub(super) fn domain(text: &str) -> Parsed<BareJid> {
     let jid = BareJid::parse(text).map_err(|cause| cause.to_string())?;
@@ -38,12 +42,40 @@ pub(super) fn network(text: &str) -> Parsed<Network> {
     text.parse().map_err(|cause| format!("\"{text}\" {cause}"))
 }
 
+/// Whether the text is an IP address or a host name, with a port. The check is strict, because hosts become arguments of `ssh`.
+pub fn is_host_and_port(text: &str) -> bool {
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    let is_ip = text.parse::<SocketAddr>().is_ok() || host.parse::<Ipv6Addr>().is_ok();
+    (is_ip || is_host_name(host)) && port.parse::<u16>().is_ok_and(|port| port != 0)
+}
+
+/// RFC 1123 §2.1, and underscores, which the names of containers have. A name that ends in a number is a mistyped IP address.
+fn is_host_name(host: &str) -> bool {
+    let host = host.strip_suffix('.').unwrap_or(host);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let is_label = |label: &str| !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed);
+    let ends_in_number = host.rsplit_once('.').is_some_and(|(_, last)| last.bytes().all(|byte| byte.is_ascii_digit()));
+    host.len() <= NAME_BYTES_MAX && host.split('.').all(is_label) && !ends_in_number
+}
+
 pub(super) fn host_and_port(text: &str) -> Parsed<String> {
     is_host_and_port(text).then(|| text.to_owned()).ok_or_else(String::new)
 }
 
 pub(super) fn seed(text: &str) -> Parsed<String> {
     host_and_port(text).map_err(|_| format!("\"{text}\" is not HOST:PORT"))
+}
+
+/// Checks a log filter. A directive without `=` must be a level, because `tracing` would take a misspelt level for the name of a
+/// target.
+pub fn check_directives(text: &str) -> Result<(), String> {
+    text.split(',').try_for_each(|directive| {
+        let (target, level) = directive.split_once('=').unwrap_or(("conclave", directive));
+        match level.parse::<LevelFilter>() {
+            Ok(_) if !target.is_empty() && !level.is_empty() => Ok(()),
+            _ => Err(format!("\"{directive}\" is neither a log level nor TARGET=LEVEL")),
+        }
+    })
 }
 
 pub(super) fn log_filter(text: &str) -> Parsed<String> {

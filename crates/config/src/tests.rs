@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::Path;
 
-use expect_test::{Expect, expect};
+use expect_test::expect;
 
 use super::*;
 
@@ -41,8 +41,11 @@ impl Loaded {
     }
 }
 
-/// `KEYS` and `LIMITS` stand for the lists of valid keys, so that a new setting changes no test.
-fn check_file(file: &str, expected: Expect) {
-    let complaints = load(file, &[], &[]).complaints();
-    expected.assert_eq(&complaints.replace(&key::Key::names(None), "KEYS").replace(&key::Key::names(Some("limits")), "LIMITS"));
+/// The complaints about a file, without their heading and indentation. `KEYS` and `LIMITS` stand for the lists of valid keys, so
+/// that a new setting changes no test.
+fn complaints_of(file: &str) -> String {
+    let error = load(file, &[], &[]).complaints();
+    let lines = error.strip_prefix("the settings cannot be used\n").expect(file).split('\n');
+    let complaints: Vec<&str> = lines.map(|line| line.strip_prefix("  ").expect(file)).collect();
+    complaints.join("\n").replace(&key::Key::names(None), "KEYS").replace(&key::Key::names(Some("limits")), "LIMITS")
 }

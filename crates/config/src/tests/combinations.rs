@@ -4,60 +4,36 @@ use super::*;
 
 #[test]
 fn what_is_missing_or_does_not_go_together_is_said() {
-    for (file, expected) in [
-        (
-            "",
-            expect![[r#"
-            the settings cannot be used
-              `domain` must be set (or CONCLAVE_DOMAIN, or --domain): the domain of the accounts, such as "example.org""#]],
-        ),
-        (
-            "domain = \"example.org\"",
-            expect![[r#"
-            the settings cannot be used
-              `certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to loopback addresses only and `plain_without_tls` to "loopback""#]],
-        ),
-        (
-            "domain = \"example.org\"\ncertificate = \"c\"",
-            expect![[r#"
-            the settings cannot be used
-              `key` must be set (or CONCLAVE_KEY, or --key): a PEM file with the private key of `certificate`"#]],
-        ),
-        (
-            "domain = \"localhost\"\nplain_without_tls = \"loopback\"",
-            expect![[r#"
-            the settings cannot be used
-              `certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to loopback addresses only and `plain_without_tls` to "loopback""#]],
-        ),
-        (
-            "domain = \"localhost\"\nplain_without_tls = \"loopback\"\nc2s = [\"127.0.0.1:1\"]\nc2s_tls = [\"127.0.0.1:2\"]",
-            expect![[r#"
-                the settings cannot be used
-                  `c2s_tls` needs `certificate` and `key`"#]],
-        ),
-        (
-            "domain = \"a\"\nservice_domain = \"a\"\ncertificate = \"c\"\nkey = \"k\"\nc2s = []\nc2s_tls = []",
-            expect![[r#"
-            the settings cannot be used
-              `service_domain` and `domain` are both "a"; rooms need a domain of their own
-              `c2s` and `c2s_tls` are both empty; clients need an address to connect to"#]],
-        ),
-        (
-            "domain = \"a b\"\nkey = 3\ncertificate = \"c\"",
-            expect![[r#"
-            the settings cannot be used
-              conclave.toml:1:10: `domain` cannot be "a b" ("a b" is not a JID: domain doesn’t pass idna validation); it takes the domain of the accounts, such as "example.org"
-              conclave.toml:2:7: `key` cannot be 3; it takes a PEM file with the private key of `certificate`"#]],
-        ),
-        (
-            "domain = \"a\"\ncertificate = \"c\"\nkey = \"k\"\n[limits]\nstanza_bytes_max = 262144\noutbound_queue_bytes_max = 65536",
-            expect![[r#"
-                the settings cannot be used
-                  `outbound_queue_bytes_max` is 65536; it must be at least twice `stanza_bytes_max`, which is 262144"#]],
-        ),
-    ] {
-        check_file(file, expected);
-    }
+    let files = [
+        "",
+        "domain = \"example.org\"",
+        "domain = \"example.org\"\ncertificate = \"c\"",
+        "domain = \"localhost\"\nplain_without_tls = \"loopback\"",
+        "domain = \"localhost\"\nplain_without_tls = \"loopback\"\nc2s = [\"127.0.0.1:1\"]\nc2s_tls = [\"127.0.0.1:2\"]",
+        "domain = \"a\"\nservice_domain = \"a\"\ncertificate = \"c\"\nkey = \"k\"\nc2s = []\nc2s_tls = []",
+        "domain = \"a b\"\nkey = 3\ncertificate = \"c\"",
+        "domain = \"a\"\ncertificate = \"c\"\nkey = \"k\"\n[limits]\nstanza_bytes_max = 262144\noutbound_queue_bytes_max = 65536",
+    ];
+    // One paragraph for each file.
+    expect![[r#"
+        `domain` must be set (or CONCLAVE_DOMAIN, or --domain): the domain of the accounts, such as "example.org"
+
+        `certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to loopback addresses only and `plain_without_tls` to "loopback"
+
+        `key` must be set (or CONCLAVE_KEY, or --key): a PEM file with the private key of `certificate`
+
+        `certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to loopback addresses only and `plain_without_tls` to "loopback"
+
+        `c2s_tls` needs `certificate` and `key`
+
+        `service_domain` and `domain` are both "a"; rooms need a domain of their own
+        `c2s` and `c2s_tls` are both empty; clients need an address to connect to
+
+        conclave.toml:1:10: `domain` cannot be "a b" ("a b" is not a JID: domain doesn’t pass idna validation); it takes the domain of the accounts, such as "example.org"
+        conclave.toml:2:7: `key` cannot be 3; it takes a PEM file with the private key of `certificate`
+
+        `outbound_queue_bytes_max` is 65536; it must be at least twice `stanza_bytes_max`, which is 262144"#]]
+    .assert_eq(&files.map(complaints_of).join("\n\n"));
     load("domain = \"localhost\"\nplain_without_tls = \"loopback\"\nc2s = [\"127.0.0.1:0\"]", &[], &[]).settings();
 }
 

@@ -4,48 +4,26 @@ use super::*;
 
 #[test]
 fn an_unknown_key_is_named_with_its_place_and_what_there_is() {
-    check_file(
-        &format!("{MINIMAL}\n  domian = \"x\"\n"),
-        expect![[r#"
-            the settings cannot be used
-              conclave.toml:5:3: unknown key `domian`; did you mean `domain`?"#]],
-    );
-    check_file(
-        &format!("{MINIMAL}\n[limits]\nrooms = 3\n"),
-        expect![[r#"
-        the settings cannot be used
-          conclave.toml:6:1: unknown key `rooms` in [limits]; valid keys: LIMITS"#]],
-    );
-    check_file(
-        &format!("{MINIMAL}rooms_max = 3\n[limits]\nlog = \"info\"\n"),
-        expect![[r#"
-        the settings cannot be used
-          conclave.toml:4:1: `rooms_max` belongs in the table [limits]
-          conclave.toml:6:1: `log` belongs at the top of the file, before any table header"#]],
-    );
-    check_file(
-        &format!("{MINIMAL}[tls]\nkey = \"x\"\n"),
-        expect![[r#"
-            the settings cannot be used
-              conclave.toml:4:2: unknown key `tls`; valid keys: KEYS, and the table [limits]"#]],
-    );
+    expect!["conclave.toml:5:3: unknown key `domian`; did you mean `domain`?"]
+        .assert_eq(&complaints_of(&format!("{MINIMAL}\n  domian = \"x\"\n")));
+    expect!["conclave.toml:6:1: unknown key `rooms` in [limits]; valid keys: LIMITS"]
+        .assert_eq(&complaints_of(&format!("{MINIMAL}\n[limits]\nrooms = 3\n")));
+    expect![[r#"
+        conclave.toml:4:1: `rooms_max` belongs in the table [limits]
+        conclave.toml:6:1: `log` belongs at the top of the file, before any table header"#]]
+    .assert_eq(&complaints_of(&format!("{MINIMAL}rooms_max = 3\n[limits]\nlog = \"info\"\n")));
+    expect!["conclave.toml:4:2: unknown key `tls`; valid keys: KEYS, and the table [limits]"]
+        .assert_eq(&complaints_of(&format!("{MINIMAL}[tls]\nkey = \"x\"\n")));
 }
 
 #[test]
 fn what_is_not_toml_is_said_with_its_place() {
-    check_file(
-        "domain = \"example.org\nkey = 1",
-        expect![[r#"
-        the settings cannot be used
-          conclave.toml:1:22: invalid TOML: invalid basic string, expected `"`
-          conclave.toml:2:7: `key` cannot be 1; it takes a PEM file with the private key of `certificate`"#]],
-    );
-    check_file(
-        &format!("{MINIMAL}domain = \"twice.org\""),
-        expect![[r#"
-        the settings cannot be used
-          conclave.toml:4:1: invalid TOML: duplicate key"#]],
-    );
+    expect![[r#"
+        conclave.toml:1:22: invalid TOML: invalid basic string, expected `"`
+        conclave.toml:2:7: `key` cannot be 1; it takes a PEM file with the private key of `certificate`"#]]
+    .assert_eq(&complaints_of("domain = \"example.org\nkey = 1"));
+    expect!["conclave.toml:4:1: invalid TOML: duplicate key"]
+        .assert_eq(&complaints_of(&format!("{MINIMAL}domain = \"twice.org\"")));
     let absent = Settings::load(Some(Path::new("/nowhere/conclave.toml")), [], &SettingFlags::default()).unwrap_err();
     expect![[r#"
         the settings cannot be used
