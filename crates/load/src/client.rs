@@ -150,14 +150,9 @@ impl Ear {
                 return Ok(());
             }
             let read = timeout(ANSWER_MAX, self.read()).await;
-            if !read.map_err(|_| {
-                format!("expected {what} from the server, but received: {}", String::from_utf8_lossy(&self.received))
-            })?? {
-                return Err(format!(
-                    "the server closed the connection after sending: {}",
-                    String::from_utf8_lossy(&self.received)
-                )
-                .into());
+            let received = || String::from_utf8_lossy(&self.received);
+            if !read.map_err(|_| format!("expected {what} from the server, but received: {}", received()))?? {
+                return Err(format!("the server closed the connection after sending: {}", received()).into());
             }
         }
     }

@@ -58,16 +58,10 @@ pub struct MeasuredNode {
 
 impl Clusters {
     pub fn new(program: Option<PathBuf>, log: Option<PathBuf>) -> Result<Clusters> {
-        let program = match program {
-            Some(program) => program,
-            None => beside_us()?,
-        };
+        let program = program.map_or_else(beside_us, Ok)?;
         if !program.is_file() {
-            return Err(format!(
-                "{} does not exist; build it with the same profile, or name another program with --program",
-                program.display()
-            )
-            .into());
+            let advice = "build it with the same profile, or name another program with --program";
+            return Err(format!("{} does not exist; {advice}", program.display()).into());
         }
         Ok(Clusters { program, log })
     }

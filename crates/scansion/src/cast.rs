@@ -113,12 +113,8 @@ impl Draft {
         }
         let resource = jid.resource().map(str::to_owned).or(resource).unwrap_or_else(|| resource_of(&name));
         let jid = jid.to_bare().with_resource(&resource).map_err(|e| format!("client `{name}`: {e}"))?;
-        let connect_port = match connect_port {
-            None => None,
-            Some(port) => {
-                Some(port.parse().map_err(|_| format!("client `{name}`: connect_port `{port}` is not a port number (1-65535)"))?)
-            }
-        };
+        let not_a_port = |port: &str| format!("client `{name}`: connect_port `{port}` is not a port number (1-65535)");
+        let connect_port = connect_port.map(|port| port.parse().map_err(|_| not_a_port(&port))).transpose()?;
         Ok(ScriptClient { password: password.ok_or_else(|| missing("password"))?, jid, connect_host, connect_port, name })
     }
 }

@@ -38,41 +38,81 @@ pub fn satisfies(received: &Element, expected: &Element) -> bool {
 
 /// All differences that keep `received` from satisfying `expected`. There are none if it does.
 pub fn differences(received: &Element, expected: &Element) -> Vec<Difference> {
-    let mut found = Vec::new();
-    compare(received, expected, ComparedElement { path: expected.name().to_owned(), foreign: false }, &mut found);
-    found
+    Comparison { received, expected, path: expected.name().to_owned(), foreign: expected.namespace() != ns::CLIENT }.run()
 }
 
-/// The element that is being compared.
-struct ComparedElement {
+/// A received element, and the element of the script that it should satisfy.
+struct Comparison<'a> {
+    received: &'a Element,
+    expected: &'a Element,
     path: String,
-    /// Whether the element stands below one that is not of `jabber:client`.
+    /// Whether the expected element, or one of its ancestors, is not of `jabber:client`.
     foreign: bool,
 }
 
-impl ComparedElement {
-    fn below(&self, child: &Element, foreign: bool) -> ComparedElement {
-        ComparedElement { path: format!("{}/{}", self.path, child.name()), foreign }
+impl Comparison<'_> {
+    fn run(&self) -> Vec<Difference> {
+        let Comparison { received, expected, .. } = self;
+        if !received.is(expected.name(), expected.namespace()) {
+            return vec![self.differs(format!("is {}, expected {}", named(received), named(expected)))];
+        }
+        let strict = asked_strict(expected).unwrap_or(self.foreign);
+        let mut found = self.attributes(strict);
+        let (wanted, got) = (expected.text(), received.text());
+        if !wanted.trim().is_empty() && wanted.trim() != got.trim() {
+            found.push(self.differs(format!("has the text \"{}\", expected \"{}\"", got.trim(), wanted.trim())));
+        }
+        found.extend(if strict { self.children_in_order() } else { self.children_anywhere() });
+        found
+    }
+
+    fn attributes(&self, strict: bool) -> Vec<Difference> {
+        let (received, expected, mut found) = (self.received.attributes(), self.expected.attributes(), Vec::new());
+        for wanted in expected.iter().filter(|a| !is_directive(a)) {
+            match received.iter().find(|a| same_name(a, wanted)) {
+                None => found.push(self.differs(format!("lacks {}='{}'", wanted.name, wanted.value))),
+                Some(got) if is_any(&wanted.value) || got.value == wanted.value => {}
+                Some(got) => found.push(self.differs(format!("has {}='{}', expected '{}'", got.name, got.value, wanted.value))),
+            }
+        }
+        if strict {
+            let extra = received.iter().filter(|got| !expected.iter().any(|wanted| same_name(got, wanted)));
+            found.extend(extra.map(|got| self.differs(format!("has {}='{}', which is not expected", got.name, got.value))));
+        }
+        found
+    }
+
+    fn children_in_order(&self) -> Vec<Difference> {
+        let Comparison { received, expected, .. } = self;
+        if !received.children().map(named).eq(expected.children().map(named)) {
+            return vec![self.differs(format!("contains {}, expected {}", contents(received), contents(expected)))];
+        }
+        received.children().zip(expected.children()).flat_map(|(got, wanted)| self.child(got, wanted)).collect()
+    }
+
+    /// Each expected child needs a received child of its own, at any position.
+    fn children_anywhere(&self) -> Vec<Difference> {
+        let got: Vec<&Element> = self.received.children().collect();
+        let wanted: Vec<&Element> = self.expected.children().collect();
+        let partners = pair(wanted.len(), got.len(), |w, g| self.child(got[g], wanted[w]).is_empty());
+        let mut found = Vec::new();
+        for (child, _) in wanted.iter().zip(&partners).filter(|(_, partner)| partner.is_none()) {
+            let free = |g: &usize| !partners.contains(&Some(*g));
+            match (0..got.len()).filter(free).find(|g| got[*g].is(child.name(), child.namespace())) {
+                Some(nearest) => found.extend(self.child(got[nearest], child)),
+                None => found.push(self.differs(format!("lacks {}", named(child)))),
+            }
+        }
+        found
+    }
+
+    fn child(&self, received: &Element, expected: &Element) -> Vec<Difference> {
+        let foreign = self.foreign || expected.namespace() != ns::CLIENT;
+        Comparison { received, expected, path: format!("{}/{}", self.path, expected.name()), foreign }.run()
     }
 
     fn differs(&self, what: String) -> Difference {
         Difference { path: self.path.clone(), what }
-    }
-}
-
-fn compare(received: &Element, expected: &Element, place: ComparedElement, found: &mut Vec<Difference>) {
-    if !received.is(expected.name(), expected.namespace()) {
-        found.push(place.differs(format!("is {}, expected {}", named(received), named(expected))));
-        return;
-    }
-    let foreign = place.foreign || expected.namespace() != ns::CLIENT;
-    let strict = asked_strict(expected).unwrap_or(foreign);
-    compare_attributes(received, expected, strict, &place, found);
-    compare_text(received, expected, &place, found);
-    if strict {
-        compare_children_in_order(received, expected, foreign, &place, found);
-    } else {
-        compare_children_anywhere(received, expected, foreign, &place, found);
     }
 }
 
@@ -86,30 +126,6 @@ fn is_directive(attribute: &Attribute) -> bool {
     attribute.namespace.as_deref() == Some(SCANSION)
 }
 
-fn compare_attributes(
-    received: &Element,
-    expected: &Element,
-    strict: bool,
-    place: &ComparedElement,
-    found: &mut Vec<Difference>,
-) {
-    for wanted in expected.attributes().iter().filter(|a| !is_directive(a)) {
-        match received.attributes().iter().find(|a| same_name(a, wanted)) {
-            None => found.push(place.differs(format!("lacks {}='{}'", wanted.name, wanted.value))),
-            Some(got) if is_any(&wanted.value) || got.value == wanted.value => {}
-            Some(got) => found.push(place.differs(format!("has {}='{}', expected '{}'", got.name, got.value, wanted.value))),
-        }
-    }
-    if !strict {
-        return;
-    }
-    for got in received.attributes() {
-        if !expected.attributes().iter().any(|wanted| same_name(got, wanted)) {
-            found.push(place.differs(format!("has {}='{}', which is not expected", got.name, got.value)));
-        }
-    }
-}
-
 fn same_name(one: &Attribute, other: &Attribute) -> bool {
     one.name == other.name && one.namespace == other.namespace
 }
@@ -118,55 +134,6 @@ fn same_name(one: &Attribute, other: &Attribute) -> bool {
 /// with an earlier one.
 fn is_any(value: &str) -> bool {
     value == "{scansion:any}" || is_capture(value)
-}
-
-fn compare_text(received: &Element, expected: &Element, place: &ComparedElement, found: &mut Vec<Difference>) {
-    let (wanted, got) = (expected.text(), received.text());
-    if !wanted.trim().is_empty() && wanted.trim() != got.trim() {
-        found.push(place.differs(format!("has the text \"{}\", expected \"{}\"", got.trim(), wanted.trim())));
-    }
-}
-
-fn compare_children_in_order(
-    received: &Element,
-    expected: &Element,
-    foreign: bool,
-    place: &ComparedElement,
-    found: &mut Vec<Difference>,
-) {
-    let same_names = received.children().map(named).eq(expected.children().map(named));
-    if !same_names {
-        found.push(place.differs(format!("contains {}, expected {}", contents(received), contents(expected))));
-        return;
-    }
-    for (got, wanted) in received.children().zip(expected.children()) {
-        compare(got, wanted, place.below(wanted, foreign), found);
-    }
-}
-
-/// Each expected child needs a received child of its own, at any place.
-fn compare_children_anywhere(
-    received: &Element,
-    expected: &Element,
-    foreign: bool,
-    place: &ComparedElement,
-    found: &mut Vec<Difference>,
-) {
-    let got: Vec<&Element> = received.children().collect();
-    let wanted: Vec<&Element> = expected.children().collect();
-    let fits = |w: usize, g: usize| {
-        let mut differences = Vec::new();
-        compare(got[g], wanted[w], place.below(wanted[w], foreign), &mut differences);
-        differences.is_empty()
-    };
-    let partners = pair(wanted.len(), got.len(), fits);
-    for (child, _) in wanted.iter().zip(&partners).filter(|(_, partner)| partner.is_none()) {
-        let free = |g: &usize| !partners.contains(&Some(*g));
-        match (0..got.len()).filter(free).find(|g| got[*g].is(child.name(), child.namespace())) {
-            Some(nearest) => compare(got[nearest], child, place.below(child, foreign), found),
-            None => found.push(place.differs(format!("lacks {}", named(child)))),
-        }
-    }
 }
 
 fn named(element: &Element) -> String {

@@ -1,7 +1,6 @@
 //! An action on the server in the middle of a scenario, such as killing one of its processes.
 
 use std::fmt;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;

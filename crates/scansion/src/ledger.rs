@@ -32,11 +32,6 @@ pub struct Arrival {
 pub struct Arrivals(Vec<Arrival>);
 
 impl Arrivals {
-    /// All arrivals of all clients.
-    pub fn arrivals(&self) -> &[Arrival] {
-        &self.0
-    }
-
     /// The arrivals of `client`, in order.
     pub fn of(&self, client: usize) -> impl Iterator<Item = &Arrival> {
         self.0.iter().filter(move |arrival| arrival.client == client)

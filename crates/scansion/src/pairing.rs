@@ -9,13 +9,7 @@ pub fn pair(left: usize, right: usize, fits: impl Fn(usize, usize) -> bool) -> V
     for one in 0..left {
         place(one, &mut holder, &mut vec![false; right], &fits);
     }
-    let mut partner = vec![None; left];
-    for (place, held_by) in holder.into_iter().enumerate() {
-        if let Some(one) = held_by {
-            partner[one] = Some(place);
-        }
-    }
-    partner
+    (0..left).map(|one| holder.iter().position(|held_by| *held_by == Some(one))).collect()
 }
 
 /// Finds a partner for `one`. Other items get another partner if that helps and they have one.
@@ -25,11 +19,7 @@ fn place(one: usize, holder: &mut [Option<usize>], tried: &mut [bool], fits: &im
             continue;
         }
         tried[at] = true;
-        let free = match holder[at] {
-            None => true,
-            Some(other) => place(other, holder, tried, fits),
-        };
-        if free {
+        if holder[at].is_none_or(|other| place(other, holder, tried, fits)) {
             holder[at] = Some(one);
             return true;
         }

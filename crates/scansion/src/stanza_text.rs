@@ -39,9 +39,8 @@ pub fn stanzas(body: &[(usize, &str)], clients: &[ClientName<'_>]) -> Result<Vec
         while let Some(incoming) = stream.read().map_err(|what| LineError { line, what })? {
             match incoming {
                 Incoming::Opened => {}
-                Incoming::Stanza(mut stanza) => {
-                    without_layout(&mut stanza);
-                    found.push((first, stanza));
+                Incoming::Stanza(stanza) => {
+                    found.push((first, without_layout(&stanza)));
                     begun = None;
                 }
                 Incoming::Closed => {
@@ -81,7 +80,7 @@ fn address(reference: &str, clients: &[ClientName<'_>]) -> Result<String, String
 }
 
 /// Removes white space that only lays out the script: text between elements, and text of several lines with nothing else in it.
-fn without_layout(element: &mut Element) {
+fn without_layout(element: &Element) -> Element {
     let has_children = element.children().next().is_some();
     let is_layout = |text: &str| text.trim().is_empty() && (has_children || text.contains('\n'));
     let mut kept = hull(element, |_| true);
@@ -89,14 +88,10 @@ fn without_layout(element: &mut Element) {
         match node {
             Child::Text(text) if is_layout(text) => {}
             Child::Text(text) => kept.push_text(text),
-            Child::Element(child) => {
-                let mut child = child.clone();
-                without_layout(&mut child);
-                kept.push(child);
-            }
+            Child::Element(child) => kept.push(without_layout(child)),
         }
     }
-    *element = kept;
+    kept
 }
 
 /// The stanza without the directives, which are only for the matcher.

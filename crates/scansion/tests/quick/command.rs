@@ -7,11 +7,11 @@ const SCRIPT: &str =
     "# Nobody answers\n[Client] Mara\n\tjid: mara@one.example\n\tpassword: x\n-----\nMara connects\nMara disconnects\n";
 
 /// A folder for one test, which goes with it.
-struct Folder(PathBuf);
+pub struct Folder(pub PathBuf);
 
 impl Folder {
-    fn with(name: &str, files: &[(&str, &str)]) -> Folder {
-        let folder = std::env::temp_dir().join(format!("scansion-command-{name}-{}", std::process::id()));
+    pub fn with(name: &str, files: &[(&str, &str)]) -> Folder {
+        let folder = std::env::temp_dir().join(format!("scansion-test-{name}-{}", std::process::id()));
         for (file, text) in files {
             let path = folder.join(file);
             std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");

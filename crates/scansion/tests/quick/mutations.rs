@@ -166,16 +166,9 @@ fn demands_less(expected: &Element, way: &Way) -> Vec<Element> {
 fn ways(element: &Element) -> Vec<Way> {
     let mut ways = vec![Vec::new()];
     for (index, child) in element.children().enumerate() {
-        ways.extend(ways_below(index, child));
+        ways.extend(self::ways(child).into_iter().map(|way| [vec![index], way].concat()));
     }
     ways
-}
-
-fn ways_below(index: usize, child: &Element) -> impl Iterator<Item = Way> {
-    ways(child).into_iter().map(move |mut way| {
-        way.insert(0, index);
-        way
-    })
 }
 
 fn at<'a>(element: &'a Element, way: &[usize]) -> &'a Element {

@@ -1,11 +1,12 @@
 //! The player against a server that says what it is told: what passes, and everything that must fail.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
+use crate::command::Folder;
 use crate::fake::{Fake, Lines};
 use conclave_scansion::{FailureReason, Hook, Options, PlayOutcome, Script, play};
-use expect_test::{Expect, expect};
+use expect_test::expect;
 
 const HEAD: &str = "# Mara asks\n\n[Client] Mara\n\tjid: mara@one.example/desk\n\tpassword: secret\n\
                     [Client] Oren\n\tjid: oren@one.example/lap\n\tpassword: secret\n-----\nMara connects\n";
@@ -38,10 +39,6 @@ async fn assert_passes(lines: Lines, steps: &str) {
     assert!(outcome.passed(), "{outcome}");
 }
 
-async fn assert_fails(lines: Lines, steps: &str, report: Expect) {
-    report.assert_eq(&played(lines, steps).await.to_string());
-}
-
 /// Two stanzas and one between them that the scripts do not mention.
 const THREE: Lines = &[("id='ask'", "<message id='1'/><presence id='2'/><message id='3'><body>Yes</body></message>")];
 const ONE_AND_THREE: &str = "Mara receives:\n\t<message id='1'/>\nMara receives:\n\t<message id='3'/>\n";
@@ -62,10 +59,7 @@ async fn several_stanzas_of_one_step_are_taken_in_order() {
 #[tokio::test]
 async fn a_stanza_that_does_not_come_fails_with_a_report() {
     let steps = format!("{ASK}Mara receives:\n\t<message id='3' type='chat'><body>No</body></message>\n");
-    assert_fails(
-        THREE,
-        &steps,
-        expect![[r#"
+    expect![[r#"
             FAIL  t.scs (Mara asks)
             t.scs:14: step 3: `Mara receives:`
               the expected stanza did not arrive
@@ -82,17 +76,13 @@ async fn a_stanza_that_does_not_come_fails_with_a_report() {
                   </message>
                   ^ message lacks type='chat'
                   ^ message/body has the text "Yes", expected "No"
-        "#]],
-    )
-    .await;
+        "#]]
+    .assert_eq(&played(THREE, &steps).await.to_string());
 }
 
 #[tokio::test]
 async fn nothing_at_all_fails_too() {
-    assert_fails(
-        &[],
-        "Mara receives:\n\t<message/>\n",
-        expect![[r#"
+    expect![[r#"
             FAIL  t.scs (Mara asks)
             t.scs:12: step 2: `Mara receives:`
               the expected stanza did not arrive
@@ -100,9 +90,8 @@ async fn nothing_at_all_fails_too() {
               expected:
                 <message/>
               Mara received nothing since the last match
-        "#]],
-    )
-    .await;
+        "#]]
+    .assert_eq(&played(&[], "Mara receives:\n\t<message/>\n").await.to_string());
 }
 
 #[tokio::test]
@@ -229,22 +218,8 @@ async fn the_hook_runs_once_after_its_step() {
     assert!(broken.contains("step 2: `Mara sends:`\n  the hook `exit 3` failed: exit status: 3"), "{broken}");
 }
 
-/// A folder for the `.extra` file of one test, which goes with it.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn with_extra(name: &str, text: &str) -> Folder {
-        let path = std::env::temp_dir().join(format!("scansion-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).expect("a folder");
-        std::fs::write(path.join("t.extra"), text).expect("a file");
-        Folder(path)
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        std::fs::remove_dir_all(&self.0).expect("removed");
-    }
+fn with_extra(name: &str, text: &str) -> Folder {
+    Folder::with(name, &[("t.extra", text)])
 }
 
 async fn exactly(lines: Lines, steps: &str, folder: Option<&Folder>) -> PlayOutcome {
@@ -273,7 +248,7 @@ async fn exact_names_what_no_line_expects_and_the_order() {
 
 #[tokio::test]
 async fn exact_lets_pass_what_the_extra_file_names() {
-    let folder = Folder::with_extra("named", "# It comes between.\nMara may receive:\n\t<presence id='2'/>\n");
+    let folder = with_extra("named", "# It comes between.\nMara may receive:\n\t<presence id='2'/>\n");
     let outcome = exactly(THREE, &format!("{ASK}{ONE_AND_THREE}"), Some(&folder)).await;
     assert!(outcome.passed(), "{outcome}");
     assert!(outcome.order().contains("2. .extra line 3  <presence id='2'/>"), "{}", outcome.order());
@@ -282,16 +257,15 @@ async fn exact_lets_pass_what_the_extra_file_names() {
 #[tokio::test]
 async fn an_entry_stands_for_one_stanza() {
     let twice: Lines = &[("id='ask'", "<presence id='2'/><presence id='2'/>")];
-    let once = Folder::with_extra("once", "# why\nMara may receive:\n\t<presence id='2'/>\n");
+    let once = with_extra("once", "# why\nMara may receive:\n\t<presence id='2'/>\n");
     assert!(!exactly(twice, ASK, Some(&once)).await.passed());
-    let both = Folder::with_extra("both", "# why\nMara may receive:\n\t<presence/>\n\t<presence id='2'/>\n");
+    let both = with_extra("both", "# why\nMara may receive:\n\t<presence/>\n\t<presence id='2'/>\n");
     assert!(exactly(twice, ASK, Some(&both)).await.passed());
 }
 
 #[tokio::test]
 async fn an_entry_that_is_not_used_fails() {
-    let folder =
-        Folder::with_extra("stale", "# why\nMara may receive:\n\t<presence id='2'/>\n# why\nOren may receive:\n\t<message/>\n");
+    let folder = with_extra("stale", "# why\nMara may receive:\n\t<presence id='2'/>\n# why\nOren may receive:\n\t<message/>\n");
     let outcome = exactly(THREE, &format!("{ASK}{ONE_AND_THREE}"), Some(&folder)).await.to_string();
     assert!(outcome.contains("line 6 of the .extra file was not used: Oren may receive:\n    <message/>"), "{outcome}");
     assert!(outcome.contains("0 unexpected stanzas arrived, 1 entries"), "{outcome}");
