@@ -1,4 +1,4 @@
-//! Settings with which a node starts, although one of them defeats another.
+//! Combinations of settings that are valid, but probably a mistake.
 
 use conclave_cluster::meta::{FEATURE_LEVEL, ServiceSettings};
 

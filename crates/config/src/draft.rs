@@ -158,7 +158,7 @@ impl Draft {
         }
     }
 
-    /// A queue that cannot take the largest stanzas would cut off every reader.
+    /// The outbound queue must hold the largest stanzas, or one such stanza would disconnect its recipient.
     fn check_limits(&self, complain: &mut impl FnMut(String)) {
         let Limits { stanza_bytes_max, outbound_queue_bytes_max, .. } = self.settings.limits;
         if outbound_queue_bytes_max < 2 * stanza_bytes_max {

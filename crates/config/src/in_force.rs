@@ -6,7 +6,6 @@ use conclave_cluster::meta::ServiceSettings;
 use super::Settings;
 use super::key::Key;
 
-/// One setting.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InForce {
     /// As in a settings file.

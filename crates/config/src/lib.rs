@@ -107,7 +107,7 @@ pub struct Entering {
     pub listen: Option<SocketAddr>,
     /// The only cluster that the node may join. `None`: any, and it may create one.
     pub cluster: Option<String>,
-    /// Whether a node with an empty directory refuses to become a new one.
+    /// Whether a node with an empty directory refuses to start, instead of joining or creating a cluster.
     pub never: bool,
 }
 

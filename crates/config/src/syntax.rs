@@ -22,14 +22,14 @@ pub(super) fn account(text: &str) -> Parsed<BareJid> {
     if jid.local().is_none() {
         return Err(format!("\"{text}\" has no @"));
     }
-    // Names may have commas, domains have none: these are two accounts.
+    // A domain cannot contain a comma, so the operator has separated two accounts with one.
     if jid.domain().contains(',') {
         return Err(format!("\"{text}\" has a comma in its domain; `conclave settings set` separates accounts with spaces"));
     }
     Ok(jid)
 }
 
-/// An item of a list, so the error names it.
+/// Parses one item of a list. The error quotes the item.
 pub(super) fn address(text: &str) -> Parsed<SocketAddr> {
     text.parse().map_err(|_| format!("\"{text}\" is not an IP address with a port"))
 }

@@ -17,15 +17,15 @@ pub(super) struct Given {
 pub(super) enum Value {
     /// From the environment or a flag. The key decides whether it is a string, a number, or a comma-separated list.
     Words(String),
-    /// A string of the file.
+    /// A TOML string.
     Text(String),
-    /// A whole number of the file, in decimal digits.
+    /// A TOML integer, in decimal digits.
     Number(String),
-    /// `true` or `false` of the file.
+    /// A TOML boolean.
     Boolean(bool),
-    /// An array of the file.
+    /// A TOML array.
     List(Vec<Value>),
-    /// Anything else of the file, by the name of its type.
+    /// Any other TOML value, with the name of its type.
     Other(&'static str),
 }
 

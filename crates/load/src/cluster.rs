@@ -18,10 +18,10 @@ use crate::processes::Processes;
 /// How long all nodes together may take to serve.
 const START_MAX: Duration = Duration::from_secs(120);
 
-/// Leadership has settled if it did not move for this long: it moves a second after a node sees a better place for it.
+/// Leadership has settled if it has not moved for this long. Rebalancing moves it after a second.
 const CALM: Duration = Duration::from_secs(3);
 
-/// Between two looks at who leads.
+/// The interval for polling the leaders.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 /// How long leadership may take to settle.

@@ -15,7 +15,7 @@ use crate::figures::Distribution;
 use crate::peers::{self, Peer};
 use crate::processes::Processes;
 
-/// The clients of each XMPP server. Memory is counted for the second half, when the first has paid for what all share.
+/// The number of clients of each XMPP server. The first half is a warm-up; memory is measured for the second.
 const CLIENTS: usize = 2000;
 
 /// The time in which the servers finish their start, and the time for which they are then watched doing nothing.
@@ -28,7 +28,7 @@ const HIBERNATION: Duration = Duration::from_secs(100);
 /// How long each server is under a load in one round.
 const TURN: Duration = Duration::from_secs(3);
 
-/// The same for lone messages: from one of Conclave's checkpoints to the next, so that each turn pays for one.
+/// The length of a turn at low message rates: Conclave's checkpoint interval, so that each turn includes one checkpoint.
 const LONE_TURN: Duration = Duration::from_secs(10);
 
 /// As many rounds of PBKDF2 for a password as ejabberd makes.

@@ -26,7 +26,7 @@ const OF_SENDER: usize = 10_000;
 #[derive(Default)]
 pub struct Crowd {
     clients: Vec<LoadClient>,
-    /// So many clients have an account of their own. The others share those of `conclave dev`.
+    /// The number of clients that have their own account. The others share the accounts of `conclave dev`.
     accounts: usize,
     /// The rooms that the first clients have joined, the same number in each.
     rooms: Vec<String>,

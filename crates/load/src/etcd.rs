@@ -14,10 +14,10 @@ use crate::Result;
 use crate::peers::{self, Peer, free_addresses};
 use crate::processes::Processes;
 
-/// As long as a message that a room reflects.
+/// About the size of a groupchat message.
 const VALUE_BYTES: usize = 300;
 
-/// Puts go to so many keys in turn.
+/// The number of keys, which the puts use round-robin.
 const KEYS: usize = 200;
 
 /// `etcdserverpb.PutRequest`.
@@ -64,7 +64,7 @@ impl Etcd {
         peers::processes(&self.nodes)
     }
 
-    /// Makes so many puts at an even rate, by way of the nodes in turn. Returns their number.
+    /// Makes `puts` puts at a constant rate, round-robin over the nodes. Returns their number.
     pub async fn put(&self, puts: usize, every: Duration) -> Result<usize> {
         let began = Instant::now();
         let put = |number: usize| async move {

@@ -6,10 +6,10 @@ use crate::Result;
 use crate::client::LoadClient;
 use crate::cluster::{Clusters, QUIET};
 
-/// So many that the megabytes by which a state store grows at once do not matter.
+/// Enough sessions to average out the growth of the state store, which comes in steps of megabytes.
 const SESSIONS: usize = 15_000;
 
-/// These come first, and do not count. They cause costs that all sessions share, such as the first checkpoints.
+/// Warm-up sessions, which are not measured. They pay the one-time costs, such as the first checkpoints.
 const EARLIER: usize = 2000;
 
 /// All sessions are on the first node. On three nodes the figure includes the replicas of their accounts, and their standby.

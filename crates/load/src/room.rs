@@ -4,7 +4,6 @@ use crate::Result;
 use crate::client::LoadClient;
 use crate::cluster::MeasuredCluster;
 
-/// A room and its occupants.
 pub struct LoadRoom {
     pub address: String,
     pub occupants: Vec<LoadOccupant>,

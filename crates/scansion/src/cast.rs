@@ -5,7 +5,6 @@ use conclave_xmpp::{FullJid, Jid};
 use crate::block::is_comment;
 use crate::stanza_text::LineError;
 
-/// A client of a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptClient {
     /// The client's name in the script.
@@ -13,7 +12,6 @@ pub struct ScriptClient {
     /// The client's full address. If the script gives no resource, one is made from the name, so that the address is known before
     /// the client connects.
     pub jid: FullJid,
-    /// The account's password.
     pub password: String,
     /// The host to connect to if no target is given. The default is the domain of the address.
     pub connect_host: Option<String>,

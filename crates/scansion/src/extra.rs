@@ -13,7 +13,6 @@ use crate::stanza_text::{LineError, stanzas};
 pub struct Extra {
     /// The file, if there is one.
     pub path: Option<PathBuf>,
-    /// Its entries.
     pub entries: Vec<ExtraStanza>,
 }
 
@@ -24,7 +23,6 @@ pub struct ExtraStanza {
     pub line: usize,
     /// The client that receives it, as an index into the script's clients.
     pub client: usize,
-    /// The stanza that is expected.
     pub stanza: Element,
     /// Why the stanza is right although the script does not expect it.
     pub reason: String,

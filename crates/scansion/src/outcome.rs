@@ -12,7 +12,6 @@ use crate::script::{Script, ScriptStep};
 /// A script that was played. `Display` writes the report.
 #[derive(Debug)]
 pub struct PlayOutcome {
-    /// The script that was played.
     pub script: Script,
     /// Whether stanzas beyond the script counted as failures.
     pub exact: bool,
@@ -39,7 +38,6 @@ pub struct ScriptFailure {
     pub reason: FailureReason,
 }
 
-/// What went wrong.
 #[derive(Debug, thiserror::Error)]
 pub enum FailureReason {
     /// The connection between a client and the server failed.
@@ -47,26 +45,18 @@ pub enum FailureReason {
     Connection(#[from] ConnectionError),
     /// The server bound another address than the one that the script uses for this client.
     #[error("the server bound `{bound}`, but the script expects `{wished}`")]
-    OtherAddress {
-        /// What the server bound.
-        bound: String,
-        /// What the client asked for.
-        wished: String,
-    },
+    OtherAddress { bound: String, wished: String },
     /// The script connects a client twice.
     #[error("the client is already connected")]
     OnlineAlready,
     /// The step needs a client that is connected.
     #[error("the client is not connected")]
     NotOnline,
-    /// A stanza did not come.
     #[error("the expected stanza did not arrive")]
     NotReceived {
         /// The line of the expected stanza.
         line: usize,
-        /// The expected stanza.
         expected: Element,
-        /// How long the client waited.
         waited: Duration,
         /// The error that ended the connection before the time was over, if there was one.
         closed: Option<ConnectionError>,
@@ -82,12 +72,7 @@ pub enum FailureReason {
     Flood(usize),
     /// `--exact`: an entity did not answer the ping that shows that all its stanzas have come.
     #[error("{client} pinged {to} to flush pending stanzas, and got no answer")]
-    NotDrained {
-        /// The client's name.
-        client: String,
-        /// The address that it pinged.
-        to: String,
-    },
+    NotDrained { client: String, to: String },
     /// `--exact`: stanzas that no line expects, or lines of the `.extra` file for which no stanza came.
     #[error("{unexpected} unexpected stanzas arrived, {} entries of the .extra file were not used", stale.len())]
     NotExact {

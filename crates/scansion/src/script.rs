@@ -19,7 +19,6 @@ pub struct Script {
     pub tags: Vec<String>,
     /// The clients, in order of appearance.
     pub clients: Vec<ScriptClient>,
-    /// The steps, in order.
     pub steps: Vec<ScriptStep>,
 }
 
@@ -32,7 +31,6 @@ pub struct ScriptStep {
     pub text: String,
     /// The client of the step, as an index into [`Script::clients`].
     pub client: usize,
-    /// The action of the client.
     pub act: StepAction,
 }
 
@@ -43,7 +41,6 @@ pub enum StepAction {
     Connect,
     /// Closes the stream.
     Disconnect,
-    /// Sends stanzas.
     Send(Vec<Element>),
     /// Waits for stanzas in this order, each with the line on which it stands.
     Receive(Vec<(usize, Element)>),
@@ -54,7 +51,6 @@ pub enum StepAction {
 /// Why a script cannot be played.
 #[derive(Debug, thiserror::Error)]
 pub enum ScriptError {
-    /// The file cannot be read.
     #[error("{}: {source}", path.display())]
     Unreadable { path: PathBuf, source: std::io::Error },
     /// A line is not in the scansion language.
@@ -69,7 +65,6 @@ pub enum ScriptError {
 }
 
 impl Script {
-    /// Reads a file.
     pub fn read(path: &Path) -> Result<Script, ScriptError> {
         let unreadable = |source| ScriptError::Unreadable { path: path.to_owned(), source };
         Script::parse(path, &std::fs::read_to_string(path).map_err(unreadable)?)

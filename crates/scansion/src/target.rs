@@ -19,16 +19,13 @@ pub struct Targets {
 /// Why the targets cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
-    /// The text is no list of `host:port`.
     #[error("invalid address `{0}`: write host:port, or several separated by commas")]
     Address(String),
     /// The file of nodes cannot be read.
     #[error("{}: {source}", path.display())]
     Unreadable { path: PathBuf, source: std::io::Error },
-    /// The file of nodes does not have the expected form.
     #[error("{}: expected a list of objects with `c2s`: {source}", path.display())]
     Nodes { path: PathBuf, source: serde_json::Error },
-    /// The file of nodes names no address.
     #[error("{}: no node has an address in `c2s`", path.display())]
     NoNode { path: PathBuf },
 }

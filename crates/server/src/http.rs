@@ -23,13 +23,12 @@ use hyper::{Method, Response, StatusCode};
 
 pub use board::{Board, BoardSnapshot, Looking};
 
-/// All that can be asked for.
 const PATHS: [&str; 6] = ["/", "/status.json", "/can-stop", "/metrics", "/healthz", "/readyz"];
 
-/// Tells whether all is well, or what is not. Either text is the answer. The function must not wait for anything.
+/// A health check. Its text becomes the response body, on success and on failure. It must not block.
 pub type Check = Box<dyn Fn() -> Result<String, String> + Send + Sync>;
 
-/// The answers of the listener.
+/// The sources of the listener's responses.
 pub struct Answers {
     /// To `/metrics`.
     pub metrics: Arc<Metrics>,

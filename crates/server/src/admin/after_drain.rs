@@ -16,8 +16,8 @@ pub enum AfterDrain {
 }
 
 impl ClusterStatus {
-    /// With `when_safe`, drained nodes stop in the order of their numbers. Several are drained when all nodes were to stop; if one
-    /// has come back since, they would otherwise wait for each other for ever.
+    /// With `when_safe`, drained nodes stop in the order of their numbers. Otherwise, two drained nodes would each wait forever
+    /// for the other to serve again.
     pub fn after_drain(&self, node: u32, when_safe: bool) -> AfterDrain {
         if !self.nodes.iter().any(|line| line.node != node && line.stands == NodeStands::Serving) {
             return AfterDrain::NobodyServes;

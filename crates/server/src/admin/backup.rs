@@ -24,7 +24,7 @@ pub const KEPT: &str = "kept";
 /// The timeout for a client that reads nothing. It may be writing to a slow network or a busy disk.
 pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// How many parts may wait for the reader. Most have 64 KiB.
+/// The capacity of the queue to the socket, in chunks. Most chunks have 64 KiB.
 const PARTS_MAX: usize = 8;
 
 /// Sends the backup and closes the connection.

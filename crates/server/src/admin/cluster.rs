@@ -32,7 +32,7 @@ pub trait Membership: Send + Sync {
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Upgraded {
     pub from: u32,
-    /// It equals `from` if no node supports a higher one.
+    /// Equal to `from` if no node supports a higher feature level.
     pub to: u32,
 }
 
@@ -227,7 +227,7 @@ pub struct Behind {
 }
 
 impl GroupLine {
-    /// Whether its leader has answered. Other nodes may only have heard of one.
+    /// Whether the group's leader responded to the status request. What other nodes report about a leader may be stale.
     pub fn is_led(&self) -> bool {
         self.leader.is_some() && self.applied.is_some()
     }

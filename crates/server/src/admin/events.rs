@@ -16,7 +16,7 @@ use super::{AdminResponse, node_states};
 pub use conclave_node::telemetry::about::NodeEvent;
 use nodes::Ended;
 
-/// The most events of one answer. They fit, because each text is short.
+/// The maximum number of events in one response. Their texts are short, so the response stays within its size limit.
 const ANSWER_EVENTS_MAX: usize = 2000;
 
 /// The name of the event for a node that is down.
@@ -67,7 +67,7 @@ fn merged(mut events: Vec<NodeEvent>) -> Vec<NodeEvent> {
     events
 }
 
-/// Something that has just happened.
+/// An event, before it gets its time and the number of the observing node.
 #[derive(PartialEq, Eq, Debug)]
 struct News {
     event: &'static str,

@@ -28,7 +28,7 @@ pub fn mark_removed(dir: &Path) -> io::Result<()> {
     fs::write(file(dir, "removed"), "")
 }
 
-/// The number of the directory's node, if that has learned of its removal.
+/// The number of the directory's node, if `mark_removed` was called for it.
 pub fn removed(dir: &Path) -> Option<u32> {
     IdentitySummary::read(dir).filter(|_| file(dir, "removed").exists()).map(|identity| identity.node)
 }

@@ -33,7 +33,7 @@ pub fn bind(path: &Path) -> io::Result<(UnixListener, SocketFile)> {
     }
     let socket = UnixSocket::new_stream()?;
     socket.bind(path)?;
-    // No program can connect before `listen`, so none can use the permissions that the file had at first.
+    // No program can connect before `listen`, so the file's initial permissions are harmless.
     std::fs::set_permissions(path, Permissions::from_mode(0o600))?;
     let file = SocketFile { path: path.to_owned(), inode: std::fs::metadata(path)?.ino() };
     Ok((socket.listen(CONNECTIONS_MAX as u32)?, file))
@@ -55,7 +55,7 @@ impl SocketFile {
 impl Drop for SocketFile {
     fn drop(&mut self) {
         if self.is_in_place() {
-            // If this fails, the next start reslots the file.
+            // If this fails, the next start replaces the file.
             let _ = std::fs::remove_file(&self.path);
         }
     }
@@ -110,7 +110,7 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
         };
         let answer = match serde_json::from_slice(&asked) {
             Ok(AdminRequest::Backup) => return backup::send(stream, node).await,
-            // This has no time limit here, because a change must not be dropped half done.
+            // No timeout here, because a change must not be cancelled half done.
             Ok(ask) => {
                 let change = ask.change();
                 let answer = ask.answer(node).await;
@@ -126,7 +126,7 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
     }
 }
 
-/// Reads the next line, without its end. `None`: the other side has closed its end.
+/// Reads the next line, without its line feed. `None`: the peer has closed the connection.
 pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
     from.take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line).await?;

@@ -35,7 +35,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 /// How long a node may take to accept an undrain. It reads its settings file first.
 const UNDRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// Answers for its groups as soon as the node is open, and for the node itself a little later.
+/// The gRPC service that reports this node's state to its peers. During the start, it reports only the Raft groups.
 #[derive(Clone, Default)]
 pub struct StandingService(Arc<Answering>);
 
@@ -47,15 +47,15 @@ struct Answering {
 }
 
 impl StandingService {
-    /// Answers for the groups of this node from now on.
+    /// Starts reporting the node's Raft groups.
     pub fn open(&self, raft: &RaftNode) {
-        // It is set only here, and once.
+        // Cannot fail: this is called once.
         let _ = self.0.raft.set(raft.clone());
     }
 
-    /// Answers for the node itself, too.
+    /// Starts reporting the node's figures and events.
     pub fn know(&self, node: &Arc<Node>) {
-        // It is set only here, and once.
+        // Cannot fail: this is called once.
         let _ = self.0.node.set(Arc::downgrade(node));
     }
 
@@ -97,7 +97,7 @@ pub struct Gathered {
     pub nodes: BTreeMap<u32, Option<NodeFigures>>,
 }
 
-/// Asks all other nodes for themselves and for the groups that they lead, and adds what is known here.
+/// Collects the figures of all peers, and the state of each group from its leader.
 pub async fn gather(raft: &RaftNode) -> Gathered {
     let mut nodes: BTreeMap<u32, Option<NodeFigures>> = number(raft.id().0).map(|me| (me, None)).into_iter().collect();
     let mut groups: BTreeMap<u32, GroupLine> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
@@ -156,7 +156,6 @@ async fn ask_events(raft: &RaftNode, node: NodeId, most: u32) -> Option<Vec<wire
 }
 
 impl NodeFigures {
-    /// Those of this node.
     pub async fn of(node: &Node) -> NodeFigures {
         let disk = statvfs(&node.settings.dir).ok();
         let disk_size = disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize));

@@ -50,7 +50,7 @@ impl NotDone {
         }
     }
 
-    /// Whether a home of an older version answers like this to a request that it does not know.
+    /// Whether this is the error that an older version returns for an unknown request.
     pub fn may_come_from_an_older_home(&self) -> bool {
         matches!(self, NotDone::Refused { condition: Condition::ServiceUnavailable | Condition::Forbidden, .. })
     }

@@ -35,7 +35,7 @@ impl fmt::Display for Starting {
     }
 }
 
-/// The parts of a node that exist from its first moment.
+/// The parts of a node that exist before it is registered.
 #[derive(Clone)]
 pub struct Early {
     pub settings: Arc<Settings>,
@@ -46,8 +46,8 @@ pub struct Early {
     pub ended: CancellationToken,
 }
 
-/// Creates the socket unless another process listens there: this one has not locked the directory yet. After an error the node
-/// tries again when it is registered, and reports it then.
+/// Creates the socket, unless another process listens on it. That can happen because the directory is not locked yet. Errors are
+/// ignored: the node retries when it is registered, and reports them then.
 pub async fn bind(path: &Path) -> Option<(UnixListener, SocketFile)> {
     let cause = UnixStream::connect(path).await.err()?;
     let is_free = matches!(cause.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused);
@@ -63,7 +63,7 @@ impl Early {
         }
     }
 
-    /// Closes the connection after one request, so that none outlasts the start.
+    /// Serves one request only, so that no connection stays with this handler after the node has started.
     async fn answer_once(self, stream: UnixStream) -> io::Result<()> {
         let mut stream = BufReader::new(stream);
         let Some(asked) = timeout(SILENCE_MAX, read_line(&mut stream)).await?? else { return Ok(()) };

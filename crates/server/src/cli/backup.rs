@@ -94,7 +94,7 @@ fn open(file: &Path) -> Result<Box<dyn Read>, AskError> {
     Ok(Box::new(BufReader::new(opened)))
 }
 
-/// The name of a file, for people.
+/// The name of an input file in messages.
 fn name_of(file: &Path) -> String {
     if is_standard(file) { "standard input".to_owned() } else { file.display().to_string() }
 }

@@ -169,7 +169,7 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
     )
 }
 
-/// The command that error messages about damaged files name.
+/// Discards corrupt data. The errors about damaged files tell operators to run this command.
 fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), AskError> {
     let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| AskError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));

@@ -23,7 +23,7 @@ const COMPLETIONS: &str = "completions";
 /// The shells that Debian has, and that read completions from files.
 const SHELLS: [Shell; 3] = [Shell::Bash, Shell::Zsh, Shell::Fish];
 
-/// What no command says of itself, for the page of the program.
+/// The FILES section of conclave(1).
 const FILES: [(&str, &str); 3] = [
     ("/etc/conclave/conclave.toml", "The settings file that packages install. conclave-serve(1) describes each setting."),
     ("/var/lib/conclave", "The data directory of the node, unless the setting `dir` names another one."),
@@ -49,7 +49,7 @@ fn write(dir: &Path) -> io::Result<()> {
     write_pages(&program, None, &pages)
 }
 
-/// The program as shells complete it. They would offer hidden commands, too.
+/// The command tree without hidden commands, which the completion scripts would otherwise offer.
 fn completed() -> Command {
     let all = Arguments::command();
     Command::new("conclave").version(env!("CARGO_PKG_VERSION")).subcommands(below(&all).cloned())
@@ -96,16 +96,16 @@ fn page(command: &Command, above: Option<&str>) -> io::Result<Vec<u8>> {
     Ok(page)
 }
 
-/// The synopsis as `--help` has it. The one of the page itself would name all settings of `conclave serve`.
+/// Uses the synopsis of `--help`. The default synopsis of a man page would list every setting of `conclave serve`.
 fn with_short_usage(command: &Command) -> Command {
     let usage = command.clone().render_usage().to_string();
     command.clone().override_usage(usage.trim_start_matches("Usage: ").to_owned())
 }
 
-/// Keeps the lines of the text apart, because some of them are examples.
+/// Keeps the line breaks, because some lines are examples.
 fn write_notes(roff: &mut Roff, notes: &str) {
     roff.control("SH", ["NOTES"]);
-    // Examples have columns, which a justified line would tear.
+    // Turn justification off, because it would misalign the columns of examples.
     roff.control("ad", ["l"]);
     for line in notes.lines() {
         match line.trim().is_empty() {
@@ -123,7 +123,7 @@ fn write_list(roff: &mut Roff, title: &str, items: &[(&str, &str)]) {
     }
 }
 
-/// The commands below this one that people use.
+/// The subcommands that are not hidden.
 fn below(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|command| !command.is_hide_set())
 }

@@ -56,7 +56,7 @@ pub fn run(node: &WhichNode) -> Result<(), HealthError> {
     refused.map_or(Ok(()), Err)
 }
 
-/// The addresses that the running node names through its socket.
+/// Asks the running node for its monitoring addresses.
 fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
     let node = WhichNode { dir: node.dir.clone(), config: node.config.clone() };
     let (said, hears) = mpsc::channel();
@@ -75,11 +75,11 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
 fn where_its_settings_say(node: &WhichNode) -> Option<SocketAddr> {
     let config = node.config.clone().or_else(|| env::var_os(variable_of("config")).map(Into::into));
     let settings = Settings::load(config.as_deref(), env::vars_os(), &SettingFlags::default()).ok()?;
-    // The system chooses port 0 anew at each start.
+    // With port 0, the settings do not tell the real port.
     settings.http.into_iter().find(|address| address.port() != 0)
 }
 
-/// Where a program of the same machine reaches a listener. One that listens everywhere does so on loopback, too; IPv6 may be off.
+/// The addresses to try for a listener. A wildcard address becomes loopback, with IPv4 as a fallback for IPv6.
 fn reachable(address: SocketAddr) -> Vec<SocketAddr> {
     let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
     match address {

@@ -58,11 +58,11 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
         return check::run(&settings, &mut std::io::stdout());
     }
     logging::init(&settings.log, settings.log_format);
-    // Without `seeds`, nothing later keeps an empty directory from becoming a new cluster.
+    // Check now that an empty directory may become a node. Without `seeds`, no later step checks that.
     conclave_node::membership::member(&settings)?;
     let runtime = Runtime::new()?;
     let served = runtime.block_on(run::serve(settings, serve.end_with_stdin));
-    // Tasks that still run have had their time to end.
+    // Do not wait for the remaining tasks: the graceful shutdown is over.
     runtime.shutdown_background();
     Ok(served?)
 }

@@ -60,7 +60,7 @@ pub enum DemoError {
     /// A step of a client timed out.
     #[error("{0}")]
     Late(String),
-    /// The verdict, printed before, names the guarantee.
+    /// The verdict, which is already printed, says which guarantee was violated.
     #[error("Conclave violated its guarantees; please report this as a bug")]
     Broken,
 }

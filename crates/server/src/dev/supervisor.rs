@@ -17,7 +17,7 @@ use super::{DevError, DevNodeLine, Nodes, banner, nodes_json, probe};
 use crate::admin::NodeStatus;
 use crate::cli::complaint::complain;
 
-/// How often the nodes that are not ready children are polled.
+/// How often nodes are polled. A child process is polled only until it is ready.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The timeout of a poll. Commands wait for it, and a node that misses it keeps its state.

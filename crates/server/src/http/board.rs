@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 /// How long a cached status is served.
 const FRESH_MAX: Duration = Duration::from_secs(1);
 
-/// What can be seen at one moment.
+/// The cached responses.
 pub struct BoardSnapshot {
     /// For `/status.json`.
     pub json: Bytes,
@@ -18,10 +18,10 @@ pub struct BoardSnapshot {
     pub can_stop: Result<String, String>,
 }
 
-/// A look at the cluster. It takes a second if a node is silent.
+/// A query of all nodes. It takes a second if a node does not respond.
 pub type Looking = Pin<Box<dyn Future<Output = BoardSnapshot> + Send>>;
 
-/// The last view, and the way to a new one.
+/// The cached snapshot, and the function that refreshes it.
 pub struct Board {
     look: Box<dyn Fn() -> Looking + Send + Sync>,
     last: Mutex<Option<(Instant, Arc<BoardSnapshot>)>>,

@@ -2,8 +2,8 @@
 
 pub(super) const PAGE: &str = include_str!("page.html");
 
-/// The page may load nothing but `/status.json`, and a browser runs only the script and the styles with these hashes. Whoever
-/// changes the page has to change them, too: a test names the new ones.
+/// The content security policy: the page may load only `/status.json`, and run only the script and styles with these hashes.
+/// After a change to the page, a test prints the new hashes.
 pub(super) const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'; style-src 'sha256-vzrJlGvHNphHOP7CrwSiRckFTRPiaT+y/nDzvsfrdJI='; \
                       script-src 'sha256-M8sJvh/uUWIjhtQQLWC/s9jbymqPFUEBYzeZv3zNEXY='";

@@ -5,7 +5,7 @@ use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named
 /// How many entries a replica may lag before the status reports it: a few seconds of traffic on a busy shard.
 const BEHIND_MAX: u64 = 10_000;
 
-/// How many voters a group should have, if there are as many nodes.
+/// The replication factor. A smaller cluster has one voter on each node.
 const VOTERS: usize = 3;
 
 impl ClusterStatus {
@@ -35,13 +35,13 @@ impl ClusterStatus {
         self.by_text(|_, figures| figures.alarms.values().cloned().collect())
     }
 
-    /// The other reasons. Commands wait only for these, because a restart may be the cure for an alarm.
+    /// The reasons that are not alarms. Commands wait only for these to clear, because clearing an alarm may need a restart.
     pub fn faults(&self) -> Vec<String> {
         let alarms = self.alarms();
         self.reasons.iter().filter(|reason| !alarms.contains(reason)).cloned().collect()
     }
 
-    /// A leader counts only if it has answered itself. Other nodes may only have heard of it.
+    /// Reports the groups whose leader did not respond.
     fn judge_leaders(&mut self) {
         let homeless: Vec<Option<u16>> = self.groups.iter().filter(|group| !group.is_led()).map(|group| group.shard).collect();
         if !homeless.is_empty() {

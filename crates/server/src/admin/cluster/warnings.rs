@@ -69,19 +69,19 @@ impl NodeFigures {
         installed.into_iter().chain(certificate).chain(disk).collect()
     }
 
-    /// How much of the disk is free.
+    /// The free space of the disk, in percent.
     pub fn free_hundredths(&self) -> Option<u64> {
         let (free, size) = (self.disk_free?, self.disk_size?);
         free.saturating_mul(100).checked_div(size)
     }
 }
 
-/// The day of a moment in seconds since 1970, in UTC.
+/// The UTC date of a time in Unix seconds.
 pub fn day(seconds: u64) -> String {
     utc(seconds.saturating_mul(1000)).chars().take("2026-01-31".len()).collect()
 }
 
-/// A moment in milliseconds since 1970, for people: `2026-01-31 14:05:09 UTC`.
+/// Formats a time in Unix milliseconds: `2026-01-31 14:05:09 UTC`.
 pub fn utc(milliseconds: u64) -> String {
     let text = Timestamp(milliseconds - milliseconds % 1000).to_string();
     let text: String = text.chars().take("2026-01-31T14:05:09".len()).collect();

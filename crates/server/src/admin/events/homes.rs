@@ -17,16 +17,18 @@ use crate::admin::node_states;
 /// Moves within this time become one event. It covers the failover of all shards of a crashed or unresponsive node.
 const TOGETHER: Duration = Duration::from_millis(1500);
 
-/// A live node responds sooner. An unresponsive one has already been so for a second, or it would have kept its homes.
+/// The timeout for asking the former home whether it is alive. It can be short: a frozen home has already been silent for an
+/// election timeout.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// Tells a crash from a shutdown: meta marks a crashed node down a second after the proof, and a node that shuts down at once.
+/// If meta marks a node down within this time of the loss of its homes, the node shut down cleanly. A crashed node is marked down
+/// after a second at the earliest.
 const GOODBYE_MAX: Duration = Duration::from_millis(900);
 
 /// A home that recovers sooner is not worth an event: the edge only had to subscribe again.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// The most ranges of shards that a text has.
+/// The maximum number of shard ranges in an event's text. Above it, the text has only the number of shards.
 const RANGES_MAX: usize = 12;
 
 /// Why a home moved.
@@ -116,7 +118,7 @@ fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     let (reason, pause) = match why {
         Why::HandedOver => (format!("node {from} handed over; "), seconds(pause)),
         Why::Died => (format!("node {from} crashed; "), seconds(pause)),
-        // The others wait for so long before they elect another leader, and this node cannot know what was before.
+        // The measured pause lacks the election timeout, during which the old leader was already silent.
         Why::Silent => (format!("node {from} stopped responding; "), format!("at least {}", seconds(pause + silence()))),
         Why::Back => (String::new(), seconds(pause)),
     };

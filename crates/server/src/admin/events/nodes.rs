@@ -48,7 +48,7 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
     }
 }
 
-/// Compares the register of nodes with what it was.
+/// The events that lead from one version of meta's node list to the next.
 fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> Vec<News> {
     let mut all = Vec::new();
     for (node, entry) in after {

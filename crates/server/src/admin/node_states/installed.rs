@@ -21,7 +21,7 @@ static MARK: &str = concat!("this is conclave, version=", env!("CARGO_PKG_VERSIO
 /// The maximum length of a version. Cargo allows longer ones, but they do not occur in practice.
 const VERSION_BYTES_MAX: usize = 64;
 
-/// How much of a file is in memory at one time.
+/// The size of the chunks in which a file is searched.
 const PIECE_BYTES: usize = 1024 * 1024;
 
 /// A link to the running executable, which works even if the file was renamed or deleted.
@@ -36,7 +36,7 @@ type Identity = (u64, u64, i64, i64);
 /// The last file that was searched, and what was found in it.
 static LAST: Mutex<Option<(Identity, String)>> = Mutex::new(None);
 
-/// The version of the program that replaced this one on the disk, empty if that cannot be told. `None`: this one was not replaced.
+/// The version of the executable that replaced this one on disk; empty if it is unknown. `None`: it was not replaced.
 pub(super) async fn instead_of_this_program() -> Option<String> {
     let (path, new) = replaced(&path()?, Path::new(RUNNING))?;
     let identity = (new.dev(), new.ino(), new.mtime(), new.mtime_nsec());
@@ -50,8 +50,8 @@ pub(super) async fn instead_of_this_program() -> Option<String> {
     Some(version)
 }
 
-/// The path by which this program was started. If the first argument has a whole path, it counts, because it may be a link that
-/// leads to another version now.
+/// The path by which this program was started. An absolute `argv[0]` is preferred, because it may be a symlink that now points to
+/// another version.
 fn path() -> Option<PathBuf> {
     let asked = std::env::args_os().next().map(PathBuf::from).filter(|path| path.is_absolute());
     asked.or_else(|| {
@@ -61,13 +61,13 @@ fn path() -> Option<PathBuf> {
     })
 }
 
-/// The file at this path, if it is another one than that of the running program.
+/// The file at `path`, unless it is the running executable.
 fn replaced(path: &Path, running: &Path) -> Option<(PathBuf, Metadata)> {
     let (new, running) = (metadata(path).ok()?, metadata(running).ok()?);
     ((new.dev(), new.ino()) != (running.dev(), running.ino())).then(|| (path.to_owned(), new))
 }
 
-/// The version that a program's file names.
+/// Searches an executable for its version mark.
 fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
     let overlap = BEFORE.len() + VERSION_BYTES_MAX;
     let mut bytes = Vec::new();
@@ -79,7 +79,7 @@ fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
         if read == 0 {
             return Ok(None);
         }
-        // The mark may lie across the end of this piece.
+        // The mark may span two chunks.
         bytes.drain(..bytes.len().saturating_sub(overlap));
     }
 }

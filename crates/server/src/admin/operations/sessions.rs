@@ -24,7 +24,7 @@ use crate::http::api::schema::{Address, After};
 /// The timeout for closing sessions. A client that does not read keeps its stream open for a few seconds.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// The interval for polling whether they are closed.
+/// The interval for polling whether the sessions are closed.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]

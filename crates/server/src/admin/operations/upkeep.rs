@@ -15,7 +15,7 @@ use tracing::info;
 use crate::admin::{AdminResponse, NodeStatus, Outcome, Refusal};
 use crate::cli::args::{log_directives, within_a_week};
 
-/// The timeout for reloading the certificate. A hung disk blocks the node's other work, too.
+/// The timeout for reloading the certificate, in case the disk hangs.
 const LOOK_MAX: Duration = Duration::from_secs(10);
 
 pub(crate) fn status(node: &Node) -> AdminResponse {

@@ -24,7 +24,7 @@ pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Res
     let (head, contents) = copy(&mut stream, &mut output)?;
     output.keep()?;
     complain_of(&contents);
-    // The node notes the time of the backup, and closes the connection. The backup is good in any case.
+    // The node records the time of the backup and closes the connection. Errors are ignored, because the backup is stored.
     let told = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());
     let _ = told.and_then(|()| stream.read(&mut [0]));
     if is_standard(file) {
@@ -44,7 +44,7 @@ fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Cont
     }
 }
 
-/// Passes on all that it reads.
+/// A reader that also writes everything to `to`, like `tee`.
 struct Copying<'a, R, W> {
     from: R,
     to: W,

@@ -12,7 +12,7 @@ use crate::admin::call::AskError;
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
 pub(super) struct Output {
     to: To,
-    /// For people.
+    /// The name in error messages.
     name: String,
 }
 
@@ -24,7 +24,7 @@ enum To {
 }
 
 impl Output {
-    /// Opens the place. An older file of that name stays until the new one is whole.
+    /// An existing file is replaced only when the new one is complete.
     pub fn open(file: &Path) -> Result<Output, AskError> {
         if is_standard(file) {
             return Ok(Output { to: To::Through(Box::new(io::stdout())), name: "standard output".to_owned() });
@@ -44,7 +44,7 @@ impl Output {
         kept.map_err(|cause| refused(failed(&name, &cause)))
     }
 
-    /// What to say when a write has failed.
+    /// The error for a failed write.
     pub fn failed(&self, cause: &io::Error) -> AskError {
         refused(failed(&self.name, cause))
     }
@@ -75,7 +75,7 @@ fn open(file: &Path) -> io::Result<To> {
         Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; specify a file")),
         // A device or a pipe must not be replaced.
         Ok(there) if !there.is_file() => return Ok(To::Through(Box::new(File::options().write(true).open(file)?))),
-        // A link stays, and what it leads to is replaced.
+        // Replace the target of a symlink, not the symlink.
         Ok(_) => fs::canonicalize(file)?,
         Err(_) => file.to_owned(),
     };

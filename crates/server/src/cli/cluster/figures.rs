@@ -6,8 +6,7 @@ const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
-/// Since when the node lives, its clients, its rooms, its free disk, and the end of its certificate. `now` is in seconds since
-/// 1970.
+/// The node's uptime, sessions, rooms, free disk space and certificate expiry. `now` is in Unix seconds.
 pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
     let Some(figures) = &node.figures else {
         // A node that is not running has no figures. A running node without figures has an older version.
@@ -32,7 +31,7 @@ fn disk(figures: &NodeFigures) -> String {
     }
 }
 
-/// The two largest units of a time.
+/// Formats a duration in at most two units.
 fn span(seconds: u64) -> String {
     match seconds {
         0..MINUTE => format!("{seconds} s"),
@@ -42,7 +41,7 @@ fn span(seconds: u64) -> String {
     }
 }
 
-/// As disks are sold: 1 GB is a thousand MB.
+/// Uses decimal units: 1 GB is 1000 MB.
 fn bytes(bytes: u64) -> String {
     let units = [("TB", 1_000_000_000_000), ("GB", 1_000_000_000), ("MB", 1_000_000)];
     match units.into_iter().find(|(_, size)| bytes >= *size) {
@@ -52,7 +51,7 @@ fn bytes(bytes: u64) -> String {
     }
 }
 
-/// Where a node listens for clients. An address that stands for all addresses of the machine is a star, as with `ss`.
+/// Formats a node's client addresses. A wildcard address becomes `*`, as in `ss`.
 pub(super) fn listening(addresses: &[String]) -> String {
     if addresses.is_empty() {
         return "-".to_owned();

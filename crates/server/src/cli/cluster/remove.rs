@@ -27,7 +27,7 @@ pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mu
     say(out, &format!("node {number} is removed; its directory can be deleted"))
 }
 
-/// The faults of other nodes say why the replicas do not move.
+/// Fails while the node is listed. The error includes the faults of other nodes, which may block the removal.
 fn is_gone(status: &ClusterStatus, number: u32) -> Result<(), String> {
     if status.nodes.iter().all(|line| line.node != number) {
         return Ok(());

@@ -84,7 +84,7 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
         until(asked.timeout, which, out, others_serve)?;
         drain_when_safe(number, Some(asked.timeout), which, out)?;
         await_drained(number, which)?;
-        // Harm that no waiting avoids, as with two nodes, does not stop a roll.
+        // Continue even if stopping can never be safe, as in a cluster of two nodes.
         after_drain(number, true, asked.timeout, which, out)?;
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;

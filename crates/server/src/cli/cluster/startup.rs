@@ -22,7 +22,7 @@ pub(super) fn table(starting: &Starting) -> String {
     format!("{text}{}\n{name}\n{}", wrapped(ADVICE), aligned(["NODE", "LAST KNOWN ADDRESS"], rows))
 }
 
-/// Has the members of a full status that such a node knows, and `waits` as in `/status.json`.
+/// The JSON form: those fields of a full status that a starting node knows, and `waits` as in `/status.json`.
 pub(super) fn object(starting: &Starting) -> Value {
     let identity = starting.identity.as_ref();
     json!({

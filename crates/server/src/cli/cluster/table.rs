@@ -6,7 +6,7 @@ use super::figures;
 use crate::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, ranges, utc};
 use crate::cli::terminal::{self, escaped};
 
-/// The columns of a terminal that is as wide as most.
+/// The assumed width of the terminal, in columns.
 const WIDTH: usize = 120;
 
 /// The whole text. With three nodes, every line fits a terminal of 120 columns.
@@ -44,7 +44,7 @@ pub fn of(status: &ClusterStatus) -> String {
     text
 }
 
-/// A sentence below a headline, in lines that fit the terminal.
+/// Indents a sentence, and wraps it to the terminal's width.
 pub(super) fn wrapped(sentence: &str) -> String {
     let (mut text, mut width) = (" ".to_owned(), 1);
     for word in escaped(sentence).split(' ') {
@@ -99,7 +99,7 @@ fn node_row(node: &NodeLine, status: &ClusterStatus) -> [String; 9] {
     [node.node.to_string(), stands.to_owned(), version.to_owned(), up, clients, rooms, disk, certificate, leads(node, status)]
 }
 
-/// The shards themselves stand in the table of groups.
+/// Only counts the shards, because the table of groups lists them.
 fn leads(node: &NodeLine, status: &ClusterStatus) -> String {
     let leads: Vec<&GroupLine> = status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
     let meta = leads.iter().any(|group| group.shard.is_none()).then(|| "meta".to_owned());

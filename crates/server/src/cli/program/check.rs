@@ -1,4 +1,4 @@
-//! `conclave serve --check`: the settings in force, and what a start with them would meet. It writes to no file.
+//! `conclave serve --check`: prints the effective settings, and checks that a node could start with them. It writes no file.
 
 mod directory;
 mod ports;

@@ -16,10 +16,10 @@ pub struct DemoLog {
     left: Vec<(&'static str, String)>,
 }
 
-/// Whether the guarantees held.
+/// Whether the guarantees held. A speaker has *stayed* if its connection never broke.
 #[derive(PartialEq, Eq, Debug, Default)]
 pub struct DemoVerdict {
-    /// Messages that every speaker who stayed must have heard.
+    /// The number of messages that every connected speaker should have received.
     pub messages: usize,
     /// The longest time in which a speaker who stayed heard nothing.
     pub gap: Duration,
@@ -27,11 +27,11 @@ pub struct DemoVerdict {
     pub broken: Vec<&'static str>,
     /// The nicks that a speaker who stayed saw leave.
     pub left: BTreeSet<String>,
-    /// Messages that a speaker who stayed must have heard, and has not.
+    /// Messages that a connected speaker should have received, but did not.
     pub lost: BTreeSet<String>,
     /// Messages that a speaker received more than once.
     pub doubled: BTreeSet<String>,
-    /// The speakers who heard another order than the first one who stayed.
+    /// The speakers whose message order differs from that of the first connected speaker.
     pub disordered: BTreeSet<&'static str>,
 }
 
@@ -89,8 +89,8 @@ impl DemoLog {
         verdict
     }
 
-    /// Messages that every speaker who stayed must have heard: those that a speaker who stayed has said, and those that the room
-    /// reflected to their sender. Bounced messages do not count.
+    /// The messages that must not be lost: their sender stayed connected, or got them back from the room. Bounced messages do not
+    /// count.
     fn owed(&self, stayed: &[&'static str]) -> BTreeSet<&str> {
         let own = |nick: &str, id: &str| self.heard.get(nick).into_iter().flatten().any(|(heard, _)| heard == id);
         let said = self.said.iter().flat_map(|(nick, ids)| ids.iter().map(move |id| (*nick, id.as_str())));

@@ -34,7 +34,7 @@ pub struct Call {
     pub right: ApiRight,
     fields: Vec<Field>,
     pub gives: Gives,
-    /// The error statuses of this call, besides those that all calls of its form have.
+    /// The error statuses of this call, besides the common ones that `openapi.rs` adds.
     pub fails: &'static [u16],
     work: Box<dyn Fn(Value) -> serde_json::Result<Work> + Send + Sync>,
 }
@@ -83,7 +83,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
     ALL.iter()
 }
 
-/// The API shortens pages itself, so no struct has this field.
+/// The `limit` parameter. No request struct has it, because the HTTP API truncates pages itself.
 fn limit_field() -> Field {
     let description = format!("The maximum number of items in the page; default {LIMIT_DEFAULT}");
     let schema = json!({"type": "integer", "minimum": 1, "maximum": LIMIT_MAX, "description": description});

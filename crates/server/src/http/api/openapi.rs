@@ -16,7 +16,6 @@ const JSON: &str = "application/json";
 /// All error statuses.
 const FAILURES: &[u16] = &[400, 401, 403, 404, 408, 409, 413, 415, 422, 431, 500, 503];
 
-/// The whole document.
 pub fn document() -> Value {
     let mut paths: Map<String, Value> = Map::new();
     for call in all() {

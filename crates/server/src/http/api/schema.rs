@@ -117,7 +117,8 @@ pub fn fields_of<T: JsonSchema>() -> Vec<Field> {
         Field { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
     };
     let mut fields: Vec<Field> = object["properties"].as_object().into_iter().flatten().map(field).collect();
-    // `properties` is sorted by name. But for serializing, `required` lists in order all fields that serde never skips.
+    // `properties` is sorted by name, so take the order from `required` in the serialization schema, which lists optional fields
+    // too.
     let written = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>().to_value();
     fields.sort_by_key(|field| position(&written, &field.key).unwrap_or(usize::MAX));
     fields

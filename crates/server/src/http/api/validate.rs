@@ -80,7 +80,7 @@ pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
             number.map(Value::from).ok_or_else(|| format!("must be an integer from {min} to {max}"))
         }
         ("object", _) => Err("must be a JSON object".to_owned()),
-        // Only the value of a room's option has no single type.
+        // A schema without a type is that of a room option's value.
         _ => form_values(value),
     }
 }

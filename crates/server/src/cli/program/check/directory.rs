@@ -51,7 +51,7 @@ fn writable(dir: &Path) -> Result<(), String> {
     if !nearest.is_dir() {
         return Err(format!("{} is not a directory; set `dir` to use another one", nearest.display()));
     }
-    // A start as another user, such as root, leaves these behind.
+    // These may belong to another user, for example after a start as root.
     let raft = raft_dir(dir);
     let inside = [raft.join("lock"), raft.join("log"), raft.join("state"), raft, dir.join(archives::DIR)];
     let mut paths = std::iter::once(nearest).chain(inside.iter().map(|path| path.as_path()).filter(|path| path.exists()));

@@ -21,7 +21,7 @@ pub(super) fn check(
     let bind = |key: &str, address| runtime.block_on(async { listen(address, !settings.given.contains(key)).await.map(drop) });
     let is_in_use = |bound: &io::Result<()>| bound.as_ref().is_err_and(|cause| cause.kind() == io::ErrorKind::AddrInUse);
     let all = addresses(settings, member);
-    // A node that waits for its seeds has no open file to be known by, but it has made its directory and accepts joining nodes.
+    // A node that waits for its seeds has no lock file yet. Detect it by its directory and its listener for joining nodes.
     let may_wait = member.is_none()
         && settings.dir.is_dir()
         && settings

@@ -15,7 +15,7 @@ use crate::admin::{AdminRequest, AdminResponse};
 pub(super) struct RunningNode {
     /// The service settings and `shards`. Empty if the node does not tell them, as while it waits for a majority.
     pub cluster: ServiceSettings,
-    /// `None` if the system does not show them.
+    /// The TCP ports that the node listens on. `None` if /proc does not show them.
     ports: Option<BTreeSet<u16>>,
 }
 
@@ -27,7 +27,7 @@ impl RunningNode {
         (process.is_some() || client.is_some()).then(|| RunningNode { cluster, ports: process.as_deref().and_then(ports_of) })
     }
 
-    /// `None` if that is not known.
+    /// `None` if the node's ports are unknown.
     pub fn listens_on(&self, port: u16) -> Option<bool> {
         Some(self.ports.as_ref()?.contains(&port))
     }
