@@ -40,7 +40,7 @@ const COLUMNS: [&str; 6] = ["Conclave", "Conclave x3", "ejabberd", "Prosody", "e
 const RATIOS: [(usize, usize); 5] = [(0, 2), (0, 3), (0, 4), (1, 5), (1, 0)];
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Load {
+pub enum ComparedLoad {
     /// No client at all
     Idle,
     /// Logins, and the memory of an idle connection
@@ -71,7 +71,7 @@ struct Servers {
     rounds: usize,
 }
 
-pub async fn measure(clusters: &Clusters, only: &[Load], is_alone: bool, rounds: usize) -> Result<()> {
+pub async fn measure(clusters: &Clusters, only: &[ComparedLoad], is_alone: bool, rounds: usize) -> Result<()> {
     let (peers, etcd) = match is_alone {
         true => Default::default(),
         false => {
@@ -88,7 +88,7 @@ pub async fn measure(clusters: &Clusters, only: &[Load], is_alone: bool, rounds:
         "Each client of another server has its own account; Conclave's clients share four. Only Conclave and etcd write to disk."
     );
     println!("{:58}{}", "", COLUMNS.map(|column| format!("{column:>12}"))[..servers.xmpp.len() + servers.etcd.len()].concat());
-    for load in Load::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
+    for load in ComparedLoad::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
         servers.run(*load).await?;
     }
     ours.into_iter().for_each(MeasuredCluster::kill);
@@ -117,32 +117,32 @@ impl Server {
 }
 
 impl Servers {
-    async fn run(&mut self, load: Load) -> Result<()> {
+    async fn run(&mut self, load: ComparedLoad) -> Result<()> {
         match load {
-            Load::Idle => return self.idle().await,
-            Load::Logins => return self.logins().await,
-            Load::Lone => {
+            ComparedLoad::Idle => return self.idle().await,
+            ComparedLoad::Logins => return self.logins().await,
+            ComparedLoad::Lone => {
                 self.enter("lone", 200, 5).await?;
                 for rate in [20, 200] {
                     self.lone(rate).await?;
                 }
             }
-            Load::Small => {
+            ComparedLoad::Small => {
                 self.enter("small", 200, 5).await?;
                 self.turns("200 rooms of 5 at full speed: us a delivery", async |crowd| crowd.talk(1, 1, TURN).await).await?;
             }
-            Load::Busy => {
+            ComparedLoad::Busy => {
                 self.enter("busy", 1, 100).await?;
                 self.turns("busy room of 100: us a delivery", async |crowd| crowd.talk(10, 4, TURN).await).await?;
             }
-            Load::Visits => {
+            ComparedLoad::Visits => {
                 self.enter("visits", 1, 50).await?;
                 for server in &mut self.xmpp {
                     server.crowd.say(20, Duration::ZERO).await?;
                 }
                 self.turns("joining and leaving a room of 50: us a visit", async |crowd| crowd.come_and_go(TURN).await).await?;
             }
-            Load::Thousand => {
+            ComparedLoad::Thousand => {
                 tell("1,000 join a room: us a presence, one round", &[self.enter("thousand", 1, 1000).await?]);
                 self.turns("busy room of 1,000: us a delivery", async |crowd| crowd.talk(10, 2, TURN).await).await?;
             }

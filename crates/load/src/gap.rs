@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::Result;
 use crate::cluster::{Clusters, MeasuredCluster};
 use crate::figures::Distribution;
-use crate::heard::{Heard, Hearing, Speech, await_last, listen};
+use crate::heard::{Heard, SharedHeard, Speech, await_last, listen};
 use crate::room::{LoadRoom, address};
 
 const NODES: usize = 3;
@@ -23,7 +23,7 @@ const SENDERS: usize = 10;
 const EVERY: Duration = Duration::from_millis(5);
 /// How long the senders speak before the home ends, and after it.
 const BEFORE: Duration = Duration::from_secs(2);
-const BEHIND: Duration = Duration::from_secs(3);
+const AFTER: Duration = Duration::from_secs(3);
 
 /// How the home node goes down.
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -110,7 +110,7 @@ async fn one(clusters: &Clusters, ending: Ending, number: usize) -> Result<Round
     }
     let ended = Instant::now();
     ending.bring_about(&cluster, home).await?;
-    sleep(BEHIND).await;
+    sleep(AFTER).await;
     goes_on.set(false);
     let senders = speaking.await??;
     let messages = said.borrow().len();
@@ -133,7 +133,7 @@ impl Ending {
 }
 
 impl Round {
-    fn of(hearings: &[Hearing], messages: usize, ended: Instant) -> Round {
+    fn of(hearings: &[SharedHeard], messages: usize, ended: Instant) -> Round {
         let mut round = Round { survivors: hearings.len(), messages, ..Round::default() };
         let refused: BTreeSet<u32> = hearings.iter().flat_map(|hearing| hearing.borrow().refused.clone()).collect();
         round.refused = refused.len();
@@ -173,16 +173,16 @@ impl Round {
 
 /// Prints everything that went wrong at one survivor. Returns false if nothing did.
 fn tell_faults(heard: &Heard, once: &BTreeSet<u32>, refused: &BTreeSet<u32>, messages: usize, ended: Instant) -> bool {
-    let behind = |at: Instant| at.saturating_duration_since(ended).as_millis();
+    let after = |at: Instant| at.saturating_duration_since(ended).as_millis();
     let lost: Vec<u32> = (0_u32..).take(messages).filter(|number| !once.contains(number) && !refused.contains(number)).collect();
     if !lost.is_empty() {
         println!("    lost: {lost:?}");
     }
     if let Some(at) = heard.ended {
-        println!("    a survivor's stream closed {} ms after the fault", behind(at));
+        println!("    a survivor's stream closed {} ms after the fault", after(at));
     }
     if let Some((stanza, at)) = heard.left.first() {
-        println!("    {} seen leaving, the first {} ms after the fault: {stanza}", heard.left.len(), behind(*at));
+        println!("    {} seen leaving, the first {} ms after the fault: {stanza}", heard.left.len(), after(*at));
     }
     !(lost.is_empty() && heard.ended.is_none() && heard.left.is_empty())
 }

@@ -29,11 +29,11 @@ pub struct Heard {
 }
 
 /// The listening task writes to it, and the measurement reads it at the end.
-pub type Hearing = Rc<RefCell<Heard>>;
+pub type SharedHeard = Rc<RefCell<Heard>>;
 
 /// Listens until the stream ends or the task is aborted.
-pub fn listen(mut ear: Ear) -> (Hearing, JoinHandle<()>) {
-    let heard = Hearing::default();
+pub fn listen(mut ear: Ear) -> (SharedHeard, JoinHandle<()>) {
+    let heard = SharedHeard::default();
     let hearing = heard.clone();
     let task = spawn_local(async move {
         // The read may fail if the node was killed. That ends the stream too.
@@ -83,9 +83,9 @@ impl Speech {
 }
 
 /// Waits until each occupant has heard of every message, but no longer than [`LAST_MAX`].
-pub async fn await_last(hearings: &[Hearing], messages: usize) {
+pub async fn await_last(hearings: &[SharedHeard], messages: usize) {
     let start = Instant::now();
-    let owed = |hearing: &Hearing| {
+    let owed = |hearing: &SharedHeard| {
         let heard = hearing.borrow();
         heard.messages.len() + heard.refused.len() < messages
     };

@@ -12,7 +12,7 @@ use crate::Result;
 use crate::chat::compare;
 use crate::cluster::{Clusters, MeasuredCluster};
 use crate::figures::Distribution;
-use crate::heard::{Hearing, Speech, await_last, listen};
+use crate::heard::{SharedHeard, Speech, await_last, listen};
 use crate::room::LoadRoom;
 
 const OCCUPANTS: usize = 100;
@@ -106,7 +106,7 @@ async fn silence(cluster: &MeasuredCluster) -> Result<f64> {
 }
 
 /// For each message, the milliseconds until the last occupant had received it.
-fn latencies(said: &RefCell<Vec<Instant>>, hearings: &[Hearing]) -> Result<Vec<f64>> {
+fn latencies(said: &RefCell<Vec<Instant>>, hearings: &[SharedHeard]) -> Result<Vec<f64>> {
     let said = said.borrow();
     let mut last = said.clone();
     for hearing in hearings {

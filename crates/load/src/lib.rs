@@ -60,7 +60,7 @@ enum What {
     Compare {
         /// Only these loads, separated by commas [default: all]
         #[arg(long, value_delimiter = ',', value_name = "LOADS")]
-        only: Vec<compare::Load>,
+        only: Vec<compare::ComparedLoad>,
         /// Measure only Conclave
         #[arg(long)]
         alone: bool,

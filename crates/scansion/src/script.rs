@@ -103,13 +103,13 @@ fn names(clients: &[ScriptClient]) -> Vec<(&str, &FullJid)> {
 fn step(block: &Block<'_>, clients: &[ScriptClient]) -> Result<ScriptStep, LineError> {
     let fault = |what: String| LineError { line: block.line, what };
     let (client, rest) = whose(block.head, clients).ok_or_else(|| fault(no_client(block.head, clients)))?;
-    let (verb, behind) = verb(rest);
+    let (verb, after) = verb(rest);
     let act = match verb {
-        "connects" => alone(block, behind, StepAction::Connect)?,
-        "disconnects" => alone(block, behind, StepAction::Disconnect)?,
-        "receives" if behind == "nothing" => alone(block, "", StepAction::ReceiveNothing)?,
-        "sends" => StepAction::Send(written(block, behind, clients)?.into_iter().map(|(_, stanza)| stanza).collect()),
-        "receives" => StepAction::Receive(written(block, behind, clients)?),
+        "connects" => alone(block, after, StepAction::Connect)?,
+        "disconnects" => alone(block, after, StepAction::Disconnect)?,
+        "receives" if after == "nothing" => alone(block, "", StepAction::ReceiveNothing)?,
+        "sends" => StepAction::Send(written(block, after, clients)?.into_iter().map(|(_, stanza)| stanza).collect()),
+        "receives" => StepAction::Receive(written(block, after, clients)?),
         other => return Err(fault(format!("unknown action `{other}`; use `connects`, `disconnects`, `sends:` or `receives:`"))),
     };
     Ok(ScriptStep { line: block.line, text: block.head.to_owned(), client, act })
@@ -133,22 +133,22 @@ pub(crate) fn no_client(head: &str, clients: &[ScriptClient]) -> String {
 /// The verb without its colon, and the text after it on the line.
 fn verb(rest: &str) -> (&str, &str) {
     let end = rest.find([':', ' ', '\t']).unwrap_or(rest.len());
-    let behind = rest[end..].trim_start();
-    (&rest[..end], behind.strip_prefix(':').unwrap_or(behind).trim())
+    let after = rest[end..].trim_start();
+    (&rest[..end], after.strip_prefix(':').unwrap_or(after).trim())
 }
 
-fn alone(block: &Block<'_>, behind: &str, act: StepAction) -> Result<StepAction, LineError> {
+fn alone(block: &Block<'_>, after: &str, act: StepAction) -> Result<StepAction, LineError> {
     let below = block.body.iter().find(|(_, line)| !is_comment(line));
     match below {
         Some((line, _)) => Err(LineError { line: *line, what: format!("`{}` takes no indented lines", block.head) }),
-        None if behind.is_empty() => Ok(act),
-        None => Err(LineError { line: block.line, what: format!("unexpected `{behind}`") }),
+        None if after.is_empty() => Ok(act),
+        None => Err(LineError { line: block.line, what: format!("unexpected `{after}`") }),
     }
 }
 
 /// The stanzas of a step. They are on its line, below it, or both.
-fn written(block: &Block<'_>, behind: &str, clients: &[ScriptClient]) -> Result<Vec<(usize, Element)>, LineError> {
-    let first = (!behind.is_empty()).then_some((block.line, behind));
+fn written(block: &Block<'_>, after: &str, clients: &[ScriptClient]) -> Result<Vec<(usize, Element)>, LineError> {
+    let first = (!after.is_empty()).then_some((block.line, after));
     let body: Vec<(usize, &str)> = first.into_iter().chain(block.body.iter().copied()).collect();
     let stanzas = stanzas(&body, &names(clients))?;
     if stanzas.is_empty() {

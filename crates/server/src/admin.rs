@@ -14,7 +14,7 @@ pub mod listener;
 pub mod node_states;
 mod of_node;
 pub mod operations;
-pub(crate) mod paging;
+pub(crate) mod pages;
 mod request;
 mod response;
 pub mod room_actions;
@@ -32,7 +32,7 @@ use std::path::{Path, PathBuf};
 pub use request::AdminRequest;
 #[cfg(test)]
 pub(crate) use request::Target;
-pub use response::{AdminResponse, NodeStatus, Outcome, Reason, Refusal, SettingLine};
+pub use response::{AdminError, AdminResponse, AdminResult, NodeStatus, Reason, SettingLine};
 
 /// The size limit of a request.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;

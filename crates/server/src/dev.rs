@@ -23,7 +23,7 @@ use conclave_config::variable_of;
 use futures_util::future::{join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::cli::args::Dev;
+use crate::cli::args::DevArgs;
 use crate::run::Signals;
 use members::NodeLayout;
 use node::{Launcher, Node};
@@ -48,7 +48,7 @@ const PASSWORD: &str = "password";
 /// on one machine.
 const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,conclave_server::cluster=error,conclave_server::open_files=error";
 
-/// The log filter for [`Dev::quiet`], and for nodes that are stopping.
+/// The log filter for [`DevArgs::quiet`], and for nodes that are stopping.
 const LOG_QUIET: &str = "error";
 
 /// The nodes of a local cluster. Dropping this kills their processes.
@@ -66,7 +66,7 @@ struct Nodes {
 /// Runs the nodes and serves the page until SIGTERM or SIGINT. `log` is the log filter of the nodes.
 ///
 /// No node restarts automatically. Returns an error when the last node exits, unless the page killed it.
-pub async fn run(dev: Dev, log: Option<String>) -> Result<(), DevError> {
+pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
     let signals = Signals::new().map_err(DevError::Process)?;
     let mut signalled = pin!(signals.wait());
     let mut nodes = tokio::select! {
@@ -89,7 +89,7 @@ pub async fn run(dev: Dev, log: Option<String>) -> Result<(), DevError> {
 
 impl Nodes {
     /// Starts the nodes. Returns when all are ready and every shard has a leader and its replicas.
-    async fn start(dev: &Dev, log: Option<&str>) -> Result<Nodes, DevError> {
+    async fn start(dev: &DevArgs, log: Option<&str>) -> Result<Nodes, DevError> {
         create_directory(&dev.dir)?;
         let dir = std::path::absolute(&dev.dir).map_err(|cause| DevError::File(dev.dir.clone(), cause))?;
         let lock = lock(&dir)?;

@@ -272,7 +272,7 @@ async fn an_entry_that_is_not_used_fails() {
 }
 
 #[tokio::test]
-async fn exact_sees_what_comes_behind_the_last_step() {
+async fn exact_sees_what_comes_after_the_last_step() {
     // The first: for the answer to the server's own ping. The second: only when all others are done, in the second round.
     for needle in ["id='ask'", "drain-1-0", "drain-2-0"] {
         let late: Lines = Box::leak(Box::new([(needle, "<presence id='late'/>")]));

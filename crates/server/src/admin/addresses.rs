@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Jid};
 
-use super::Refusal;
+use super::AdminError;
 
 /// The two domains of the service.
 #[derive(Clone, Debug)]
@@ -13,41 +13,41 @@ pub struct Domains {
 
 impl Domains {
     /// Parses the address of a room, or the part before the @ alone. The room may belong to another service.
-    pub fn any_room(&self, text: &str) -> Result<BareJid, Refusal> {
+    pub fn any_room(&self, text: &str) -> Result<BareJid, AdminError> {
         let full = if text.contains('@') { text.to_owned() } else { format!("{text}@{}", self.rooms) };
-        BareJid::parse(&full).map_err(|cause| Refusal::invalid(format!("{text:?} is not a valid room address: {cause}")))
+        BareJid::parse(&full).map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid room address: {cause}")))
     }
 
     /// Parses the address of a room of this service.
-    pub fn room(&self, text: &str) -> Result<BareJid, Refusal> {
+    pub fn room(&self, text: &str) -> Result<BareJid, AdminError> {
         let jid = self.any_room(text)?;
         if jid.local().is_some() && jid.domain() == self.rooms.domain() {
             Ok(jid)
         } else {
-            Err(Refusal::invalid(format!("{jid} is not a room of this server, whose room domain is {}", self.rooms)))
+            Err(AdminError::invalid(format!("{jid} is not a room of this server, whose room domain is {}", self.rooms)))
         }
     }
 
     /// Parses the subject of an affiliation: an account or a whole domain. A word without a dot is taken as a local account,
     /// because it is unlikely to be a domain.
-    pub fn person(&self, text: &str) -> Result<BareJid, Refusal> {
+    pub fn person(&self, text: &str) -> Result<BareJid, AdminError> {
         let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
         let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };
-        BareJid::parse(&full).map_err(|cause| Refusal::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
+        BareJid::parse(&full).map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
     }
 
     /// Parses the address of an account of this server.
-    pub fn account(&self, text: &str) -> Result<BareJid, Refusal> {
+    pub fn account(&self, text: &str) -> Result<BareJid, AdminError> {
         let jid = self.person(text)?;
         if jid.local().is_some() && jid.domain() == self.accounts.domain() {
             Ok(jid)
         } else {
-            Err(Refusal::invalid(format!("{jid} is not an account of this server, whose domain is {}", self.accounts)))
+            Err(AdminError::invalid(format!("{jid} is not an account of this server, whose domain is {}", self.accounts)))
         }
     }
 
     /// Parses the full JID of a session, or the address of an account for all its sessions.
-    pub fn sessions(&self, text: &str) -> Result<Jid, Refusal> {
+    pub fn sessions(&self, text: &str) -> Result<Jid, AdminError> {
         let (account, resource) = text.split_once('/').map_or((text, None), |(account, resource)| (account, Some(resource)));
         let account = self.account(account)?;
         match resource {
@@ -55,7 +55,7 @@ impl Domains {
             Some(resource) => account
                 .with_resource(resource)
                 .map(Jid::from)
-                .map_err(|cause| Refusal::invalid(format!("{text:?} is not a valid session JID: {cause}"))),
+                .map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid session JID: {cause}"))),
         }
     }
 }
@@ -68,7 +68,7 @@ mod tests {
     fn addresses_are_read_as_people_mean_them() {
         let domains =
             Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("rooms.localhost").unwrap() };
-        let shown = |read: Result<BareJid, Refusal>| read.map_or_else(|error| error.text, |jid| jid.to_string());
+        let shown = |read: Result<BareJid, AdminError>| read.map_or_else(|error| error.text, |jid| jid.to_string());
         for (text, person, account) in [
             ("Romeo", "romeo@localhost", "romeo@localhost"),
             ("romeo@localhost", "romeo@localhost", "romeo@localhost"),

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::listener::{read_line, say};
-use super::{AdminResponse, Refusal};
+use super::{AdminError, AdminResponse};
 
 /// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
@@ -52,7 +52,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
             warn!(name: "backup_failed", "backup failed: {why}");
             Ok(())
         }
-        Err(why) => say(&mut stream, &Refusal::unavailable(why).into()).await,
+        Err(why) => say(&mut stream, &AdminError::unavailable(why).into()).await,
     }
 }
 

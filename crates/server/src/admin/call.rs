@@ -12,7 +12,7 @@ use crate::cli::terminal;
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
-pub enum AskError {
+pub enum CliError {
     /// The settings file does not say where the node is.
     #[error("{0}")]
     Settings(#[from] SettingsError),
@@ -32,35 +32,35 @@ pub enum AskError {
     Output(io::Error),
 }
 
-pub fn connect(node: &WhichNode) -> Result<AdminClient, AskError> {
+pub fn connect(node: &WhichNode) -> Result<AdminClient, CliError> {
     Ok(AdminClient::connect(&node.directory()?)?)
 }
 
 /// Sends one request on a new connection, because the node closes idle ones.
-pub fn obtain(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, AskError> {
+pub fn obtain(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, CliError> {
     connect(node)?.obtain(request)
 }
 
 /// Sends a request whose response is a message for the operator, and prints that message.
-pub fn obey(node: &WhichNode, request: &AdminRequest, out: &mut impl Write) -> Result<(), AskError> {
-    let AdminResponse::Obeyed { text } = obtain(node, request)? else { return Err(AskError::strange()) };
-    writeln!(out, "{text}").map_err(AskError::Output)
+pub fn obey(node: &WhichNode, request: &AdminRequest, out: &mut impl Write) -> Result<(), CliError> {
+    let AdminResponse::Obeyed { text } = obtain(node, request)? else { return Err(CliError::strange()) };
+    writeln!(out, "{text}").map_err(CliError::Output)
 }
 
 impl AdminClient {
     /// Like `ask`, but returns a refusal as an error.
-    pub fn obtain(&mut self, ask: &AdminRequest) -> Result<AdminResponse, AskError> {
+    pub fn obtain(&mut self, ask: &AdminRequest) -> Result<AdminResponse, CliError> {
         match self.ask(ask)? {
-            AdminResponse::Refused { text, .. } => Err(AskError::Refused(text)),
-            AdminResponse::Starting(starting) => Err(AskError::Starting(Box::new(starting))),
+            AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
+            AdminResponse::Starting(starting) => Err(CliError::Starting(Box::new(starting))),
             answer => Ok(answer),
         }
     }
 }
 
-impl AskError {
+impl CliError {
     /// The error for a response of the wrong type.
-    pub fn strange() -> AskError {
-        AskError::Refused("unexpected response from the node; check that it runs the same version as this command".to_owned())
+    pub fn strange() -> CliError {
+        CliError::Refused("unexpected response from the node; check that it runs the same version as this command".to_owned())
     }
 }

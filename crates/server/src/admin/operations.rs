@@ -23,16 +23,16 @@ use std::time::Duration;
 use conclave_xmpp::Timestamp;
 use tokio::time::timeout;
 
-use super::Refusal;
+use super::AdminError;
 
 /// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 /// Awaits a cluster request. Its error, or a timeout, makes the operation unavailable.
-pub(super) async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, Refusal> {
+pub(super) async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, AdminError> {
     let seconds = ANSWER_MAX.as_secs();
     let late = |_| Err(format!("timed out after {seconds} s waiting for the cluster; the request may still take effect"));
-    timeout(ANSWER_MAX, request).await.unwrap_or_else(late).map_err(Refusal::unavailable)
+    timeout(ANSWER_MAX, request).await.unwrap_or_else(late).map_err(AdminError::unavailable)
 }
 
 fn unix_seconds(time: Timestamp) -> u64 {

@@ -8,7 +8,7 @@ use super::operations::{
     accounts, affiliations, cluster, in_time, messages, occupants, rooms, sessions, settings, tokens, undrain, upkeep,
 };
 use super::rooms::Rooms;
-use super::{AdminResponse, Outcome, Refusal, events, safe_stop};
+use super::{AdminError, AdminResponse, AdminResult, events, safe_stop};
 
 /// A request to the node. It has no `Debug`, because it may contain a password.
 #[derive(Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub enum AdminRequest {
     Events,
     /// The bytes of the backup follow the response, so the listener handles this request itself.
     Backup,
-    Log(upkeep::Log),
+    Log(upkeep::SetLogLevel),
     /// Reloads the certificate.
     Reload,
     Remove {
@@ -103,7 +103,7 @@ impl AdminRequest {
         self.run(target).await.unwrap_or_else(Into::into)
     }
 
-    pub(crate) async fn run(self, target: &dyn Target) -> Outcome {
+    pub(crate) async fn run(self, target: &dyn Target) -> AdminResult {
         match self {
             Self::Status => Ok(upkeep::status(target.node())),
             Self::UserAdd(request) => request.add(target.node()).await,
@@ -118,7 +118,7 @@ impl AdminRequest {
             Self::DrainWhenSafe { node } => Ok(safe_stop::drain(node, target.node()).await),
             Self::Linger { seconds } => Ok(safe_stop::linger(seconds, target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
-            Self::Backup => Err(Refusal::unavailable("a backup is available only on the admin socket")),
+            Self::Backup => Err(AdminError::unavailable("a backup is available only on the admin socket")),
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),
             Self::Reload => upkeep::reload(target.node()).await,
             Self::Remove { node } => in_time(target.membership().remove(node)).await.map(|()| AdminResponse::Decided),

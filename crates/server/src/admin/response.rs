@@ -83,27 +83,27 @@ pub enum AdminResponse {
 }
 
 /// The result of a handler.
-pub type Outcome = Result<AdminResponse, Refusal>;
+pub type AdminResult = Result<AdminResponse, AdminError>;
 
 /// The error of a handler. It is sent as `AdminResponse::Refused`.
 #[derive(Debug)]
-pub struct Refusal {
+pub struct AdminError {
     pub reason: Reason,
     pub text: String,
 }
 
-impl Refusal {
-    pub fn invalid(text: impl Into<String>) -> Refusal {
-        Refusal { reason: Reason::Invalid, text: text.into() }
+impl AdminError {
+    pub fn invalid(text: impl Into<String>) -> AdminError {
+        AdminError { reason: Reason::Invalid, text: text.into() }
     }
 
-    pub fn unavailable(text: impl Into<String>) -> Refusal {
-        Refusal { reason: Reason::Unavailable, text: text.into() }
+    pub fn unavailable(text: impl Into<String>) -> AdminError {
+        AdminError { reason: Reason::Unavailable, text: text.into() }
     }
 }
 
-impl From<Refusal> for AdminResponse {
-    fn from(Refusal { reason, text }: Refusal) -> AdminResponse {
+impl From<AdminError> for AdminResponse {
+    fn from(AdminError { reason, text }: AdminError) -> AdminResponse {
         AdminResponse::Refused { reason, text }
     }
 }

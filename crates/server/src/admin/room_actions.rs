@@ -11,7 +11,7 @@ use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns};
 
-use super::{Reason, Refusal};
+use super::{AdminError, Reason};
 
 /// Why a room operation failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,12 +25,12 @@ pub enum NotDone {
 }
 
 impl NotDone {
-    pub fn refusal(self, room: &BareJid) -> Refusal {
+    pub fn refusal(self, room: &BareJid) -> AdminError {
         let text = match &self {
             NotDone::NoRoom => format!("there is no room {room}"),
             NotDone::Refused { text, .. } | NotDone::Unknown(text) => format!("{room}: {text}"),
         };
-        Refusal { reason: self.reason(), text }
+        AdminError { reason: self.reason(), text }
     }
 
     fn reason(&self) -> Reason {

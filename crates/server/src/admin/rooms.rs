@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::addresses::Domains;
 use super::operations::in_time;
 use super::room_actions::NotDone;
-use super::{AdminResponse, Outcome, Refusal};
+use super::{AdminError, AdminResponse, AdminResult};
 use crate::http::api::schema::Affiliation;
 
 /// The rooms of the whole cluster, on all nodes.
@@ -29,13 +29,13 @@ pub trait Rooms: Send + Sync {
 
 impl dyn Rooms + '_ {
     /// Sends a request to a room, whose name is as an operator typed it. Returns its address and the payload of the response.
-    pub(super) async fn send(&self, name: &str, request: ServiceRequest) -> Result<(BareJid, Option<Element>), Refusal> {
+    pub(super) async fn send(&self, name: &str, request: ServiceRequest) -> Result<(BareJid, Option<Element>), AdminError> {
         let room = self.domains().room(name)?;
         let payload = in_time(self.act(room.clone(), request)).await?.map_err(|why| why.refusal(&room))?;
         Ok((room, payload))
     }
 
-    pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> Outcome {
+    pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> AdminResult {
         let (room, _) = self.send(name, request).await?;
         Ok(AdminResponse::RoomChanged { room: room.to_string() })
     }
@@ -45,7 +45,7 @@ impl dyn Rooms + '_ {
         name: &str,
         request: ServiceRequest,
         parse: fn(&Element) -> Vec<T>,
-    ) -> Result<Vec<T>, Refusal> {
+    ) -> Result<Vec<T>, AdminError> {
         let (_, payload) = self.send(name, request).await?;
         Ok(payload.as_ref().map(parse).unwrap_or_default())
     }

@@ -10,7 +10,7 @@ use conclave_node::membership::MetaError;
 
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::of_node::cluster_status_now;
-use super::{AdminResponse, Refusal};
+use super::{AdminError, AdminResponse};
 
 /// How many entries the other replicas may lag. They catch up on that many almost at once.
 const LAG_MAX: u64 = 100;
@@ -55,7 +55,7 @@ pub(super) async fn drain(number: u32, node: &Node) -> AdminResponse {
         }
         // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
         Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
-        Err(error) => Refusal::unavailable(error.to_string()).into(),
+        Err(error) => AdminError::unavailable(error.to_string()).into(),
     }
 }
 

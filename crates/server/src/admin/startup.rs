@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::identity::IdentitySummary;
 use super::listener::{self, SILENCE_MAX, SocketFile, malformed, read_line, say};
-use super::{AdminRequest, AdminResponse, Refusal};
+use super::{AdminError, AdminRequest, AdminResponse};
 use crate::run::health::Health;
 
 /// The status of a node that is not registered yet.
@@ -72,7 +72,7 @@ impl Early {
         let answer = match serde_json::from_slice(&asked) {
             Ok(AdminRequest::Status | AdminRequest::ClusterStatus) => AdminResponse::Starting(starting),
             Ok(AdminRequest::Log(log)) => log.run(&self.settings, &self.ended).unwrap_or_else(Into::into),
-            Ok(_) => Refusal::unavailable(starting.to_string()).into(),
+            Ok(_) => AdminError::unavailable(starting.to_string()).into(),
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, &answer).await

@@ -12,12 +12,12 @@ use super::session::SessionArgs;
 use super::settings::SettingsArgs;
 use super::token::TokenArgs;
 use super::user::User;
-use crate::admin::operations::upkeep::Log;
+use crate::admin::operations::upkeep::SetLogLevel;
 
 /// A clustered group-chat (MUC) server for XMPP.
 #[derive(Parser, Debug)]
 #[command(name = "conclave", version, max_term_width = 120)]
-pub struct Arguments {
+pub struct ConclaveArgs {
     #[command(subcommand)]
     pub command: Command,
 }
@@ -32,7 +32,7 @@ pub enum Command {
     #[command(after_help = DEV_HELP)]
     Dev {
         #[command(flatten)]
-        dev: Dev,
+        dev: DevArgs,
         /// The log level of the nodes, such as info or debug, as in `conclave serve`; also set by CONCLAVE_LOG [default: errors
         /// and relevant warnings]
         #[arg(long, value_name = "LEVEL", value_parser = log_directives)]
@@ -70,7 +70,7 @@ pub enum Command {
     /// Change the log level of a running node.
     Log {
         #[command(flatten)]
-        request: Log,
+        request: SetLogLevel,
         #[command(flatten)]
         node: WhichNode,
     },
@@ -139,7 +139,7 @@ pub struct Serve {
 /// The arguments of `conclave dev`. `conclave demo` makes its own, to start the same nodes.
 #[derive(Args, Debug)]
 #[group(skip)]
-pub struct Dev {
+pub struct DevArgs {
     /// The number of nodes, from 1 to 9
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub nodes: u16,

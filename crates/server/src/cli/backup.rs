@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::cli::args::WhichNode;
 
 const HELP: &str = "A backup contains the password keys of all accounts, so consider encrypting it:
@@ -70,7 +70,7 @@ pub enum BackupCommand {
     },
 }
 
-pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
         BackupCommand::Create { file, node } => create::create(file, node, out),
         BackupCommand::Check { file } => check::check(file, out),
@@ -86,7 +86,7 @@ fn is_standard(file: &Path) -> bool {
     file.as_os_str() == "-"
 }
 
-fn open(file: &Path) -> Result<Box<dyn Read>, AskError> {
+fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
     if is_standard(file) {
         return Ok(Box::new(io::stdin().lock()));
     }
@@ -99,6 +99,6 @@ fn name_of(file: &Path) -> String {
     if is_standard(file) { "standard input".to_owned() } else { file.display().to_string() }
 }
 
-fn refused(text: String) -> AskError {
-    AskError::Refused(text)
+fn refused(text: String) -> CliError {
+    CliError::Refused(text)
 }

@@ -18,7 +18,7 @@ use clap::{Args, Subcommand};
 use conclave_node::membership;
 use conclave_node::storage::archives;
 
-use crate::admin::call::{AskError, obey, obtain};
+use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::{ClusterHealth, Upgraded};
 use crate::admin::operations::cluster::{Invite, RepairTime};
 use crate::admin::operations::undrain::Undrain;
@@ -122,7 +122,7 @@ pub struct ClusterJoin {
     pub token_file: Option<PathBuf>,
 }
 
-pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> {
     let node = &cluster.node;
     match &cluster.command {
         ClusterCommand::Init(init) => make(init, node, out),
@@ -142,26 +142,26 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), AskError> 
     }
 }
 
-fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = node.directory()?;
     if let Some(peer) = init.peer.as_ref().filter(|peer| !membership::is_address(peer)) {
         let text = format!("\"{peer}\" is not a valid peer address: expected HOST:PORT, such as \"10.0.0.1:7400\"");
-        return Err(AskError::Refused(text));
+        return Err(CliError::Refused(text));
     }
     let made = membership::init(&dir, init.shards, init.initial_nodes, init.peer.clone());
-    made.map_err(|error| AskError::Refused(error.to_string()))?;
+    made.map_err(|error| CliError::Refused(error.to_string()))?;
     say(out, &format!("{} is the first node of a new cluster; start it with `conclave serve`", dir.display()))
 }
 
-fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = node.directory()?;
     let token = match (&join.token, &join.token_file) {
         (Some(token), _) => token.clone(),
         (None, Some(path)) => first_line::read(path)
-            .map_err(|cause| AskError::Refused(format!("cannot read the token from {}: {cause}", path.display())))?,
+            .map_err(|cause| CliError::Refused(format!("cannot read the token from {}: {cause}", path.display())))?,
         (None, None) => String::new(),
     };
-    let token = membership::join(&dir, &token).map_err(|error| AskError::Refused(error.to_string()))?;
+    let token = membership::join(&dir, &token).map_err(|error| CliError::Refused(error.to_string()))?;
     let (dir, node, address) = (dir.display(), token.node(), token.address());
     say(
         out,
@@ -170,8 +170,8 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
 }
 
 /// Discards corrupt data. The errors about damaged files tell operators to run this command.
-fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), AskError> {
-    let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| AskError::Refused(error.to_string()));
+fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), CliError> {
+    let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| CliError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
     let loss = loss.transpose().map_err(|error| failed(&error))?;
     // While this is open, the node cannot start.
@@ -186,48 +186,48 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
 }
 
 /// Prints nothing but the token, because the output is meant for a file or a pipe.
-fn invite(request: &Invite, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+fn invite(request: &Invite, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     match obtain(node, &AdminRequest::Invite(request.clone()))? {
-        AdminResponse::Invited { token } => writeln!(out, "{token}").map_err(AskError::Output),
-        _ => Err(AskError::strange()),
+        AdminResponse::Invited { token } => writeln!(out, "{token}").map_err(CliError::Output),
+        _ => Err(CliError::strange()),
     }
 }
 
-fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+fn status(form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let (text, failure) = match drain::status(node) {
         Ok(status) => (
             if form.json { listing::json(&status)? } else { table::of(&status) },
             (status.health == ClusterHealth::Unavailable)
                 .then_some("some rooms or accounts are unavailable; see the status for the reasons"),
         ),
-        Err(AskError::Starting(starting)) => (
+        Err(CliError::Starting(starting)) => (
             if form.json { listing::json(&startup::object(&starting))? } else { startup::table(&starting) },
             Some("this node does not serve yet; see the status for what it waits for"),
         ),
         Err(error) => return Err(error),
     };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)?;
-    failure.map_or(Ok(()), |why| Err(AskError::NotNow(why.to_owned())))
+    out.write_all(text.as_bytes()).map_err(CliError::Output)?;
+    failure.map_or(Ok(()), |why| Err(CliError::NotNow(why.to_owned())))
 }
 
-fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+fn upgrade(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let said = match obtain(node, &AdminRequest::Upgrade)? {
         AdminResponse::Upgraded(Upgraded { from, to }) if from == to => {
             format!("the feature level is already {to}, and no node supports a higher one")
         }
         AdminResponse::Upgraded(Upgraded { from, to }) => format!("the feature level is {to} now; it was {from}"),
-        _ => return Err(AskError::strange()),
+        _ => return Err(CliError::strange()),
     };
-    writeln!(out, "{said}").map_err(AskError::Output)
+    writeln!(out, "{said}").map_err(CliError::Output)
 }
 
-fn decide(node: &WhichNode, ask: &AdminRequest, said: &str, out: &mut impl Write) -> Result<(), AskError> {
+fn decide(node: &WhichNode, ask: &AdminRequest, said: &str, out: &mut impl Write) -> Result<(), CliError> {
     match obtain(node, ask)? {
-        AdminResponse::Decided => writeln!(out, "{said}").map_err(AskError::Output),
-        _ => Err(AskError::strange()),
+        AdminResponse::Decided => writeln!(out, "{said}").map_err(CliError::Output),
+        _ => Err(CliError::strange()),
     }
 }
 
-fn say(out: &mut impl Write, text: &str) -> Result<(), AskError> {
-    out.write_all(terminal::line(text).as_bytes()).map_err(AskError::Output)
+fn say(out: &mut impl Write, text: &str) -> Result<(), CliError> {
+    out.write_all(terminal::line(text).as_bytes()).map_err(CliError::Output)
 }

@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::Args;
 use conclave_node::storage::space::DiskUsage;
 
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
@@ -22,17 +22,17 @@ pub struct DiskArgs {
 }
 
 /// Prints what uses the disk.
-pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), CliError> {
     let dir = asked.node.directory()?;
     let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| {
-        AskError::Refused(format!(
+        CliError::Refused(format!(
             "cannot read the data of a node in {}: {cause}. Pass its data directory with --dir, and run this command as the \
              user that the node runs as",
             dir.display()
         ))
     })?;
     let text = if asked.form.json { listing::json(&usage)? } else { for_people(&usage) };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
 fn for_people(usage: &DiskUsage) -> String {

@@ -12,7 +12,7 @@ use clap_complete::{Shell, generate_to};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, roman};
 
-use crate::cli::args::Arguments;
+use crate::cli::args::ConclaveArgs;
 
 /// The directory of the manual pages. All of them are commands, so they are in section 1.
 const PAGES: &str = "man1";
@@ -44,14 +44,14 @@ fn write(dir: &Path) -> io::Result<()> {
     for shell in SHELLS {
         generate_to(shell, &mut completed(), "conclave", &completions)?;
     }
-    let mut program = Arguments::command().disable_help_subcommand(true);
+    let mut program = ConclaveArgs::command().disable_help_subcommand(true);
     program.build();
     write_pages(&program, None, &pages)
 }
 
 /// The command tree without hidden commands, which the completion scripts would otherwise offer.
 fn completed() -> Command {
-    let all = Arguments::command();
+    let all = ConclaveArgs::command();
     Command::new("conclave").version(env!("CARGO_PKG_VERSION")).subcommands(below(&all).cloned())
 }
 

@@ -11,7 +11,7 @@ use std::{env, thread};
 
 use conclave_config::{SettingFlags, Settings, variable_of};
 
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
 
@@ -29,7 +29,7 @@ const ANSWER_BYTES_MAX: usize = 16 * 1024;
 pub enum HealthError {
     /// The node's monitoring address cannot be determined.
     #[error("{0}")]
-    Nowhere(AskError),
+    Nowhere(CliError),
     #[error("the node is running but has no monitoring address; set `http`, for example to \"127.0.0.1:9222\"")]
     Silent,
     #[error("no response from the node at http://{0}/healthz: {1}")]
@@ -57,17 +57,17 @@ pub fn run(node: &WhichNode) -> Result<(), HealthError> {
 }
 
 /// Asks the running node for its monitoring addresses.
-fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, AskError> {
+fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, CliError> {
     let node = WhichNode { dir: node.dir.clone(), config: node.config.clone() };
     let (said, hears) = mpsc::channel();
     // The admin client's own timeout is too long, so it runs on a thread that the program does not wait for.
     thread::spawn(move || drop(said.send(obtain(&node, &AdminRequest::Status))));
     match hears.recv_timeout(ASK_MAX) {
         Ok(Ok(AdminResponse::Status(status))) => Ok(status.addresses.http),
-        Ok(Err(AskError::Starting(starting))) => Ok(starting.http),
-        Ok(Ok(_)) => Err(AskError::strange()),
+        Ok(Err(CliError::Starting(starting))) => Ok(starting.http),
+        Ok(Ok(_)) => Err(CliError::strange()),
         Ok(Err(cause)) => Err(cause),
-        Err(_) => Err(AskError::Refused(format!("the node did not report its addresses within {} s", ASK_MAX.as_secs()))),
+        Err(_) => Err(CliError::Refused(format!("the node did not report its addresses within {} s", ASK_MAX.as_secs()))),
     }
 }
 

@@ -3,19 +3,19 @@
 use serde::Serialize;
 
 use crate::admin::AdminRequest;
-use crate::admin::call::{AskError, connect};
-use crate::admin::paging::Row;
+use crate::admin::call::{CliError, connect};
+use crate::admin::pages::Row;
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::complaint::complain;
 use crate::cli::terminal;
 
 /// Fetches all pages. `ask` gets the key of the last row so far.
-pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> AdminRequest) -> Result<Vec<T>, AskError> {
+pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> AdminRequest) -> Result<Vec<T>, CliError> {
     let mut client = connect(node)?;
     let mut all: Vec<T> = Vec::new();
     loop {
         let after = all.last().map(|row| row.key().to_owned());
-        let (rows, more) = T::of(client.obtain(&ask(after))?).ok_or_else(AskError::strange)?;
+        let (rows, more) = T::of(client.obtain(&ask(after))?).ok_or_else(CliError::strange)?;
         let is_last = !more || rows.is_empty();
         all.extend(rows);
         if is_last {
@@ -31,7 +31,7 @@ pub(crate) fn print<T: Serialize>(
     form: &AsJson,
     none: &str,
     for_people: impl Fn(&T) -> String,
-) -> Result<String, AskError> {
+) -> Result<String, CliError> {
     if form.json {
         return json(&lines);
     }
@@ -42,6 +42,6 @@ pub(crate) fn print<T: Serialize>(
 }
 
 /// Pretty-printed JSON that is safe to show on a terminal.
-pub(crate) fn json(value: &impl Serialize) -> Result<String, AskError> {
-    serde_json::to_string_pretty(value).map(|text| terminal::json(&text) + "\n").map_err(|cause| AskError::Output(cause.into()))
+pub(crate) fn json(value: &impl Serialize) -> Result<String, CliError> {
+    serde_json::to_string_pretty(value).map(|text| terminal::json(&text) + "\n").map_err(|cause| CliError::Output(cause.into()))
 }

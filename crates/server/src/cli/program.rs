@@ -15,14 +15,14 @@ use tokio::runtime::Runtime;
 
 use crate::admin::AdminRequest;
 use crate::admin::call::obey;
-use crate::cli::args::{Arguments, Command, Serve};
+use crate::cli::args::{Command, ConclaveArgs, Serve};
 use crate::cli::complaint::complain;
 use crate::cli::{backup, cluster, disk, generate, health, room, session, settings, token, user};
 use crate::dev::{self, demo};
 use crate::run;
 
 pub fn main() -> ExitCode {
-    match run_command(Arguments::parse().command, &mut std::io::stdout()) {
+    match run_command(ConclaveArgs::parse().command, &mut std::io::stdout()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             complain(&error);
@@ -72,7 +72,7 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
 pub(super) fn typed(command: &str, words: &str, dir: &std::path::Path) -> String {
     let (dir, mut out) = (dir.to_str().unwrap(), Vec::new());
     let line = format!("conclave {command} {words}").replace("DIR", dir);
-    let done = run_command(Arguments::try_parse_from(line.split(' ')).unwrap().command, &mut out);
+    let done = run_command(ConclaveArgs::try_parse_from(line.split(' ')).unwrap().command, &mut out);
     let error = done.err().map_or_else(String::new, |error| format!("not done: {error}\n"));
     (String::from_utf8(out).unwrap() + &error).replace(dir, "DIR")
 }

@@ -9,11 +9,11 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
 use crate::admin::operations::messages::{RoomInvite, RoomSay};
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
-use crate::admin::operations::rooms::{Options, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
+use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
 use crate::admin::rooms::{RoomRow, RoomShown};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode, WithJson};
@@ -108,13 +108,13 @@ fn last_pair(text: &str) -> Result<(String, String), String> {
     Ok((jid.to_owned(), affiliation.to_owned()))
 }
 
-pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), CliError> {
     // Sends a request that changes a room. The output is the room's address, followed by `done`.
     let change = |done: &str, request| match obtain(node, &request)? {
         AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
             Ok(terminal::line(&format!("{room}{done}")))
         }
-        _ => Err(AskError::strange()),
+        _ => Err(CliError::strange()),
     };
     let text = match command.clone() {
         RoomCommand::List(form) => lists::rooms(node, &form),
@@ -141,12 +141,12 @@ pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Resul
         RoomCommand::Idle { request, destroy: true, form } => idle::destroy(request.days, node, &form, out),
         RoomCommand::Destroy(destroy) => change(" destroyed", AdminRequest::RoomDestroy(destroy)),
     }?;
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
 /// An option that is given several times has several values.
-fn grouped(options: Vec<(String, String)>) -> Options {
-    let mut grouped = Options::new();
+fn grouped(options: Vec<(String, String)>) -> OptionValues {
+    let mut grouped = OptionValues::new();
     for (name, value) in options {
         grouped.entry(name).or_default().push(value);
     }
@@ -154,9 +154,9 @@ fn grouped(options: Vec<(String, String)>) -> Options {
 }
 
 /// A missing room is an error, except with `--json`, whose output has a field for it.
-fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let asked = AdminRequest::RoomShow(request);
-    let AdminResponse::Room(shown) = obtain(node, &asked)? else { return Err(AskError::strange()) };
+    let AdminResponse::Room(shown) = obtain(node, &asked)? else { return Err(CliError::strange()) };
     if form.json {
         return json(&shown);
     }
@@ -167,8 +167,8 @@ fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, As
     let home = format!("{home} (shard {shard}{epoch})");
     match exists {
         Some(line) => Ok(format!("{room}: {}\nhome: {home}\n", of_room(&line))),
-        None if home_answered => Err(AskError::Refused(format!("there is no room {room}; its home would be {home}"))),
-        None => Err(AskError::Refused(format!("cannot tell whether {room} exists: its home is not responding; home: {home}"))),
+        None if home_answered => Err(CliError::Refused(format!("there is no room {room}; its home would be {home}"))),
+        None => Err(CliError::Refused(format!("cannot tell whether {room} exists: its home is not responding; home: {home}"))),
     }
 }
 

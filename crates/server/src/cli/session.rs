@@ -4,7 +4,7 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::sessions::{SessionEnd, SessionLine, SessionList};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
@@ -26,7 +26,7 @@ pub enum SessionCommand {
     End(SessionEnd),
 }
 
-pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match &asked.command {
         SessionCommand::List(form) => {
             let sessions: Vec<SessionLine> = listing::all(&asked.node, |after| AdminRequest::SessionList(SessionList { after }))?;
@@ -35,11 +35,11 @@ pub fn run(asked: &SessionArgs, out: &mut impl Write) -> Result<(), AskError> {
         SessionCommand::End(request) => {
             let ask = AdminRequest::SessionEnd(request.clone());
             let AdminResponse::SessionsEnded { sessions } = obtain(&asked.node, &ask)? else {
-                return Err(AskError::strange());
+                return Err(CliError::strange());
             };
             let plural = if sessions == 1 { "" } else { "s" };
             format!("{sessions} session{plural} closed\n")
         }
     };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
@@ -31,11 +31,11 @@ pub enum SettingsCommand {
     },
 }
 
-pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match command {
         SettingsCommand::List(form) => {
             let AdminResponse::Settings { settings } = obtain(node, &AdminRequest::Settings)? else {
-                return Err(AskError::strange());
+                return Err(CliError::strange());
             };
             if form.json {
                 listing::json(&settings)?
@@ -46,7 +46,7 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
         }
         SettingsCommand::Set { key, values } => {
             let ask = AdminRequest::Set { key: key.clone(), value: values.join(" ") };
-            let AdminResponse::Set { from, to } = obtain(node, &ask)? else { return Err(AskError::strange()) };
+            let AdminResponse::Set { from, to } = obtain(node, &ask)? else { return Err(CliError::strange()) };
             if from == to {
                 format!("`{key}` is {to:?}, as before\n")
             } else {
@@ -54,5 +54,5 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
             }
         }
     };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use conclave_xmpp::Timestamp;
 use serde::Serialize;
 
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenLine, now};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
@@ -38,31 +38,31 @@ pub enum TokenCommand {
     Del(TokenDel),
 }
 
-pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Result<(), CliError> {
     let text = match command {
         TokenCommand::Add(request) => {
             let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
             let ask = AdminRequest::TokenAdd(TokenAdd { may, ..request.clone() });
-            let AdminResponse::TokenMade { token } = obtain(node, &ask)? else { return Err(AskError::strange()) };
+            let AdminResponse::TokenMade { token } = obtain(node, &ask)? else { return Err(CliError::strange()) };
             // Nothing else is printed, so that scripts can take the output as it is.
             token + "\n"
         }
         TokenCommand::List(form) => {
             let AdminResponse::Tokens { tokens } = obtain(node, &AdminRequest::TokenList)? else {
-                return Err(AskError::strange());
+                return Err(CliError::strange());
             };
             if form.json { json(&tokens, now())? } else { for_people(&tokens, now()) }
         }
         TokenCommand::Del(request) => {
             let ask = AdminRequest::TokenDel(request.clone());
-            let AdminResponse::TokenDeleted { name } = obtain(node, &ask)? else { return Err(AskError::strange()) };
+            let AdminResponse::TokenDeleted { name } = obtain(node, &ask)? else { return Err(CliError::strange()) };
             terminal::line(&format!("{name} deleted"))
         }
     };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
-fn json(tokens: &[TokenLine], now: u64) -> Result<String, AskError> {
+fn json(tokens: &[TokenLine], now: u64) -> Result<String, CliError> {
     let listed: Vec<Listed<'_>> = tokens.iter().map(|line| Listed { line, has_run_out: now >= line.until }).collect();
     listing::json(&listed)
 }

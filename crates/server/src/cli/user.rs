@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::admin::call::{AskError, connect, obtain};
+use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserList, UserPassword, UserRooms};
 use crate::admin::rooms::UserRoomLine;
@@ -53,7 +53,7 @@ pub struct WithPassword {
     pub password_file: Option<PathBuf>,
 }
 
-pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), AskError> {
+pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), CliError> {
     // Read the settings file only once.
     let node = &WhichNode { dir: Some(node.directory()?), config: None };
     // Connect before asking for a password, so that the command fails at once if no node runs. Connect again after that, because
@@ -69,28 +69,28 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), As
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
     };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
-fn change(request: &AdminRequest, done: &str, node: &WhichNode) -> Result<String, AskError> {
-    let AdminResponse::Done { account } = obtain(node, request)? else { return Err(AskError::strange()) };
+fn change(request: &AdminRequest, done: &str, node: &WhichNode) -> Result<String, CliError> {
+    let AdminResponse::Done { account } = obtain(node, request)? else { return Err(CliError::strange()) };
     Ok(format!("{} {done}\n", escaped(&account)))
 }
 
 /// A wrong password is an error, so that scripts can use the exit status.
-fn check(request: UserPassword, node: &WhichNode) -> Result<String, AskError> {
+fn check(request: UserPassword, node: &WhichNode) -> Result<String, CliError> {
     let name = escaped(&request.name);
     match obtain(node, &AdminRequest::UserCheck(request))? {
         AdminResponse::Checked { fits: true } => Ok(format!("the password of {name} is correct\n")),
         AdminResponse::Checked { fits: false } => {
-            Err(AskError::Refused(format!("wrong password, or there is no account {name}")))
+            Err(CliError::Refused(format!("wrong password, or there is no account {name}")))
         }
-        _ => Err(AskError::strange()),
+        _ => Err(CliError::strange()),
     }
 }
 
 /// `garden@conference.example.org: owner, joined as Romeo`
-fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> Result<String, AskError> {
+fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> Result<String, CliError> {
     let rooms: Vec<UserRoomLine> = listing::all(node, |after| AdminRequest::UserRooms(UserRooms { after, ..request.clone() }))?;
     listing::print(&rooms, form, "this account is in no room and has no affiliations", |line| {
         let there = if line.nicks.is_empty() { String::new() } else { format!(", joined as {}", line.nicks.join(" and ")) };
@@ -99,12 +99,12 @@ fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> 
 }
 
 /// Prints each page as soon as it arrives.
-fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), AskError> {
+fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), CliError> {
     let mut after = None;
     loop {
         let page = client.obtain(&AdminRequest::UserList(UserList { after }))?;
-        let AdminResponse::Accounts { accounts, more } = page else { return Err(AskError::strange()) };
-        accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(AskError::Output)?;
+        let AdminResponse::Accounts { accounts, more } = page else { return Err(CliError::strange()) };
+        accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(CliError::Output)?;
         if !more {
             return Ok(());
         }
@@ -120,8 +120,8 @@ enum Typed {
 }
 
 impl WithPassword {
-    fn read(&self, typed: Typed) -> Result<UserPassword, AskError> {
-        Ok(UserPassword { name: self.name.clone(), password: self.password(typed).map_err(AskError::Refused)? })
+    fn read(&self, typed: Typed) -> Result<UserPassword, CliError> {
+        Ok(UserPassword { name: self.name.clone(), password: self.password(typed).map_err(CliError::Refused)? })
     }
 
     /// Reads the password from the file, from the environment, or from the terminal.

@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use crate::admin::client::{AdminClient, ClientError};
 use crate::admin::operations::rooms::RoomShow;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::Dev;
+use crate::cli::args::DevArgs;
 use crate::dev::{DevError, Nodes};
 use crate::run::Signals;
 use client::ClientFailure;
@@ -34,7 +34,7 @@ const ROOM: &str = "demo";
 
 /// How long the clients chat before the home is killed, and after that.
 const BEFORE: Duration = Duration::from_secs(3);
-const BEHIND: Duration = Duration::from_secs(6);
+const AFTER: Duration = Duration::from_secs(6);
 
 /// The timeout for quick steps: joining the room, reconnecting, receiving the last message.
 const SOON: Duration = Duration::from_secs(10);
@@ -53,7 +53,7 @@ pub enum DemoError {
     Client(&'static str, ClientFailure),
     /// The request for the room's home failed.
     #[error("{0}")]
-    Ask(ClientError),
+    Admin(ClientError),
     /// A signal ended the demo, or a part of it did something unexpected.
     #[error("{0}")]
     Unexpected(String),
@@ -78,7 +78,7 @@ pub async fn run() -> Result<(), DemoError> {
 
 async fn show(dir: &Path) -> Result<(), DemoError> {
     say("starting three nodes on this machine; this takes a few seconds");
-    let dev = Dev { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, quiet: true };
+    let dev = DevArgs { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, quiet: true };
     let mut nodes = Nodes::start(&dev, None).await.map_err(DemoError::Nodes)?;
     let doors =
         nodes.lines.iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));
@@ -97,7 +97,7 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
     nodes.next_exit().await;
     let back = await_return(&ledger, victim, killed).await?;
     say(&format!("{victim} rejoined through another node after {} ms", back.as_millis()));
-    sleep(BEHIND).await;
+    sleep(AFTER).await;
     talk.send_replace(false);
     await_silence(&ledger).await;
     while let Some(ended) = speakers.try_join_next() {
@@ -142,7 +142,7 @@ async fn home(dir: &Path) -> Result<usize, DemoError> {
         AdminClient::connect(&first)
             .and_then(|mut client| client.ask(&AdminRequest::RoomShow(RoomShow { room: ROOM.to_owned() })))
     });
-    let answer = asked.await.map_err(|cause| DemoError::Unexpected(cause.to_string()))?.map_err(DemoError::Ask)?;
+    let answer = asked.await.map_err(|cause| DemoError::Unexpected(cause.to_string()))?.map_err(DemoError::Admin)?;
     match answer {
         AdminResponse::Room(shown) => match shown.home {
             Some(home @ 1..=3) => Ok(home as usize),
@@ -163,7 +163,7 @@ fn kill(nodes: &Nodes, node: usize) -> Result<(), DemoError> {
 /// Waits until the client whose connection broke is in the room again. Returns how long that took.
 async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instant) -> Result<Duration, DemoError> {
     while since.elapsed() < SOON {
-        if let Some(back) = locked(ledger).entered_behind(nick, since) {
+        if let Some(back) = locked(ledger).entered_after(nick, since) {
             return Ok(back);
         }
         sleep(LOOK_AGAIN).await;

@@ -8,7 +8,7 @@ use conclave_node::loopback::{free_port, own_host};
 use conclave_node::membership;
 
 use super::DevError;
-use crate::cli::args::Dev;
+use crate::cli::args::DevArgs;
 
 /// The offsets from `--port` of each kind of port. The gaps leave room for all nodes.
 const TLS_OFFSET: u16 = 100;
@@ -43,7 +43,7 @@ impl NodeLayout {
 /// Assigns directories and ports to all nodes. The nodes of an existing cluster keep their peer addresses.
 pub(super) fn places(
     dir: &Path,
-    dev: &Dev,
+    dev: &DevArgs,
     check: impl Fn(&[NodeLayout], bool) -> Result<(), DevError>,
 ) -> Result<Vec<NodeLayout>, DevError> {
     let known = known_peers(dir, dev)?;
@@ -77,7 +77,7 @@ pub(super) fn prepare(places: &[NodeLayout]) -> Result<(), DevError> {
 }
 
 /// Reads the peer addresses that an earlier start stored.
-fn known_peers(dir: &Path, dev: &Dev) -> Result<Option<Vec<SocketAddr>>, DevError> {
+fn known_peers(dir: &Path, dev: &DevArgs) -> Result<Option<Vec<SocketAddr>>, DevError> {
     let path = dir.join(PEERS);
     let text = match std::fs::read(&path) {
         Ok(text) => text,
@@ -96,7 +96,7 @@ fn store_peers(dir: &Path, peers: &[SocketAddr]) -> Result<(), DevError> {
 }
 
 /// Chooses peer addresses. Free ports stay bound until the last one is found, so that they differ.
-fn new_peers(dev: &Dev) -> io::Result<Vec<SocketAddr>> {
+fn new_peers(dev: &DevArgs) -> io::Result<Vec<SocketAddr>> {
     if dev.port != 0 {
         let port = |number: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, dev.port + PEER_OFFSET + number - 1));
         return Ok((1..=dev.nodes).map(port).collect());
@@ -111,11 +111,11 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cli::args::{Arguments, Command};
+    use crate::cli::args::{Command, ConclaveArgs};
 
-    fn dev(words: &str) -> Dev {
+    fn dev(words: &str) -> DevArgs {
         let arguments = ["conclave", "dev"].into_iter().chain(words.split(' '));
-        match Arguments::try_parse_from(arguments).unwrap().command {
+        match ConclaveArgs::try_parse_from(arguments).unwrap().command {
             Command::Dev { dev, .. } => dev,
             _ => panic!("{words}"),
         }
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn there_are_one_to_nine_nodes() {
         for number in ["0", "10", "-1", "x"] {
-            assert!(Arguments::try_parse_from(["conclave", "dev", "--nodes", number]).is_err(), "{number}");
+            assert!(ConclaveArgs::try_parse_from(["conclave", "dev", "--nodes", number]).is_err(), "{number}");
         }
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::members::NodeLayout;
 use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory, probe, write_file};
 use crate::admin::NodeStatus;
-use crate::cli::args::Dev;
+use crate::cli::args::DevArgs;
 
 /// The limits that `dev` turns off, because tests send faster than people, from few accounts and one address.
 const UNLIMITED: [&str; 7] = [
@@ -152,14 +152,14 @@ impl Node {
 }
 
 /// Creates the directory of a node and writes its configuration file.
-pub(super) fn write_settings(place: &NodeLayout, dev: &Dev, certificates: &CertificateFiles) -> Result<(), DevError> {
+pub(super) fn write_settings(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> Result<(), DevError> {
     create_directory(&place.dir)?;
     // A trial cluster may rest for months, so its nodes trust the system clock after any downtime.
     let _ = std::fs::remove_file(place.dir.join(conclave_node::shards::probes::TIME_FILE));
     write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
 }
 
-fn settings_text(place: &NodeLayout, dev: &Dev, certificates: &CertificateFiles) -> String {
+fn settings_text(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> String {
     // A JSON string is also a TOML string, except for a few control characters.
     let text = |path: &Path| serde_json::Value::from(path.to_string_lossy().into_owned()).to_string();
     let mut settings = String::new();

@@ -24,7 +24,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::members::PAGE_OFFSET;
-use super::supervisor::{Action, Control, Refusal, State};
+use super::supervisor::{Action, ActionError, Control, State};
 use super::{DOMAIN, PASSWORD, ROOM, SERVICE_DOMAIN};
 use crate::http::listener::{self, Routes};
 use crate::http::{answer, html, text};
@@ -116,11 +116,11 @@ impl Site {
     async fn act(&self, node: usize, action: Action) -> Response<Full<Bytes>> {
         match self.control.act(node, action).await {
             Ok(()) => text(StatusCode::NO_CONTENT, String::new()),
-            Err(Refusal::UnknownNode) => refuse(StatusCode::NOT_FOUND, &format!("the cluster has no node {node}")),
-            Err(Refusal::AlreadyRunning) => refuse(StatusCode::CONFLICT, &format!("node {node} is already running")),
-            Err(Refusal::NotRunning) => refuse(StatusCode::CONFLICT, &format!("node {node} is not running")),
-            Err(Refusal::Failed(cause)) => refuse(StatusCode::INTERNAL_SERVER_ERROR, &format!("node {node}: {cause}")),
-            Err(Refusal::ShuttingDown) => refuse(StatusCode::SERVICE_UNAVAILABLE, "`conclave dev` is shutting down"),
+            Err(ActionError::UnknownNode) => refuse(StatusCode::NOT_FOUND, &format!("the cluster has no node {node}")),
+            Err(ActionError::AlreadyRunning) => refuse(StatusCode::CONFLICT, &format!("node {node} is already running")),
+            Err(ActionError::NotRunning) => refuse(StatusCode::CONFLICT, &format!("node {node} is not running")),
+            Err(ActionError::Failed(cause)) => refuse(StatusCode::INTERNAL_SERVER_ERROR, &format!("node {node}: {cause}")),
+            Err(ActionError::ShuttingDown) => refuse(StatusCode::SERVICE_UNAVAILABLE, "`conclave dev` is shutting down"),
         }
     }
 }

@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
 use crate::admin::operations::rooms::RoomShow;
-use crate::admin::operations::upkeep::Log;
+use crate::admin::operations::upkeep::SetLogLevel;
 use crate::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
 
 /// The process id and addresses of the node that uses this directory.
@@ -28,7 +28,7 @@ pub(super) async fn home(dir: &Path, room: &str) -> Option<usize> {
 
 /// Changes the log filter of a node until it restarts.
 pub(super) async fn set_log(dir: &Path, filter: &str) -> io::Result<()> {
-    ask(dir, &AdminRequest::Log(Log { level: filter.to_owned(), seconds: None })).await.map(drop)
+    ask(dir, &AdminRequest::Log(SetLogLevel { level: filter.to_owned(), seconds: None })).await.map(drop)
 }
 
 async fn ask(dir: &Path, ask: &AdminRequest) -> io::Result<AdminResponse> {

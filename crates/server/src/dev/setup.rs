@@ -11,7 +11,7 @@ use crate::admin::client::AdminClient;
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::accounts::{UserList, UserPassword};
 use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
-use crate::cli::args::Dev;
+use crate::cli::args::DevArgs;
 
 /// The timeout for a cluster to become fully available.
 pub(super) const COMPLETE_MAX: Duration = Duration::from_secs(30);
@@ -34,7 +34,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 }
 
 /// Creates the accounts that do not exist yet, through the first node.
-pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &Dev) -> Result<(), DevError> {
+pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Result<(), DevError> {
     let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(()) };
     let usual = ACCOUNTS.iter().map(|name| ((*name).to_owned(), PASSWORD.to_owned()));
     let accounts: Vec<(String, String)> = usual.chain(dev.users.iter().cloned()).collect();

@@ -35,7 +35,7 @@ pub(super) enum Action {
 
 /// Why an action was not carried out.
 #[derive(Debug)]
-pub(super) enum Refusal {
+pub(super) enum ActionError {
     UnknownNode,
     AlreadyRunning,
     NotRunning,
@@ -79,15 +79,15 @@ pub(super) struct Supervisor {
 struct Command {
     node: usize,
     action: Action,
-    done: oneshot::Sender<Result<(), Refusal>>,
+    done: oneshot::Sender<Result<(), ActionError>>,
 }
 
 impl Control {
     /// Returns when the process has been killed or spawned.
-    pub(super) async fn act(&self, node: usize, action: Action) -> Result<(), Refusal> {
+    pub(super) async fn act(&self, node: usize, action: Action) -> Result<(), ActionError> {
         let (done, result) = oneshot::channel();
-        self.commands.send(Command { node, action, done }).await.map_err(|_| Refusal::ShuttingDown)?;
-        result.await.map_err(|_| Refusal::ShuttingDown)?
+        self.commands.send(Command { node, action, done }).await.map_err(|_| ActionError::ShuttingDown)?;
+        result.await.map_err(|_| ActionError::ShuttingDown)?
     }
 }
 
@@ -127,17 +127,17 @@ impl Supervisor {
         }
     }
 
-    async fn act(&self, nodes: &mut Nodes, node: usize, action: Action) -> Result<(), Refusal> {
-        match (action, self.state(node).ok_or(Refusal::UnknownNode)?) {
-            (Action::Kill, State::Down) => return Err(Refusal::NotRunning),
+    async fn act(&self, nodes: &mut Nodes, node: usize, action: Action) -> Result<(), ActionError> {
+        match (action, self.state(node).ok_or(ActionError::UnknownNode)?) {
+            (Action::Kill, State::Down) => return Err(ActionError::NotRunning),
             (Action::Kill, State::Up | State::Starting) => {
-                kill(nodes, node).await.map_err(Refusal::Failed)?;
+                kill(nodes, node).await.map_err(ActionError::Failed)?;
                 self.set(node, State::Down, "killed".to_owned());
                 complain(&format_args!("node {node} was killed from the page; {}", self.what_is_left()));
             }
-            (Action::Start, State::Up | State::Starting) => return Err(Refusal::AlreadyRunning),
+            (Action::Start, State::Up | State::Starting) => return Err(ActionError::AlreadyRunning),
             (Action::Start, State::Down) => {
-                let child = nodes.launcher.spawn(&nodes.places[node - 1]).map_err(Refusal::Failed)?;
+                let child = nodes.launcher.spawn(&nodes.places[node - 1]).map_err(ActionError::Failed)?;
                 self.set(node, State::Starting, format!("pid {}", child.pid().unwrap_or_default()));
                 nodes.running.push(child);
             }

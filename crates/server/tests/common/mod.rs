@@ -24,7 +24,7 @@ pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
 pub const LIMIT: Duration = Duration::from_secs(20);
 
 /// A `conclave dev`, with the addresses of its first node. Dropping this stops the nodes in order.
-pub struct Running {
+pub struct DevServer {
     pub dev: Dev,
     pub c2s: SocketAddr,
     pub c2s_tls: SocketAddr,
@@ -33,22 +33,22 @@ pub struct Running {
     pub pid: u32,
 }
 
-impl Running {
-    pub fn start() -> Running {
-        Running::start_with(&[])
+impl DevServer {
+    pub fn start() -> DevServer {
+        DevServer::start_with(&[])
     }
 
     /// Starts a server with settings from the environment.
-    pub fn start_with(settings: &[(&str, &str)]) -> Running {
-        Running::start_in(tempfile::tempdir().unwrap(), 1, settings)
+    pub fn start_with(settings: &[(&str, &str)]) -> DevServer {
+        DevServer::start_in(tempfile::tempdir().unwrap(), 1, settings)
     }
 
     /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
     /// node.
-    pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> Running {
+    pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> DevServer {
         let dev = CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], settings);
         let websocket = dev.nodes()[0]["websocket"].as_str().unwrap().to_owned();
-        Running { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }
+        DevServer { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }
     }
 
     pub fn dir(&self) -> &Path {
@@ -69,27 +69,27 @@ impl Running {
     }
 
     /// A client that has a connection and no stream.
-    pub fn connect(&self) -> Client {
-        Client::connect(self.c2s)
+    pub fn connect(&self) -> RawClient {
+        RawClient::connect(self.c2s)
     }
 
     /// A client that has opened its stream.
-    pub fn open(&self) -> Client {
-        Client::after(self.c2s, 1, "user", "unbound")
+    pub fn open(&self) -> RawClient {
+        RawClient::after(self.c2s, 1, "user", "unbound")
     }
 
     /// A client that is logged in.
-    pub fn log_in(&self, user: &str) -> Client {
-        Client::after(self.c2s, 3, user, "unbound")
+    pub fn log_in(&self, user: &str) -> RawClient {
+        RawClient::after(self.c2s, 3, user, "unbound")
     }
 
     /// A client that is bound, as `user@localhost/resource`.
-    pub fn bind(&self, user: &str, resource: &str) -> Client {
-        Client::after(self.c2s, 4, user, resource)
+    pub fn bind(&self, user: &str, resource: &str) -> RawClient {
+        RawClient::after(self.c2s, 4, user, resource)
     }
 }
 
-impl Drop for Running {
+impl Drop for DevServer {
     fn drop(&mut self) {
         self.dev.terminate();
     }
@@ -100,8 +100,8 @@ pub trait Reach {
     fn status(&self) -> NodeStatus;
 
     /// A client that is bound, as `user@localhost/resource`.
-    fn bind(&self, user: &str, resource: &str) -> Client {
-        Client::after(self.status().addresses.c2s[0], 4, user, resource)
+    fn bind(&self, user: &str, resource: &str) -> RawClient {
+        RawClient::after(self.status().addresses.c2s[0], 4, user, resource)
     }
 }
 
@@ -121,22 +121,22 @@ pub fn join(room: &str, nick: &str) -> String {
 }
 
 /// A client that sends and reads plain bytes.
-pub struct Client {
+pub struct RawClient {
     pub tcp: TcpStream,
     received: String,
 }
 
-impl Client {
-    fn connect(c2s: SocketAddr) -> Client {
+impl RawClient {
+    fn connect(c2s: SocketAddr) -> RawClient {
         let tcp = TcpStream::connect(c2s).unwrap();
         tcp.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
-        Client { tcp, received: String::new() }
+        RawClient { tcp, received: String::new() }
     }
 
     /// A client that has taken the first `steps` of a login. After 4 it is bound, as `user@localhost/resource`.
-    pub fn after(c2s: SocketAddr, steps: usize, user: &str, resource: &str) -> Client {
+    pub fn after(c2s: SocketAddr, steps: usize, user: &str, resource: &str) -> RawClient {
         let jid = FullJid::parse(&format!("{user}@localhost/{resource}")).unwrap();
-        let mut client = Client::connect(c2s);
+        let mut client = RawClient::connect(c2s);
         for step in &login::steps(&jid, "password")[..steps] {
             client.ask(&step.say, step.mark);
         }
@@ -253,13 +253,13 @@ impl Client {
 
 /// Two clients that chat, and that would notice trouble.
 pub struct Bystanders {
-    one: Client,
-    other: Client,
+    one: RawClient,
+    other: RawClient,
     said: u32,
 }
 
 impl Bystanders {
-    pub fn of(server: &Running) -> Bystanders {
+    pub fn of(server: &DevServer) -> Bystanders {
         let mut one = server.bind("user2", "bystander");
         one.create_room("bench", "One");
         let mut other = server.bind("user3", "bystander");

@@ -3,11 +3,11 @@
 use conclave_testkit::{Execute, within};
 use expect_test::expect;
 
-use crate::common::{CONCLAVE, LIMIT, Running};
+use crate::common::{CONCLAVE, DevServer, LIMIT};
 
 /// Runs the words as typed after `conclave`, at one of the nodes. Returns whether the command succeeded, its output, and what it said
 /// on standard error.
-fn typed(server: &Running, node: usize, words: &str) -> (bool, String, String) {
+fn typed(server: &DevServer, node: usize, words: &str) -> (bool, String, String) {
     let (command, rest) = words.split_once(' ').unwrap();
     // The names of settings have underscores of their own.
     let words = rest.split(' ').map(|word| if command == "settings" { word.to_owned() } else { word.replace('_', " ") });
@@ -16,7 +16,7 @@ fn typed(server: &Running, node: usize, words: &str) -> (bool, String, String) {
 }
 
 /// Runs the commands one after the other, each at another node, and shows everything.
-fn play(server: &Running, script: &str) -> String {
+fn play(server: &DevServer, script: &str) -> String {
     let lines = script.lines().map(str::trim).filter(|line| !line.is_empty());
     let said = lines.enumerate().map(|(place, line)| {
         let (done, out, error) = typed(server, place % NODES + 1, line);
@@ -29,7 +29,7 @@ const NODES: usize = 2;
 
 #[test]
 fn people_who_run_the_service_can_do_everything_without_a_client() {
-    let server = Running::start_in(tempfile::tempdir().unwrap(), 2, &[("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &[("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
     let (done, out, error) = typed(&server, 2, "room show garden");
     assert!(!done && out.is_empty() && error.contains("there is no room garden@conference.localhost;"), "{error}");
     let made = play(
@@ -179,7 +179,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
 /// A client that got such a character would end its stream.
 #[test]
 fn text_that_xml_does_not_allow_reaches_no_client() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut owner = server.bind("user", "spade");
     owner.create_room("pit", "Ada");
     let (done, _, error) = typed(&server, 1, "room say pit a\u{1}b");
@@ -192,7 +192,7 @@ fn text_that_xml_does_not_allow_reaches_no_client() {
 /// Nothing happens in the room meanwhile, so no entry tells its shard the time.
 #[test]
 fn a_room_that_has_opened_by_itself_is_not_shown_as_locked() {
-    let server = Running::start_with(&[("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "1")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "1")]);
     let mut owner = server.bind("user", "spade");
     owner.enter("shed", "Ada");
     for words in ["room show shed", "room list"] {
@@ -202,7 +202,7 @@ fn a_room_that_has_opened_by_itself_is_not_shown_as_locked() {
 
 #[test]
 fn a_client_that_sends_no_form_gets_the_room_that_the_operator_chose() {
-    let server = Running::start_with(&[("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0")]);
     let (done, _, error) = typed(&server, 1, "settings set room_defaults maxusers=1001");
     assert!(!done && error.contains("maxusers must be an integer from 0 to 1000"), "{error}");
     assert!(typed(&server, 1, "settings set room_defaults persistentroom=1 publicroom=1").0);

@@ -2,25 +2,25 @@
 
 use conclave_testkit::{STEP_LIMIT, within};
 
-use crate::common::{Bystanders, Client, Running, join};
+use crate::common::{Bystanders, DevServer, RawClient, join};
 
-fn set(server: &Running, key: &str, value: &str) {
+fn set(server: &DevServer, key: &str, value: &str) {
     server.dev.on(1, &["settings", "set", key, value]);
 }
 
-fn is_counted(server: &Running, refusals: usize) {
+fn is_counted(server: &DevServer, refusals: usize) {
     let line = format!("conclave_refused_total{{why=\"budget\"}} {refusals}\n");
     within(STEP_LIMIT, &line, || server.metrics().contains(&line).then_some(()));
 }
 
 /// Sends a message of so many bytes to the client's own session, and returns what comes back.
-fn echo(client: &mut Client, user: &str, bytes: usize) -> String {
+fn echo(client: &mut RawClient, user: &str, bytes: usize) -> String {
     client.ask(&format!("<message to='{user}@localhost/1'><body>{}</body></message>", "x".repeat(bytes)), "</message>")
 }
 
 #[test]
 fn racing_sessions_create_no_more_rooms_than_their_account_may() {
-    let server = Running::start_with(&[("CONCLAVE_ROOMS_PER_ACCOUNT_MAX", "5")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ROOMS_PER_ACCOUNT_MAX", "5")]);
     let mut clients = ["1", "2"].map(|resource| server.bind("user", resource));
     for (number, client) in clients.iter_mut().enumerate() {
         client.send(&(0..10).map(|room| join(&format!("r{number}-{room}"), "A")).collect::<String>());
@@ -40,7 +40,7 @@ fn racing_sessions_create_no_more_rooms_than_their_account_may() {
 
 #[test]
 fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
-    let server = Running::start_with(&[("CONCLAVE_ACCOUNT_BYTES_PER_MINUTE", "20000")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ACCOUNT_BYTES_PER_MINUTE", "20000")]);
     let mut bystanders = Bystanders::of(&server);
     assert!(!echo(&mut server.bind("user", "1"), "user", 100_000).contains("<error"));
     let mut client = server.bind("user", "1");
@@ -68,7 +68,7 @@ fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
 
 #[test]
 fn parked_sessions_end_when_their_queues_together_exceed_the_memory_of_their_account() {
-    let server = Running::start_with(&[("CONCLAVE_ACCOUNT_MEMORY_BYTES_MAX", "1000000")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ACCOUNT_MEMORY_BYTES_MAX", "1000000")]);
     let mut talker = server.bind("user2", "1");
     talker.create_room("r", "Talker");
     for nick in ["One", "Two"] {

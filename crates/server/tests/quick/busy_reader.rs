@@ -1,6 +1,6 @@
 //! Clients that ask for much at once and read slowly.
 
-use crate::common::{Client, Running};
+use crate::common::{DevServer, RawClient};
 use crate::resuming::{attribute, enable, resume, resumed};
 
 /// The messages of the archive. Together they are as long as a page can be.
@@ -10,7 +10,7 @@ const MESSAGES: usize = 30;
 const PAGES: usize = 40;
 
 /// The owner of the room `library`, which has these messages, and of the room `cafe`.
-fn librarian(server: &Running) -> Client {
+fn librarian(server: &DevServer) -> RawClient {
     let mut owner = server.bind("user2", "desk");
     for room in ["library", "cafe"] {
         owner.create_room(room, "Desk");
@@ -27,13 +27,13 @@ fn query(number: usize, max: usize) -> String {
 }
 
 /// Takes as long as the server needs for all pages of a client that does not read meanwhile.
-fn read_alongside(owner: &mut Client) {
+fn read_alongside(owner: &mut RawClient) {
     (0..PAGES).for_each(|_| assert_eq!(owner.archive("library").len(), MESSAGES));
 }
 
 /// Reads the next page, and checks that it is whole. Returns its number, and all that has come.
 #[track_caller]
-fn page(reader: &mut Client, max: usize) -> (usize, String) {
+fn page(reader: &mut RawClient, max: usize) -> (usize, String) {
     let text = reader.until("</iq>");
     let (results, end) = text.rsplit_once("<iq ").unwrap();
     let id = attribute(end, "id");
@@ -50,7 +50,7 @@ fn assert_each_once(mut numbers: Vec<usize>, count: usize) {
 
 #[test]
 fn a_client_that_asks_for_all_pages_before_it_reads_gets_them_whole_and_misses_no_talk() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut owner, mut reader) = (librarian(&server), server.bind("user", "phone"));
     reader.enter("cafe", "Phone");
     for (pages, max) in [(PAGES, MESSAGES), (10 * PAGES, MESSAGES / 10)] {
@@ -67,7 +67,7 @@ fn a_client_that_asks_for_all_pages_before_it_reads_gets_them_whole_and_misses_n
 
 #[test]
 fn pages_that_wait_at_a_break_come_whole_after_the_resumption() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut owner, mut reader) = (librarian(&server), server.bind("user", "phone"));
     let token = enable(&mut reader);
     let queries = |from| (from..PAGES).map(|number| query(number, MESSAGES)).collect::<String>();
@@ -93,8 +93,8 @@ fn pages_that_wait_at_a_break_come_whole_after_the_resumption() {
 }
 
 #[test]
-fn an_acknowledgement_is_heard_behind_queries_that_wait_and_a_client_that_sends_none_gets_its_pages() {
-    let server = Running::start();
+fn an_acknowledgement_is_heard_after_queries_that_wait_and_a_client_that_sends_none_gets_its_pages() {
+    let server = DevServer::start();
     let _owner = librarian(&server);
     let queries: String = (0..PAGES).map(|number| query(number, MESSAGES)).collect();
     let [mut miscounting, mut mute] = ["phone", "tablet"].map(|resource| server.bind("user", resource));
@@ -110,7 +110,7 @@ fn an_acknowledgement_is_heard_behind_queries_that_wait_and_a_client_that_sends_
 
 #[test]
 fn a_session_whose_queue_another_user_has_filled_gets_the_answer_to_its_iq() {
-    let server = Running::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
+    let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
     let (mut desk, mut phone) = (server.bind("user2", "desk"), server.bind("user", "phone"));
     let token = enable(&mut phone);
     phone.send("<iq type='get' id='asked' to='user2@localhost/desk'><q xmlns='urn:example'/></iq>");

@@ -2,17 +2,17 @@
 
 use conclave_testkit::Execute;
 
-use crate::common::{CONCLAVE, Running};
+use crate::common::{CONCLAVE, DevServer};
 
 /// Runs the command. Returns whether it succeeded, and its output.
-fn destroy(server: &Running, words: &[&str]) -> (bool, String) {
+fn destroy(server: &DevServer, words: &[&str]) -> (bool, String) {
     CONCLAVE.at(&server.dev.node_dir(1), &["room", "destroy"]).args(words).execute().outcome()
 }
 
 #[test]
 fn an_operator_destroys_a_room_that_its_owner_will_not() {
     // The owner of the node's socket may destroy rooms, even if the service's admins have no rights in rooms.
-    let server = Running::start_with(&[("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
     let mut owner = server.bind("user", "spade");
     owner.enter("pit", "Ada");
     let locked = destroy(&server, &["pit", "--reason", "flood & mud", "--alternate", "hill"]);

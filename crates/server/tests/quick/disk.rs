@@ -5,7 +5,7 @@ use std::path::Path;
 use conclave_testkit::{STEP_LIMIT, within};
 use serde_json::Value;
 
-use crate::common::{CONCLAVE, Running};
+use crate::common::{CONCLAVE, DevServer};
 
 fn done(words: &[&str], dir: &Path) -> String {
     CONCLAVE.run(dir, words).success()
@@ -21,7 +21,7 @@ fn archive_bytes(usage: &Value) -> u64 {
 
 #[test]
 fn the_operator_finds_the_largest_room_and_gets_space_back() {
-    let server = Running::start_with(&[("CONCLAVE_DISK_RESERVE_BYTES", "5000000")]);
+    let server = DevServer::start_with(&[("CONCLAVE_DISK_RESERVE_BYTES", "5000000")]);
     let dir = server.dir().join("node1");
     let mut owner = server.bind("user", "disk");
     for (room, count) in [("diary", 20), ("dump", 40)] {

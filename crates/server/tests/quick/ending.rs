@@ -12,7 +12,7 @@ use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, Client, HEADER, LIMIT, Reach, Running, join};
+use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, join};
 
 /// The guarantee is one second, which another test checks with a node that has no clients. A node that waits for a client would
 /// take at least five.
@@ -76,7 +76,7 @@ fn a_client_that_does_not_read_does_not_hold_the_end_up() {
 /// RFC 6120 §7.7.2.2: the newer session stays.
 #[test]
 fn a_resource_that_is_bound_twice_is_the_newer_ones() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut witness = server.bind("user2", "witness");
     witness.create_room("nest", "Witness");
     let mut older = server.bind("user", "home");
@@ -105,7 +105,7 @@ fn a_resource_that_is_bound_twice_is_the_newer_ones() {
 /// A client that connects again after a loss enters its rooms at once, perhaps before its older session has left them.
 #[test]
 fn the_newer_one_need_not_wait_for_the_older_ones_seat() {
-    let server = Running::start();
+    let server = DevServer::start();
     for round in 0..20 {
         let room = format!("nest{round}");
         let mut older = server.bind("user", "home");
@@ -123,7 +123,7 @@ fn the_newer_one_need_not_wait_for_the_older_ones_seat() {
 
 #[test]
 fn an_account_that_is_deleted_takes_its_sessions_along() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut witness = server.bind("user2", "witness");
     witness.create_room("ward", "Witness");
     let mut occupant = server.bind("user", "one");
@@ -147,7 +147,7 @@ fn an_account_that_is_deleted_takes_its_sessions_along() {
 
 #[test]
 fn a_connection_that_is_cut_leaves_its_rooms() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut witness = server.bind("user2", "witness");
     witness.create_room("cliff", "Witness");
     for unread in [false, true] {
@@ -168,7 +168,7 @@ fn a_connection_that_is_cut_leaves_its_rooms() {
 }
 
 #[track_caller]
-fn assert_left(witness: &mut Client, room: &str, nick: &str) {
+fn assert_left(witness: &mut RawClient, room: &str, nick: &str) {
     let heard = witness.until("</presence>");
     let stanza = &heard[heard.rfind("<presence").unwrap()..];
     assert!(stanza.contains(&format!("from='{room}@conference.localhost/{nick}'")), "{heard}");
@@ -176,7 +176,7 @@ fn assert_left(witness: &mut Client, room: &str, nick: &str) {
 }
 
 #[track_caller]
-fn assert_gone(client: &mut Client, room: &str) {
+fn assert_gone(client: &mut RawClient, room: &str) {
     client.send(&format!(
         "<iq type='get' id='gone' to='{room}@conference.localhost'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>"
     ));

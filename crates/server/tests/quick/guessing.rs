@@ -10,10 +10,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use socket2::{Domain, Socket, Type};
 
-use crate::common::{HEADER, LIMIT, Running};
+use crate::common::{DevServer, HEADER, LIMIT};
 
 /// Sends a password from 127.0.0.2, and ends the stream without waiting for the answer.
-fn guess(server: &Running, name: &str) -> TcpStream {
+fn guess(server: &DevServer, name: &str) -> TcpStream {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into()).unwrap();
     socket.connect(&server.c2s.into()).unwrap();
@@ -31,14 +31,14 @@ fn answer(mut tcp: TcpStream) -> String {
     answer
 }
 
-fn assert_counted(server: &Running, failures: usize) {
+fn assert_counted(server: &DevServer, failures: usize) {
     let metrics = server.metrics();
     assert!(metrics.contains(&format!("\nconclave_login_failures_total {failures}\n")), "{metrics}");
 }
 
 #[test]
 fn each_failure_is_logged_and_counted_and_a_name_forges_nothing() {
-    let server = Running::start_with(&[("CONCLAVE_LOG", "info")]);
+    let server = DevServer::start_with(&[("CONCLAVE_LOG", "info")]);
     let rows = [
         ("user", "user@localhost"),
         ("user", "user@localhost"),
@@ -64,7 +64,8 @@ fn each_failure_is_logged_and_counted_and_a_name_forges_nothing() {
 
 #[test]
 fn parallel_guesses_are_held_to_the_rate_and_the_owner_logs_in() {
-    let server = Running::start_with(&[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "120"), ("CONCLAVE_PASSWORD_ITERATIONS", "4096")]);
+    let server =
+        DevServer::start_with(&[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "120"), ("CONCLAVE_PASSWORD_ITERATIONS", "4096")]);
     let start = Instant::now();
     let guesses: Vec<_> = (0..200).map(|_| guess(&server, "user")).collect();
     server.bind("user", "owner");

@@ -1,13 +1,13 @@
 //! What the server offers and accepts at a login.
 
-use crate::common::{Client, HEADER, Running};
+use crate::common::{DevServer, HEADER, RawClient};
 use crate::tls::Secure;
 
 const PHONE: &str = "0b6e1c52-77aa-4d0e-8f19-3c2d9a41e6b7";
 const DESK: &str = "f3a9d804-5c61-4b2f-a7de-91b0c6e85d23";
 
 /// Logs in as `user` at one of the server's nodes, by XEP-0388 and XEP-0386. Returns the client and its `<success/>`.
-fn log_in(server: &Running, node: usize, agent: &str, tag: &str, resume: &str) -> (Secure, String) {
+fn log_in(server: &DevServer, node: usize, agent: &str, tag: &str, resume: &str) -> (Secure, String) {
     let mut client = Secure::direct_at(server, server.dev.nodes()[node]["c2s_tls"].as_str().unwrap());
     client.header();
     client.send(&format!(
@@ -34,7 +34,7 @@ fn still_lives(client: &mut Secure) {
 #[test]
 fn an_installation_with_another_tag_ends_its_earlier_session_at_any_node() {
     let settings = [("CONCLAVE_RESUME_SECONDS_MAX", "300"), ("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "2")];
-    let server = Running::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
     let (mut desk, _) = log_in(&server, 0, DESK, "App 1", "");
     let (mut earlier, _) = log_in(&server, 0, PHONE, "App 1", "");
     for (node, tag) in [(1, "App 2"), (1, ""), (2, "App 3")] {
@@ -50,7 +50,7 @@ fn an_installation_with_another_tag_ends_its_earlier_session_at_any_node() {
 
 #[test]
 fn a_session_without_a_connection_is_resumed_under_any_tag_and_ended_by_a_new_one() {
-    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "300")]);
+    let server = DevServer::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "300")]);
     let (_, first) = log_in(&server, 0, PHONE, "App 1", "");
     let (mut resumed, success) = log_in(&server, 0, PHONE, "App 2", &resume(&first));
     assert!(success.contains("<resumed ") && success.contains("/App 1/"), "{success}");
@@ -64,11 +64,11 @@ fn a_session_without_a_connection_is_resumed_under_any_tag_and_ended_by_a_new_on
 
 #[test]
 fn the_features_announce_the_limits_of_the_settings() {
-    let server = Running::start_with(&[("CONCLAVE_STANZA_BYTES_MAX", "100000"), ("CONCLAVE_PING_AFTER_SECONDS", "77")]);
+    let server = DevServer::start_with(&[("CONCLAVE_STANZA_BYTES_MAX", "100000"), ("CONCLAVE_PING_AFTER_SECONDS", "77")]);
     let mut stranger = server.connect();
     stranger.ask(&HEADER, &format!("<max-bytes>{}</max-bytes></limits>", 8192 - HEADER.len()));
 
-    let mut client = Client::after(server.c2s, 2, "user", "unbound");
+    let mut client = RawClient::after(server.c2s, 2, "user", "unbound");
     client.send(&HEADER);
     client
         .until("<limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>100000</max-bytes><idle-seconds>77</idle-seconds></limits>");

@@ -1,10 +1,10 @@
 //! Strings and lists that are too long.
 
-use crate::common::Running;
+use crate::common::DevServer;
 
 #[test]
 fn a_queryid_does_not_multiply_the_answer_of_an_archive() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut owner, mut reader) = (server.bind("user2", "desk"), server.bind("user", "phone"));
     owner.create_room("echo", "Desk");
     (0..60).for_each(|number| owner.say("echo", &format!("line {number}")));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use conclave_testkit::poll;
 
-use crate::common::{LIMIT, Running};
+use crate::common::{DevServer, LIMIT};
 
 /// Labels that Prometheus and Kubernetes add.
 const OF_OTHERS: [&str; 3] = ["job", "instance", "namespace"];
@@ -70,7 +70,7 @@ fn strangers(text: &str, known: &Known) -> Vec<String> {
 
 #[test]
 fn alerts_and_dashboard_ask_for_metrics_that_a_node_has() {
-    let server = Running::start();
+    let server = DevServer::start();
     let known = known(&server.metrics());
     let folder = project().join("deploy/monitoring");
     let alerts = read_to_string(folder.join("alerts.yaml")).unwrap();
@@ -93,7 +93,7 @@ fn alerts_and_dashboard_ask_for_metrics_that_a_node_has() {
 
 #[test]
 fn refusals_and_ends_are_counted_by_reason() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut client = server.bind("user", "phone");
     client.create_room("garden", "One");
     let long = "x".repeat(70_000);

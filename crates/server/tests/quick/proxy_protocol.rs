@@ -8,20 +8,20 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
-use crate::common::{Client, HEADER, LIMIT, Running, tls_client};
+use crate::common::{DevServer, HEADER, LIMIT, RawClient, tls_client};
 
 /// One connection for each client, and this machine is a balancer.
 const SETTINGS: [(&str, &str); 3] =
     [("CONCLAVE_PROXY_PROTOCOL_FROM", "127.0.0.1"), ("CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX", "1"), ("CONCLAVE_LOG", "info")];
 
 /// A client of version 1 of the protocol, which has sent its header.
-fn passed_on(server: &Running, from: &str) -> Client {
+fn passed_on(server: &DevServer, from: &str) -> RawClient {
     let mut client = server.connect();
     client.send(&format!("PROXY TCP4 {from} 10.0.0.1 40000 5222\r\n{}", *HEADER));
     client
 }
 
-fn count(server: &Running, metric: &str) -> u64 {
+fn count(server: &DevServer, metric: &str) -> u64 {
     let metrics = server.metrics();
     let line = metrics.lines().find_map(|line| line.strip_prefix(metric)).unwrap_or_else(|| panic!("no {metric}: {metrics}"));
     line.trim().parse().unwrap()
@@ -29,7 +29,7 @@ fn count(server: &Running, metric: &str) -> u64 {
 
 #[test]
 fn the_limits_are_for_the_clients_and_not_for_the_balancer() {
-    let server = Running::start_with(&SETTINGS);
+    let server = DevServer::start_with(&SETTINGS);
     let mut one = passed_on(&server, "192.0.2.1");
     one.until("</stream:features>");
     let mut other = passed_on(&server, "192.0.2.2");
@@ -45,7 +45,7 @@ fn the_limits_are_for_the_clients_and_not_for_the_balancer() {
 
 #[test]
 fn ipv6_clients_are_counted_by_their_prefix_and_unnamed_ones_are_not_counted() {
-    let server = Running::start_with(&SETTINGS);
+    let server = DevServer::start_with(&SETTINGS);
     let named = |address| format!("TCP6 {address} 2001:db8:ffff::1 40000 5222");
     let mut open = Vec::new();
     for (header, is_served) in [
@@ -64,7 +64,7 @@ fn ipv6_clients_are_counted_by_their_prefix_and_unnamed_ones_are_not_counted() {
 
 #[test]
 fn a_balancer_has_to_name_its_client() {
-    let server = Running::start_with(&SETTINGS);
+    let server = DevServer::start_with(&SETTINGS);
     // A check of health connects and closes, which is nothing to count.
     drop(server.connect());
     let mut silent = server.connect();
@@ -73,7 +73,7 @@ fn a_balancer_has_to_name_its_client() {
     assert_eq!(count(&server, "conclave_turned_away_total{why=\"proxy_protocol\"}"), 1);
 }
 
-/// Version 2 for the client 192.0.2.9, with something that this server does not know behind its address.
+/// Version 2 for the client 192.0.2.9, with something that this server does not know after its address.
 fn binary_header() -> Vec<u8> {
     let addresses = [&[192, 0, 2, 9, 10, 0, 0, 1][..], &40000_u16.to_be_bytes(), &5223_u16.to_be_bytes()].concat();
     let extra = [0xE0, 0, 2, 7, 7];
@@ -81,7 +81,7 @@ fn binary_header() -> Vec<u8> {
     [b"\r\n\r\n\0\r\nQUIT\n", &[0x21, 0x11, 0, length][..], &addresses, &extra].concat()
 }
 
-fn secure(server: &Running, address: SocketAddr) -> StreamOwned<ClientConnection, TcpStream> {
+fn secure(server: &DevServer, address: SocketAddr) -> StreamOwned<ClientConnection, TcpStream> {
     let mut tcp = TcpStream::connect(address).unwrap();
     tcp.set_read_timeout(Some(LIMIT)).unwrap();
     tcp.write_all(&binary_header()).unwrap();
@@ -90,7 +90,7 @@ fn secure(server: &Running, address: SocketAddr) -> StreamOwned<ClientConnection
 
 #[test]
 fn tls_begins_right_after_the_header() {
-    let server = Running::start_with(&SETTINGS);
+    let server = DevServer::start_with(&SETTINGS);
     let mut client = secure(&server, server.c2s_tls);
     talk(&mut client, &HEADER, "</stream:features>");
     let mut refused = String::new();
@@ -100,7 +100,7 @@ fn tls_begins_right_after_the_header() {
 
 #[test]
 fn clients_above_the_limit_of_all_are_told_so_and_the_log_has_one_line() {
-    let server = Running::start_with(&[("CONCLAVE_CONNECTIONS_MAX", "2"), ("CONCLAVE_LOG", "info")]);
+    let server = DevServer::start_with(&[("CONCLAVE_CONNECTIONS_MAX", "2"), ("CONCLAVE_LOG", "info")]);
     // A connection of `dev` itself may still have a place.
     let (mut served, mut refused) = (Vec::new(), 0);
     while refused < 3 {
@@ -118,7 +118,7 @@ fn clients_above_the_limit_of_all_are_told_so_and_the_log_has_one_line() {
 
 #[test]
 fn for_anybody_else_the_header_is_no_xml() {
-    let server = Running::start();
+    let server = DevServer::start();
     let refused = passed_on(&server, "192.0.2.1").rest();
     assert!(refused.contains("<stream:error>") && !refused.contains("<stream:features>"), "{refused}");
 }

@@ -3,7 +3,7 @@
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::Timestamp;
 
-use crate::common::{Client, HEADER, Running};
+use crate::common::{DevServer, HEADER, RawClient};
 
 const NOT_RESUMING: (&str, &str) = ("CONCLAVE_RESUME_SECONDS_MAX", "0");
 const REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
@@ -23,12 +23,12 @@ fn talk(text: impl std::fmt::Display) -> String {
 }
 
 /// Returns the token.
-pub fn enable(client: &mut Client) -> String {
+pub fn enable(client: &mut RawClient) -> String {
     client.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled");
     attribute(&client.until("/>"), "id")
 }
 
-pub fn resume(server: &Running, user: &str, token: &str, has: usize) -> Client {
+pub fn resume(server: &DevServer, user: &str, token: &str, has: usize) -> RawClient {
     let mut client = server.log_in(user);
     client.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='{has}'/>"));
     client
@@ -36,13 +36,13 @@ pub fn resume(server: &Running, user: &str, token: &str, has: usize) -> Client {
 
 /// How many stanzas the server has handled.
 #[track_caller]
-pub fn resumed(client: &mut Client) -> usize {
+pub fn resumed(client: &mut RawClient) -> usize {
     client.until("<resumed");
     attribute(&client.until("/>"), "h").parse().unwrap()
 }
 
 /// A room with a desk and a phone in it, and the phone's token. Both counts of the phone are 0.
-fn train(server: &Running) -> (Client, Client, String) {
+fn train(server: &DevServer) -> (RawClient, RawClient, String) {
     let (mut desk, mut phone) = (server.bind("user2", "desk"), server.bind("user", "phone"));
     desk.create_room("train", "Desk");
     phone.enter("train", "Phone");
@@ -53,7 +53,7 @@ fn train(server: &Running) -> (Client, Client, String) {
 
 #[test]
 fn a_hundred_breaks_with_stanzas_under_way_lose_nothing_and_double_nothing() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut desk, mut phone, token) = train(&server);
     let (mut handled, mut heard) = (0, String::new());
     for round in 1..=100 {
@@ -77,7 +77,7 @@ fn a_hundred_breaks_with_stanzas_under_way_lose_nothing_and_double_nothing() {
 
 #[test]
 fn messages_and_presences_that_have_waited_say_once_when_they_were_sent() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut desk, mut phone, token) = train(&server);
     let before = wall_clock();
     desk.send("<presence to='train@conference.localhost/Desk'><status>away</status></presence>");
@@ -99,7 +99,7 @@ fn messages_and_presences_that_have_waited_say_once_when_they_were_sent() {
 
 #[test]
 fn an_acknowledgement_comes_after_the_answers_and_faulty_stanzas_count_both_ways() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (_desk, mut phone, token) = train(&server);
     let before = phone.ask(&format!("<iq type='get' id='empty'/>{}{REQUEST}", talk("sure")), " h='2'/>");
     assert!(before.contains("<bad-request") && before.contains("sure"), "{before}");
@@ -111,7 +111,7 @@ fn an_acknowledgement_comes_after_the_answers_and_faulty_stanzas_count_both_ways
 
 #[test]
 fn only_the_account_resumes_and_only_with_a_count_that_fits() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut desk, mut phone, token) = train(&server);
     for (user, token) in [("user2", &token), ("user", &format!("{}{:032}", &token[..16], 0)), ("user", &String::new())] {
         let mut stranger = resume(&server, user, token, 0);
@@ -135,7 +135,7 @@ fn only_the_account_resumes_and_only_with_a_count_that_fits() {
 
 #[test]
 fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
-    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
+    let server = DevServer::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
     let (mut desk, mut phone, token) = train(&server);
     let mut friend = server.bind("user3", "r");
     friend.send("<message type='chat' id='unread' to='user@localhost/phone'><body>there?</body></message>");
@@ -150,7 +150,7 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
 
 #[test]
 fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
-    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
+    let server = DevServer::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
     let (mut desk, mut phone, _) = train(&server);
     let mut tablet = server.bind("user", "tablet");
     for client in [&mut phone, &mut tablet] {
@@ -166,7 +166,7 @@ fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
 
 #[test]
 fn a_parked_session_ends_when_its_queue_runs_over() {
-    let server = Running::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
+    let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100")]);
     let (mut desk, phone, token) = train(&server);
     drop(phone);
     let has_left =
@@ -177,7 +177,7 @@ fn a_parked_session_ends_when_its_queue_runs_over() {
 
 #[test]
 fn a_parked_session_keeps_nobody_out_and_a_closed_one_is_not_parked() {
-    let server = Running::start_with(&[("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "1")]);
+    let server = DevServer::start_with(&[("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "1")]);
     let (mut desk, mut phone, _) = train(&server);
     phone.tcp.shutdown(std::net::Shutdown::Write).unwrap();
     phone.rest();
@@ -191,7 +191,7 @@ fn a_parked_session_keeps_nobody_out_and_a_closed_one_is_not_parked() {
 
 #[test]
 fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut desk, mut phone, token) = train(&server);
     phone.ask(&format!("<inactive xmlns='urn:xmpp:csi:0'/>{PING}"), "type='result'/>");
     let status = |text| format!("<presence to='train@conference.localhost/Desk'><status>{text}</status></presence>");
@@ -208,7 +208,7 @@ fn a_phone_that_sleeps_gets_only_the_newest_presence_and_its_counts_hold() {
 
 #[test]
 fn a_node_that_stops_says_how_much_it_has_handled() {
-    let server = Running::start_with(&[NOT_RESUMING]);
+    let server = DevServer::start_with(&[NOT_RESUMING]);
     let mut phone = server.bind("user", "phone");
     phone.ask(&format!("{REQUEST}<enable xmlns='urn:xmpp:sm:3' resume='true'/>{PING}"), "<enabled xmlns='urn:xmpp:sm:3'/>");
     phone.until("type='result'/>");
@@ -219,8 +219,8 @@ fn a_node_that_stops_says_how_much_it_has_handled() {
 #[test]
 fn stream_management_is_offered_only_with_resumption() {
     for (settings, is_offered) in [(&[NOT_RESUMING][..], false), (&[], true)] {
-        let server = Running::start_with(settings);
-        let mut client = Client::after(server.c2s, 2, "user", "r");
+        let server = DevServer::start_with(settings);
+        let mut client = RawClient::after(server.c2s, 2, "user", "r");
         assert_eq!(client.ask(&HEADER, "</stream:features>").contains("urn:xmpp:sm:3"), is_offered);
     }
 }

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use conclave_scansion::{Options, Targets, files, play_file};
 
-use crate::common::Running;
+use crate::common::DevServer;
 
 fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../spec").canonicalize().expect("spec/ is part of the project")
 }
 
-fn options(server: &Running, exact: bool) -> Options {
+fn options(server: &DevServer, exact: bool) -> Options {
     let targets = Targets::parse(&server.c2s.to_string()).unwrap();
     Options { targets, exact, extra_dir: Some(spec().join("extra")), ..Options::default() }
 }
@@ -29,7 +29,7 @@ async fn play(scripts: &[PathBuf], options: &Options) {
 
 #[tokio::test]
 async fn the_specification_holds_exactly() {
-    let server = Running::start();
+    let server = DevServer::start();
     let scripts = files::scripts(&spec()).unwrap();
     assert!(scripts.len() > 100, "only {} scripts were found", scripts.len());
     play(&scripts, &options(&server, true)).await;
@@ -43,7 +43,7 @@ async fn scenarios_hold_three_times_in_a_row() {
     let more = std::env::var_os("CONCLAVE_SCENARIOS").unwrap_or_default();
     let more = std::env::split_paths(&more).filter(|directory| !directory.as_os_str().is_empty());
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let server = Running::start();
+    let server = DevServer::start();
     for directory in more.chain(["spec/xep-0425".into()]) {
         let directory = workspace.join(directory);
         let scripts = files::scripts(&directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));

@@ -22,7 +22,7 @@ use tokio_rustls::rustls::{
 };
 use tungstenite::{ClientRequestBuilder, Message};
 
-use crate::common::{Client, HEADER, LIMIT, Running};
+use crate::common::{DevServer, HEADER, LIMIT, RawClient};
 
 const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 const PROCEED: &str = "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
@@ -32,7 +32,7 @@ const ALL: [&str; 5] = ["SCRAM-SHA-256-PLUS", "SCRAM-SHA-1-PLUS", "SCRAM-SHA-256
 
 #[test]
 fn starttls_then_a_login() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut client = Secure::start(&server);
     let features = client.header();
     assert_eq!(mechanisms(&features), ALL);
@@ -49,7 +49,7 @@ fn starttls_then_a_login() {
 /// whether they do.
 #[test]
 fn a_login_is_bound_to_the_certificate_on_every_way_into_tls() {
-    let server = Running::start();
+    let server = DevServer::start();
     for (version, types) in [(&TLS13, &["tls-exporter", END_POINT][..]), (&TLS12, &[END_POINT])] {
         for tcp in [starttls(server.open()), TcpStream::connect(server.c2s_tls).unwrap()] {
             let mut client = Secure::handshake(tcp, config(&server, &[version], &[]), "localhost").unwrap();
@@ -68,7 +68,7 @@ fn a_login_is_bound_to_the_certificate_on_every_way_into_tls() {
 
 #[test]
 fn a_login_is_bound_to_the_certificate_that_its_connection_got() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut before, still_plain) = (Secure::start(&server), server.open());
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
     let renewed = CertificateParams::new(["localhost".to_owned()]).unwrap().self_signed(&key).unwrap();
@@ -97,7 +97,7 @@ fn a_login_is_bound_to_the_certificate_that_its_connection_got() {
 #[test]
 fn a_login_over_web_socket_is_bound_unless_a_proxy_is_between() {
     for is_behind_proxy in [false, true] {
-        let server = Running::start_with(&[("CONCLAVE_WEBSOCKET_BEHIND_PROXY", &is_behind_proxy.to_string())]);
+        let server = DevServer::start_with(&[("CONCLAVE_WEBSOCKET_BEHIND_PROXY", &is_behind_proxy.to_string())]);
         let uri: tungstenite::http::Uri = server.websocket.parse().unwrap();
         let tcp = TcpStream::connect(uri.authority().unwrap().as_str()).unwrap();
         let client = Secure::handshake(tcp, config(&server, &[&TLS13], &[]), "localhost").unwrap();
@@ -120,7 +120,7 @@ fn a_login_over_web_socket_is_bound_unless_a_proxy_is_between() {
 /// XEP-0368: a client may name the protocol `xmpp-client` or none.
 #[test]
 fn direct_tls_is_for_those_who_name_xmpp_or_nothing() {
-    let server = Running::start();
+    let server = DevServer::start();
     for (named, agreed) in
         [(&["xmpp-client"][..], Some("xmpp-client")), (&["h2", "xmpp-client"], Some("xmpp-client")), (&[], None)]
     {
@@ -141,7 +141,7 @@ fn direct_tls_is_for_those_who_name_xmpp_or_nothing() {
 
 #[test]
 fn the_certificate_is_for_the_names_that_are_served() {
-    let server = Running::start();
+    let server = DevServer::start();
     let handshake = |config, name| Secure::handshake(starttls(server.open()), config, name).err();
     for name in ["localhost", "conference.localhost", "127.0.0.1"] {
         assert_eq!(handshake(config(&server, &[&TLS13], &[]), name), None, "{name}");
@@ -154,7 +154,7 @@ fn the_certificate_is_for_the_names_that_are_served() {
 
 #[test]
 fn a_login_is_bound_to_its_connection() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut elsewhere = Secure::start(&server);
     let mut client = Secure::start(&server);
     client.header();
@@ -174,7 +174,7 @@ fn a_login_is_bound_to_its_connection() {
 /// server's offer.
 #[test]
 fn whoever_did_not_see_that_binding_is_offered_is_refused() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut client = Secure::start(&server);
     client.header();
     let said = client.scram(&Scram { header: "y,,", ..SCRAM });
@@ -185,7 +185,7 @@ fn whoever_did_not_see_that_binding_is_offered_is_refused() {
 
 #[test]
 fn nobody_learns_which_accounts_there_are() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut client = Secure::start(&server);
     client.header();
     let known = client.scram(&Scram { password: "wrong", ..SCRAM });
@@ -205,8 +205,8 @@ fn nobody_learns_which_accounts_there_are() {
 
 /// An attacker may have inserted plain bytes after `<starttls/>`, so that the server takes them for the client's.
 #[test]
-fn what_is_behind_starttls_is_never_used() {
-    let server = Running::start();
+fn what_is_after_starttls_is_never_used() {
+    let server = DevServer::start();
     let injected = plain("user", "password");
     let mut client = server.open();
     client.send(&format!("{STARTTLS}{injected}"));
@@ -222,7 +222,7 @@ fn what_is_behind_starttls_is_never_used() {
 
 #[test]
 fn without_tls_there_is_only_the_way_to_it() {
-    let server = Running::start_with(&[("CONCLAVE_PLAIN_WITHOUT_TLS", "never")]);
+    let server = DevServer::start_with(&[("CONCLAVE_PLAIN_WITHOUT_TLS", "never")]);
     let mut client = server.connect();
     let features = client.ask(&HEADER, "</stream:features>");
     let (offered, limits) = features.split_once("<stream:features>").unwrap().1.split_once("<limits ").unwrap();
@@ -246,12 +246,12 @@ pub struct Secure {
 
 impl Secure {
     /// Connects with STARTTLS and TLS 1.3.
-    fn start(server: &Running) -> Secure {
+    fn start(server: &DevServer) -> Secure {
         Secure::handshake(starttls(server.open()), config(server, &[&TLS13], &[]), "localhost").unwrap()
     }
 
     /// Connects to any node of the server, with TLS from the first byte.
-    pub fn direct_at(server: &Running, address: &str) -> Secure {
+    pub fn direct_at(server: &DevServer, address: &str) -> Secure {
         Secure::handshake(TcpStream::connect(address).unwrap(), config(server, &[&TLS13], &[]), "localhost").unwrap()
     }
 
@@ -452,17 +452,17 @@ fn binding_types(features: &str) -> Vec<&str> {
     features.split("<channel-binding type='").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect()
 }
 
-fn starttls(mut client: Client) -> TcpStream {
+fn starttls(mut client: RawClient) -> TcpStream {
     assert_eq!(client.ask(STARTTLS, ">"), PROCEED);
     client.tcp
 }
 
-fn direct(server: &Running, alpn: &[&str]) -> Result<Secure, Error> {
+fn direct(server: &DevServer, alpn: &[&str]) -> Result<Secure, Error> {
     Secure::handshake(TcpStream::connect(server.c2s_tls).unwrap(), config(server, &[&TLS13], alpn), "localhost")
 }
 
 /// The configuration of a client that trusts the server's authority.
-fn config(server: &Running, versions: &[&'static SupportedProtocolVersion], alpn: &[&str]) -> ClientConfig {
+fn config(server: &DevServer, versions: &[&'static SupportedProtocolVersion], alpn: &[&str]) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(server.dir().join("ca.pem")).unwrap()).unwrap();
     config_with(roots, versions, alpn)

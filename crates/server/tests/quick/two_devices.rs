@@ -6,12 +6,12 @@ use std::time::Instant;
 use conclave_testkit::{Dev, send_signal, within};
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, Client, LIMIT, Running};
+use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient};
 
 const ROOM: &str = "pier@conference.localhost";
 
 /// Returns the token.
-fn enable(client: &mut Client, seconds: u32) -> String {
+fn enable(client: &mut RawClient, seconds: u32) -> String {
     client.ask(&format!("<enable xmlns='urn:xmpp:sm:3' resume='true' max='{seconds}'/>"), "<enabled");
     client.until(" id='");
     let token = client.until("'").replace('\'', "");
@@ -19,31 +19,31 @@ fn enable(client: &mut Client, seconds: u32) -> String {
     token
 }
 
-fn resume(mut client: Client, token: &str) -> Client {
+fn resume(mut client: RawClient, token: &str) -> RawClient {
     client.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='0'/>"));
     client
 }
 
 /// Breaks the connection, and returns when the server has noticed.
-fn lose(mut client: Client) {
+fn lose(mut client: RawClient) {
     client.tcp.shutdown(Shutdown::Write).unwrap();
     client.rest();
 }
 
 /// Returns when all presences of the login have come.
-fn available(mut client: Client) -> Client {
+fn available(mut client: RawClient) -> RawClient {
     client.ask("<presence><status>here</status></presence>", "here</status></presence>");
     client
 }
 
-fn host(server: &Running) -> Client {
+fn host(server: &DevServer) -> RawClient {
     let mut host = server.bind("user", "host");
     host.create_room("pier", "Host");
     host
 }
 
 /// A session of `user2` under the nick `Guest`.
-fn guest(server: &Running, resource: &str) -> Client {
+fn guest(server: &DevServer, resource: &str) -> RawClient {
     let mut guest = server.bind("user2", resource);
     guest.enter("pier", "Guest");
     guest
@@ -54,13 +54,13 @@ fn whisper(id: &str) -> String {
 }
 
 /// All that a client gets until the room has answered its ping. The room sends answers and relayed errors in one order.
-fn until_pong(client: &mut Client) -> String {
+fn until_pong(client: &mut RawClient) -> String {
     client.ask(&format!("<iq type='get' id='pong' to='{ROOM}'><ping xmlns='urn:xmpp:ping'/></iq>"), "id='pong'")
 }
 
 /// A client at a node, counted from 0, after so many steps of its login.
-fn at(dev: &Dev, node: usize, steps: usize, resource: &str) -> Client {
-    Client::after(dev.address(node, "c2s"), steps, "user", resource)
+fn at(dev: &Dev, node: usize, steps: usize, resource: &str) -> RawClient {
+    RawClient::after(dev.address(node, "c2s"), steps, "user", resource)
 }
 
 #[test]
@@ -104,11 +104,11 @@ fn every_node_tells_a_client_that_comes_too_late_how_many_stanzas_were_handled()
 
 #[test]
 fn a_private_message_goes_back_only_if_no_session_of_the_nick_has_read_it() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut host, mut watch) = (host(&server), available(server.bind("user2", "watch")));
     let mut phone = available(guest(&server, "phone"));
     enable(&mut phone, 1);
-    let mut send = |id, readers: &mut [&mut Client]| {
+    let mut send = |id, readers: &mut [&mut RawClient]| {
         host.send(&whisper(id));
         readers.iter_mut().for_each(|reader| drop(reader.until(&format!("{id}</body>"))));
     };
@@ -135,7 +135,7 @@ fn a_private_message_goes_back_only_if_no_session_of_the_nick_has_read_it() {
 
 #[test]
 fn an_inviter_learns_that_the_only_session_of_the_invitee_never_took_the_invitation() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut host = host(&server);
     for (whois, invitee) in [("moderators", "user2"), ("anyone", "user3")] {
         host.send(&format!(
@@ -160,7 +160,7 @@ fn an_inviter_learns_that_the_only_session_of_the_invitee_never_took_the_invitat
 
 /// Asks the nick until this session gets a request, because a home learns of a parking a moment after the client. Returns the
 /// id that the asker has used, and the one that the session sees.
-fn ask_until_asked(host: &mut Client, asked: &mut Client, name: &str) -> (String, String) {
+fn ask_until_asked(host: &mut RawClient, asked: &mut RawClient, name: &str) -> (String, String) {
     let start = Instant::now();
     for attempt in 0.. {
         let id = format!("{name}-{attempt}.");
@@ -176,7 +176,7 @@ fn ask_until_asked(host: &mut Client, asked: &mut Client, name: &str) -> (String
 
 #[test]
 fn a_request_to_a_nick_goes_to_one_session_that_has_a_connection() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut host, mut desk, mut phone) = (host(&server), guest(&server, "desk"), guest(&server, "phone"));
     let token = enable(&mut phone, 300);
     lose(phone);

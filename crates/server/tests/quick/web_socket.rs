@@ -4,7 +4,7 @@ use std::net::TcpStream;
 
 use tungstenite::{ClientRequestBuilder, Message, WebSocket};
 
-use crate::common::{LIMIT, Running};
+use crate::common::{DevServer, LIMIT};
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>";
 const PLAIN: &str = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHVzZXIAcGFzc3dvcmQ=</auth>";
@@ -12,7 +12,7 @@ const PLAIN: &str = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='P
 struct Page(WebSocket<TcpStream>);
 
 impl Page {
-    fn open(server: &Running, origin: &str) -> Result<Page, String> {
+    fn open(server: &DevServer, origin: &str) -> Result<Page, String> {
         let uri: tungstenite::http::Uri = server.websocket.parse().unwrap();
         let tcp = TcpStream::connect(uri.authority().unwrap().as_str()).unwrap();
         tcp.set_read_timeout(Some(LIMIT)).unwrap();
@@ -20,7 +20,7 @@ impl Page {
         tungstenite::client(request, tcp).map(|(socket, _)| Page(socket)).map_err(|error| error.to_string())
     }
 
-    fn logged_in(server: &Running) -> Page {
+    fn logged_in(server: &DevServer) -> Page {
         let mut page = Page::open(server, "https://chat.example.org").unwrap();
         for (said, answer) in [(OPEN, "PLAIN"), (PLAIN, "<success"), (OPEN, "<bind")] {
             page.ask(said, answer);
@@ -41,7 +41,7 @@ impl Page {
 
 #[test]
 fn a_page_talks_and_its_session_goes_on_over_the_other_transport() {
-    let server = Running::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "300")]);
+    let server = DevServer::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "300")]);
     let mut desk = server.bind("user2", "desk");
     desk.create_room("web", "Desk");
     let mut page = Page::logged_in(&server);
@@ -74,14 +74,14 @@ fn a_page_talks_and_its_session_goes_on_over_the_other_transport() {
 
 #[test]
 fn a_page_from_elsewhere_and_half_a_stanza_are_refused() {
-    let server = Running::start_with(&[("CONCLAVE_WEBSOCKET_ORIGINS", "https://chat.example.org/")]);
+    let server = DevServer::start_with(&[("CONCLAVE_WEBSOCKET_ORIGINS", "https://chat.example.org/")]);
     assert!(Page::open(&server, "https://elsewhere.example").is_err_and(|error| error.contains("403")));
     Page::logged_in(&server).ask("<iq type='set'", "a message must contain exactly one complete element");
 }
 
 #[test]
 fn a_web_server_is_not_counted_as_one_client_when_a_balancer_serves_the_other_ports() {
-    let server = Running::start_with(&[
+    let server = DevServer::start_with(&[
         ("CONCLAVE_WEBSOCKET_BEHIND_PROXY", "true"),
         ("CONCLAVE_PROXY_PROTOCOL_FROM", "192.0.2.1"),
         ("CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX", "1"),

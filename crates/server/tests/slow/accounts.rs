@@ -3,13 +3,13 @@
 use conclave_testkit::{Execute, WITHOUT_TLS};
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, Client, Reach, Running};
+use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
 
-fn set_vcard(client: &mut Client, note: &str) {
+fn set_vcard(client: &mut RawClient, note: &str) {
     client.send(&format!("<iq type='set' id='s'><vCard xmlns='vcard-temp'><NOTE>{note}</NOTE></vCard></iq>"));
 }
 
-fn vcard_at(client: &mut Client, address: &str) -> String {
+fn vcard_at(client: &mut RawClient, address: &str) -> String {
     client.ask(&format!("<iq type='get' id='g' to='{address}'><vCard xmlns='vcard-temp'/></iq>"), "</iq>")
 }
 
@@ -19,7 +19,7 @@ fn knock(room: &str) -> String {
 
 #[test]
 fn the_largest_vcard_survives_a_backup_and_a_restart() {
-    let server = Running::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
     let note = "x".repeat(128 * 1024 - "<vCard xmlns='vcard-temp'><NOTE></NOTE></vCard>".len());
     let mut owner = server.bind("user", "desk");
     set_vcard(&mut owner, &note);
@@ -44,7 +44,7 @@ fn the_largest_vcard_survives_a_backup_and_a_restart() {
 
 #[test]
 fn no_answer_through_a_room_names_the_account() {
-    let server = Running::start();
+    let server = DevServer::start();
     let (mut hidden, mut curious) = (server.bind("user3", "r"), server.bind("user2", "r"));
     hidden.create_room("ball", "Mask");
     curious.enter("ball", "Nose");
@@ -63,7 +63,7 @@ fn no_answer_through_a_room_names_the_account() {
 
 #[test]
 fn a_session_sits_in_no_more_rooms_than_it_may() {
-    let server = Running::start_with(&[("CONCLAVE_ROOMS_PER_SESSION_MAX", "3")]);
+    let server = DevServer::start_with(&[("CONCLAVE_ROOMS_PER_SESSION_MAX", "3")]);
     let (mut ada, mut other) = (server.bind("user", "one"), server.bind("user2", "two"));
     other.enter("locked", "Bruno");
     // All are under way at once, and the room that refuses her does not count.
@@ -84,7 +84,7 @@ fn a_session_sits_in_no_more_rooms_than_it_may() {
 
 #[test]
 fn a_client_that_answers_no_ping_leaves_its_rooms() {
-    let server = Running::start_with(&[("CONCLAVE_PING_AFTER_SECONDS", "1"), ("CONCLAVE_PING_ANSWER_SECONDS_MAX", "4")]);
+    let server = DevServer::start_with(&[("CONCLAVE_PING_AFTER_SECONDS", "1"), ("CONCLAVE_PING_ANSWER_SECONDS_MAX", "4")]);
     let mut alive = server.bind("user", "alive");
     alive.create_room("attic", "Alive");
     let mut ghost = server.bind("user2", "hung");
@@ -104,7 +104,7 @@ fn a_client_that_answers_no_ping_leaves_its_rooms() {
 fn a_client_that_the_server_does_not_read_is_not_silent() {
     let limits = ["PING_AFTER_SECONDS", "SESSION_STANZAS_PER_SECOND", "SESSION_STANZAS_BURST"];
     let limits = limits.map(|name| format!("CONCLAVE_{name}"));
-    let server = Running::start_with(&limits.each_ref().map(|name| (name.as_str(), "1")));
+    let server = DevServer::start_with(&limits.each_ref().map(|name| (name.as_str(), "1")));
     let mut hasty = server.bind("user", "hasty");
     let ask = |id| format!("<iq type='get' id='{id}' to='localhost'><time xmlns='urn:xmpp:time'/></iq>");
     // The server reads these at once, and then nothing for five seconds.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll, within};
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, Client, LIMIT, Reach};
+use crate::common::{CONCLAVE, LIMIT, RawClient, Reach};
 use crate::rolling::Machines;
 
 /// The room is persistent, so that it outlives the node.
@@ -15,7 +15,7 @@ const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><quer
      <x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x></query></iq>";
 
 /// Returns the owner, who is in the room.
-fn make_room(node: &Serving) -> Client {
+fn make_room(node: &Serving) -> RawClient {
     CONCLAVE.at(&node.dir, &["user", "add", "user"]).env("CONCLAVE_PASSWORD", "password").execute().success();
     let mut owner = log_in(node);
     owner.enter("annals", "Ada");
@@ -23,11 +23,11 @@ fn make_room(node: &Serving) -> Client {
     owner
 }
 
-fn log_in(node: &Serving) -> Client {
+fn log_in(node: &Serving) -> RawClient {
     node.bind("user", "annals")
 }
 
-fn texts(client: &mut Client) -> String {
+fn texts(client: &mut RawClient) -> String {
     client.archive("annals").into_iter().map(|(_, text)| text).collect::<Vec<_>>().join(" ")
 }
 

@@ -11,7 +11,7 @@ use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, poll};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
-use crate::common::{CONCLAVE, Client, LIMIT, Reach, Running};
+use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach};
 
 /// Runs `conclave`. Returns whether it succeeded, and what it said.
 fn conclave(words: &[&str], paths: &[&Path]) -> (bool, String) {
@@ -37,12 +37,12 @@ fn status(node: &Path) -> ClusterStatus {
 }
 
 /// A client of a node that was restored.
-fn log_in(node: &Serving, user: &str) -> Client {
+fn log_in(node: &Serving, user: &str) -> RawClient {
     node.bind(user, "after")
 }
 
 /// Enters the library, and returns what the newcomer is shown.
-fn enter(client: &mut Client, nick: &str) -> String {
+fn enter(client: &mut RawClient, nick: &str) -> String {
     client.send(&format!(
         "<presence to='library@conference.localhost/{nick}'><x xmlns='http://jabber.org/protocol/muc'>\
          <history maxstanzas='1000'/></x></presence>"
@@ -50,7 +50,7 @@ fn enter(client: &mut Client, nick: &str) -> String {
     client.until("</subject>")
 }
 
-fn ask(client: &mut Client, about: &str) -> String {
+fn ask(client: &mut RawClient, about: &str) -> String {
     client.send(&format!(
         "<iq type='get' id='ask' to='library@conference.localhost'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item affiliation='{about}'/></query></iq>"
@@ -59,7 +59,7 @@ fn ask(client: &mut Client, about: &str) -> String {
 }
 
 /// A room with a subject, an owner and somebody who is banned.
-fn furnish(server: &Running) -> Client {
+fn furnish(server: &DevServer) -> RawClient {
     let mut owner = server.bind("user", "before");
     owner.enter("library", "Ada");
     owner.send(
@@ -96,7 +96,7 @@ fn check(node: &Serving) -> Vec<u64> {
 }
 
 /// The numbers of all messages in the archive of the library.
-fn archived(client: &mut Client) -> Vec<u64> {
+fn archived(client: &mut RawClient) -> Vec<u64> {
     let said = client.archive("library").into_iter();
     said.filter_map(|(_, text)| text.strip_prefix("word ")?.parse().ok()).collect()
 }
@@ -105,7 +105,7 @@ fn archived(client: &mut Client) -> Vec<u64> {
 fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     let dir = tempfile::tempdir().unwrap();
     let backup = dir.path().join("backup");
-    let server = Running::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
     let mut owner = furnish(&server);
     // The node that is asked need not be that of the clients, nor the home of the room.
     let asked = server.dir().join("node2");
@@ -199,7 +199,7 @@ fn faults_are_named(dir: &Path, backup: &Path) {
 }
 
 /// Kills all nodes, and moves their directories away before they are removed with the server.
-fn kill_all(server: &Running, to: &Path) {
+fn kill_all(server: &DevServer, to: &Path) {
     let nodes = server.dev.nodes();
     let pid = |node: &serde_json::Value| Pid::from_raw(node["pid"].as_i64().unwrap().try_into().unwrap()).unwrap();
     let pids: Vec<Pid> = nodes.as_array().unwrap().iter().map(pid).collect();
@@ -218,7 +218,7 @@ fn kill_all(server: &Running, to: &Path) {
 fn one_directory_of_three_is_enough_to_go_on() {
     let dir = tempfile::tempdir().unwrap();
     let backup = dir.path().join("backup");
-    let server = Running::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
     let mut owner = furnish(&server);
     (1..=40).for_each(|word| owner.say("library", &format!("word {word}")));
     let retracted = owner.archive("library").into_iter().find(|(_, text)| text == "word 3").unwrap().0;
@@ -249,7 +249,7 @@ fn all_shards_of_a_young_lone_node_get_a_home_after_it_has_accepted_a_loss() {
     let machine = tempfile::tempdir().unwrap();
     let mut node = CONCLAVE.serve(machine.path(), WITHOUT_TLS);
     node.end(Signal::KILL);
-    // Before the first checkpoint, only the log knows the voters of the groups that were created behind the damage.
+    // Before the first checkpoint, only the log knows the voters of the groups that were created after the damage.
     let segment = node.dir.join("raft/log/0000000000000001.segment");
     let mut bytes = fs::read(&segment).unwrap();
     let half = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2;

@@ -8,7 +8,7 @@ use conclave_preload::{Disk, LimitedVolume, Orders};
 use conclave_testkit::{Execute, STEP_LIMIT, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, Client, Reach};
+use crate::common::{CONCLAVE, RawClient, Reach};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -56,14 +56,14 @@ fn is_full(node: &Serving) -> bool {
     status.stdout.contains("\"disk_full\"")
 }
 
-fn enter(node: &Serving) -> Client {
+fn enter(node: &Serving) -> RawClient {
     let mut client = node.bind("user", "disk");
     client.create_room("dump", "Ada");
     client
 }
 
 /// Sends 60 kB to the room. Returns whether the room took it.
-fn dump(client: &mut Client) -> bool {
+fn dump(client: &mut RawClient) -> bool {
     client
         .send(&format!("<message type='groupchat' to='dump@conference.localhost'><body>{}</body></message>", "x".repeat(60_000)));
     let answer = client.until("</message>");

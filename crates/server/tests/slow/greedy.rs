@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use Greed::*;
 use conclave_testkit::Dev;
 
-use crate::common::{CONCLAVE, Client};
+use crate::common::{CONCLAVE, RawClient};
 
 const SHORT_SECONDS: u64 = 12;
 const SHORT_MIB_MAX: u64 = 512;
@@ -116,7 +116,7 @@ impl Greed {
     }
 
     /// Writes as fast as the server reads. Returns whether the connection goes on.
-    fn write(self, client: &mut Client, mut rest: &[u8], stays: impl Fn() -> bool) -> bool {
+    fn write(self, client: &mut RawClient, mut rest: &[u8], stays: impl Fn() -> bool) -> bool {
         let (tcp, mut buffer) = (&mut client.tcp, vec![0; 256 * 1024]);
         tcp.set_write_timeout(Some(Duration::from_millis(20))).unwrap();
         tcp.set_read_timeout(Some(Duration::from_millis(1))).unwrap();
@@ -133,14 +133,14 @@ impl Greed {
 }
 
 /// A busy cluster may tell the account to wait.
-fn try_to_bind(node: SocketAddr, session: usize) -> Option<Client> {
-    let mut client = Client::after(node, 3, "user", "unbound");
+fn try_to_bind(node: SocketAddr, session: usize) -> Option<RawClient> {
+    let mut client = RawClient::after(node, 3, "user", "unbound");
     let bind = format!("<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{session}</resource></bind>");
     client.ask(&format!("<iq type='set' id='b'>{bind}</iq>"), "</iq>").contains("</bind>").then_some(client)
 }
 
 /// Has a bystander's message committed. On a busy machine, an unoptimised program may run into the timeout of an edge.
-fn say(bystander: &mut Client, text: &str) {
+fn say(bystander: &mut RawClient, text: &str) {
     let is_committed = (0..TRIES).any(|attempt| {
         let id = format!("id='{text} {attempt}'");
         bystander.send(&format!("<message type='groupchat' to='talk@conference.localhost' {id}><body>{text}</body></message>"));
@@ -164,11 +164,11 @@ fn peak_mib(process: u32) -> u64 {
 /// Each session creates only as many rooms as fit into its burst of stanzas.
 fn prepare_rooms(node: SocketAddr, open_rooms: usize) {
     for rooms in (0..open_rooms).collect::<Vec<_>>().chunks(50) {
-        let mut admin = Client::after(node, 4, "admin", "rooms");
+        let mut admin = RawClient::after(node, 4, "admin", "rooms");
         rooms.iter().for_each(|room| admin.send(&create(&format!("open{room}"), SESSIONS)));
         rooms.iter().for_each(|_| drop(admin.until("type='result'/>")));
     }
-    let mut admin = Client::after(node, 4, "admin", "rooms");
+    let mut admin = RawClient::after(node, 4, "admin", "rooms");
     admin.send(&(create("history", SESSIONS) + &fill_history("history")));
     admin.say("history", "full");
 }
@@ -191,7 +191,7 @@ fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_no
     let open_rooms = ROOMS_PER_SESSION.min(4 * seconds as usize);
     prepare_rooms(nodes[0], open_rooms);
     let mut bystanders = [("user2", 0), ("user3", 1), ("user3", 2)].map(|(user, node)| {
-        let mut bystander = Client::after(nodes[node], 4, user, &node.to_string());
+        let mut bystander = RawClient::after(nodes[node], 4, user, &node.to_string());
         bystander.enter("talk", &node.to_string());
         if node == 0 {
             bystander.open_room("talk");
@@ -223,7 +223,7 @@ fn rooms_count_also_in_shards_that_have_no_replica_at_their_home() {
     const ROOMS_MAX: usize = 30;
     let dev = CONCLAVE.dev(&["--nodes", "5"]);
     dev.on(1, &["settings", "set", "rooms_per_account_max", &ROOMS_MAX.to_string()]);
-    let mut client = Client::after(addresses(&dev)[0], 4, "user", "1");
+    let mut client = RawClient::after(addresses(&dev)[0], 4, "user", "1");
     let is_created = |room: &usize| {
         let answer = client.ask(&join(&format!("r{room}"), 0, 0), "</presence>");
         // A burst gains the time in which other nodes hear of its rooms, so this client keeps to a pace.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use conclave_testkit::poll;
 
-use crate::common::{Bystanders, Client, HEADER, LIMIT, Running};
+use crate::common::{Bystanders, DevServer, HEADER, LIMIT, RawClient};
 
 /// How much the node may grow while it is attacked, in KiB. It must keep none of the ten megabytes that it is sent, so this is
 /// less.
@@ -51,7 +51,7 @@ fn wide(attributes: usize) -> String {
 /// What a client may send after its header and before it has logged in, and the stream error that it gets.
 #[test]
 fn strangers_get_the_right_stream_error() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut bystanders = Bystanders::of(&server);
     let before = server.resident();
     let endless = format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{}", "A".repeat(TEN_MEGABYTES));
@@ -87,13 +87,13 @@ fn strangers_get_the_right_stream_error() {
 /// server's last words.
 #[test]
 fn who_is_ended_is_told_why_whatever_it_had_under_way() {
-    let server = Running::start();
+    let server = DevServer::start();
     let heard_out = (0..HEARING_TRIES).find_map(|_| is_heard_out(&server));
     assert_eq!(heard_out, Some(true), "the connection was reset, or the machine was too slow {HEARING_TRIES} times");
 }
 
 /// Returns nothing if everything took so long that the server may have closed by then.
-fn is_heard_out(server: &Running) -> Option<bool> {
+fn is_heard_out(server: &DevServer) -> Option<bool> {
     let mut client = server.open();
     client.tcp.set_read_timeout(Some(LIMIT)).unwrap();
     let start = Instant::now();
@@ -114,7 +114,7 @@ fn is_heard_out(server: &Running) -> Option<bool> {
 }
 
 #[track_caller]
-fn assert_ended(client: &mut Client, name: &str, condition: &str) {
+fn assert_ended(client: &mut RawClient, name: &str, condition: &str) {
     let end = client.rest();
     // The expectation is a condition, or words of the text if several limits have the same condition.
     let is_text = condition.contains(' ') || condition == "attributes";
@@ -125,7 +125,7 @@ fn assert_ended(client: &mut Client, name: &str, condition: &str) {
 }
 
 #[track_caller]
-fn assert_flat(server: &Running, before: u64) {
+fn assert_flat(server: &DevServer, before: u64) {
     let after = server.resident();
     assert!(after < before + GROWTH_MAX, "the node grew from {before} to {after} KiB");
 }
@@ -133,7 +133,7 @@ fn assert_flat(server: &Running, before: u64) {
 /// Stream headers that the server must refuse.
 #[test]
 fn wrong_headers_get_the_right_stream_error() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut bystanders = Bystanders::of(&server);
     let header = |replaced: &str, by: &str| HEADER.replace(replaced, by).into_bytes();
     let utf16: Vec<u8> = HEADER.encode_utf16().flat_map(u16::to_be_bytes).collect();
@@ -160,7 +160,7 @@ fn wrong_headers_get_the_right_stream_error() {
 /// What ends the stream of a client that is bound.
 #[test]
 fn users_get_the_right_stream_error() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut bystanders = Bystanders::of(&server);
     let before = server.resident();
     let endless = format!("<message to='user2@localhost'><body>{}", "A".repeat(TEN_MEGABYTES));
@@ -183,7 +183,7 @@ fn users_get_the_right_stream_error() {
 /// RFC 6120 §8.1.2.1: the server replaces the client's `from` by the client's full JID.
 #[test]
 fn nobody_speaks_as_somebody_else() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut listener = server.bind("user3", "ear");
     let mut client = server.bind("user", "hostile");
     client.send("<message from='user2@localhost/bystander' to='user3@localhost/ear' type='chat'><body>hello</body></message>");
@@ -193,7 +193,7 @@ fn nobody_speaks_as_somebody_else() {
 
 #[test]
 fn a_stanza_before_binding_ends_the_stream() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut client = server.log_in("user");
     client.send("<message to='user2@localhost'/>");
     assert_ended(&mut client, "before binding", "not-authorized");
@@ -202,7 +202,7 @@ fn a_stanza_before_binding_ends_the_stream() {
 /// Faults of a single stanza, and the stanza error that it gets. The stream goes on.
 #[test]
 fn bad_stanzas_get_the_right_stanza_error() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut bystanders = Bystanders::of(&server);
     let mut client = server.bind("user", "clumsy");
     client.enter("hut", "Clumsy");
@@ -243,7 +243,7 @@ fn bad_stanzas_get_the_right_stanza_error() {
 }
 
 /// Sends `at_once` messages before it reads them, again and again, until the deaf client is seen leaving.
-fn talk_until_gone(talker: &mut Client, at_once: usize) {
+fn talk_until_gone(talker: &mut RawClient, at_once: usize) {
     // Bytes in the system's buffers are not in the node's queue, so it takes some megabytes until the queue is full.
     let line = "x".repeat(16 * 1024);
     let start = Instant::now();
@@ -263,7 +263,7 @@ fn talk_until_gone(talker: &mut Client, at_once: usize) {
 /// Sends messages and reads them until the node's memory has reached its full size. The node keeps some messages for replicas
 /// that are a little late, and for edges that missed something. Returns the most memory that it had, in KiB. Fails if the memory
 /// goes on growing. One calm round proves little, because the node shortens its log now and then and gives that memory back.
-fn talk_until_memory_is_flat(server: &Running, clients: &mut (Client, Client)) -> u64 {
+fn talk_until_memory_is_flat(server: &DevServer, clients: &mut (RawClient, RawClient)) -> u64 {
     let line = "x".repeat(16 * 1024);
     let (mut most, mut calm) = (server.resident(), 0);
     for _ in 0..ROUNDS_MAX {
@@ -288,7 +288,7 @@ fn talk_until_memory_is_flat(server: &Running, clients: &mut (Client, Client)) -
 }
 
 /// A room with a client that will talk, and one that will stop reading.
-fn hall(server: &Running) -> (Client, Client) {
+fn hall(server: &DevServer) -> (RawClient, RawClient) {
     let mut talker = server.bind("user", "talker");
     talker.create_room("hall", "Talker");
     let mut deaf = server.bind("user2", "deaf");
@@ -299,7 +299,7 @@ fn hall(server: &Running) -> (Client, Client) {
 
 #[test]
 fn a_client_that_never_reads_is_cut_off_and_its_room_goes_on() {
-    let server = Running::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288")]);
+    let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288")]);
     let mut both = hall(&server);
     let before = talk_until_memory_is_flat(&server, &mut both);
     let (mut talker, mut deaf) = both;
@@ -311,7 +311,7 @@ fn a_client_that_never_reads_is_cut_off_and_its_room_goes_on() {
 
 #[test]
 fn a_client_that_reads_too_slowly_is_told_why_it_is_cut_off() {
-    let server = Running::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288")]);
+    let server = DevServer::start_with(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288")]);
     let (mut talker, mut deaf) = hall(&server);
     let gone = Arc::new(AtomicBool::new(false));
     let noticed = gone.clone();
@@ -336,7 +336,7 @@ fn a_client_that_reads_too_slowly_is_told_why_it_is_cut_off() {
 
 #[test]
 fn a_client_that_says_nothing_is_sent_away_and_blanks_do_not_help() {
-    let server = Running::start_with(&[("CONCLAVE_UNAUTHENTICATED_SECONDS_MAX", "5")]);
+    let server = DevServer::start_with(&[("CONCLAVE_UNAUTHENTICATED_SECONDS_MAX", "5")]);
     let mut bystanders = Bystanders::of(&server);
     let start = Instant::now();
     let mut silent = server.connect();
@@ -354,7 +354,7 @@ fn a_client_that_says_nothing_is_sent_away_and_blanks_do_not_help() {
 
 #[test]
 fn a_thousand_connections_leave_nothing_behind() {
-    let server = Running::start();
+    let server = DevServer::start();
     let mut bystanders = Bystanders::of(&server);
     // The node keeps the memory that the first hundred connections need, and the others use it again.
     let open_and_drop = |n: usize| {

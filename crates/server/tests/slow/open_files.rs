@@ -10,7 +10,7 @@ use conclave_server::admin::operations::accounts::UserPassword;
 use conclave_testkit::{WITHOUT_TLS, net};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
-use crate::common::{CONCLAVE, Client, LIMIT, Reach};
+use crate::common::{CONCLAVE, LIMIT, RawClient, Reach};
 
 const SETTINGS: &str = r#"
 http = ["127.0.0.1:0"]
@@ -39,7 +39,7 @@ fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
     let (status, api) = (node.status(), node.await_said("HTTP API on http://"));
     let (c2s, api) = (status.addresses.c2s[0], api.split('/').next().unwrap().parse().unwrap());
     add("early");
-    let mut early = Client::after(c2s, 4, "early", "desk");
+    let mut early = RawClient::after(c2s, 4, "early", "desk");
     let pid = Pid::from_raw(status.pid.try_into().unwrap());
     prlimit(pid, Resource::Nofile, Rlimit { current: Some(256), maximum: Some(256) }).unwrap();
 
@@ -58,6 +58,6 @@ fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
 
     drop(flood);
     node.await_said("the alarm `open_files` is cleared");
-    Client::after(c2s, 4, "late", "desk");
+    RawClient::after(c2s, 4, "late", "desk");
     assert!(!node.said().contains("Too many open files"), "{}", node.said());
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 
-use crate::common::{CONCLAVE, Client, Reach, Running};
+use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
 
 /// These releases were recorded without a vCard, pictures and an archive that never expires.
 const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
@@ -31,7 +31,7 @@ fn what_released_versions_have_stored_still_opens() {
             let dir = tempfile::tempdir().unwrap();
             if path.is_dir() {
                 fs::rename(&path, dir.path()).unwrap();
-                let server = Running::start_in(dir, name.rsplit_once("nodes").unwrap().1.parse().unwrap(), &[]);
+                let server = DevServer::start_in(dir, name.rsplit_once("nodes").unwrap().1.parse().unwrap(), &[]);
                 check(server.c2s);
                 opened += 1;
             } else {
@@ -50,7 +50,7 @@ fn restore(backup: &Path, dir: &Path) -> Serving {
 }
 
 fn check_media(c2s: SocketAddr) {
-    let mut owner = Client::after(c2s, 4, "user", "media");
+    let mut owner = RawClient::after(c2s, 4, "user", "media");
     let mut vcard =
         |of: &str| owner.ask(&format!("<iq type='get' id='vcard' to='{of}'><vCard xmlns='vcard-temp'/></iq>"), "</iq>");
     let (of_room, of_account) = (vcard("library@conference.localhost"), vcard("user@localhost"));
@@ -63,12 +63,12 @@ fn check_media(c2s: SocketAddr) {
 fn check_room(c2s: SocketAddr) {
     // The accounts exist, with their passwords.
     let [mut owner, mut member, mut banned, _admin] =
-        ["user", "user2", "user3", "admin"].map(|name| Client::after(c2s, 4, name, "desk"));
+        ["user", "user2", "user3", "admin"].map(|name| RawClient::after(c2s, 4, name, "desk"));
     let room = ask(&mut owner, "http://jabber.org/protocol/disco#info", "");
     for said in ["name='The Library'", "'muc_persistent'", "'muc_membersonly'", "'muc_passwordprotected'"] {
         assert!(room.contains(said), "{said}: {room}");
     }
-    let listed = |client: &mut Client, affiliation: &str| {
+    let listed = |client: &mut RawClient, affiliation: &str| {
         ask(client, "http://jabber.org/protocol/muc#admin", &format!("<item affiliation='{affiliation}'/>"))
     };
     let owners = listed(&mut owner, "owner");
@@ -89,14 +89,14 @@ fn check_room(c2s: SocketAddr) {
     }
 }
 
-fn ask(client: &mut Client, namespace: &str, about: &str) -> String {
+fn ask(client: &mut RawClient, namespace: &str, about: &str) -> String {
     client.send(&format!(
         "<iq type='get' id='ask' to='library@conference.localhost'><query xmlns='{namespace}'>{about}</query></iq>"
     ));
     client.until("</iq>")
 }
 
-fn enter(client: &mut Client, password: &str, until: &str) -> String {
+fn enter(client: &mut RawClient, password: &str, until: &str) -> String {
     client.send(&format!(
         "<presence to='library@conference.localhost/Reader'><x xmlns='http://jabber.org/protocol/muc'>\
          <password>{password}</password></x></presence>"

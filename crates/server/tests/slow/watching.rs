@@ -8,17 +8,17 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::chromium::Chromium;
-use crate::common::{CONCLAVE, Client, LIMIT, Running};
+use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient};
 
 /// The answer of the second node over HTTP.
-fn asked(server: &Running, path: &str) -> (String, String) {
+fn asked(server: &DevServer, path: &str) -> (String, String) {
     let answer = net::get(server.dev.address(1, "http"), path, None);
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     (head.lines().next().unwrap().to_owned(), body.to_owned())
 }
 
 /// What the second node says of the cluster, once it is so.
-fn status(server: &Running, is_so: impl Fn(&Value) -> bool) -> Value {
+fn status(server: &DevServer, is_so: impl Fn(&Value) -> bool) -> Value {
     poll(LIMIT, Duration::from_millis(50), || {
         let status: Value = serde_json::from_str(&asked(server, "/status.json").1).unwrap();
         if is_so(&status) { Ok(status) } else { Err(status) }
@@ -27,7 +27,7 @@ fn status(server: &Running, is_so: impl Fn(&Value) -> bool) -> Value {
 
 #[test]
 fn the_death_of_a_node_is_told_once_by_each_new_home() {
-    let server = Running::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
     // Leaders still move at first, and the node that dies must be at home somewhere.
     let whole = status(&server, |status| status["may_stop"].as_array().is_some_and(|nodes| nodes.len() == 3));
     assert_eq!(whole["health"], "healthy", "{whole}");
@@ -74,7 +74,7 @@ fn the_status_page_names_the_domain_the_totals_the_last_backup_and_alarms() {
     let dev = CONCLAVE.dev(&[]);
     dev.on(1, &["room", "create", "hill"]);
     let rooms = dev.on(1, &["room", "list"]).lines().count();
-    let _client = Client::after(dev.address(0, "c2s"), 4, "user", "phone");
+    let _client = RawClient::after(dev.address(0, "c2s"), 4, "user", "phone");
     page.open(&format!("http://{}/", dev.nodes()[0]["http"].as_str().unwrap()), WITH_ALARM);
     page.until("text('h1') === 'localhost' && document.title === 'healthy: localhost'");
     page.until(&format!("text('#totals') === '1 clients {rooms} rooms at conference.localhost 4 accounts none last backup'"));

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::in_time;
-use crate::admin::paging::page;
+use crate::admin::pages::page;
 use crate::admin::rooms::{Rooms, UserRoomLine};
-use crate::admin::{AdminRequest, AdminResponse, LIST_MAX, Outcome, Reason, Refusal};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::{AccountCreated, Checked};
 use crate::http::api::schema::{AccountName, After, Password};
@@ -32,15 +32,15 @@ pub struct UserPassword {
 }
 
 impl UserPassword {
-    pub(crate) async fn add(self, node: &Node) -> Outcome {
+    pub(crate) async fn add(self, node: &Node) -> AdminResult {
         Ok(done(&node.accounts.add(&self.name, &self.password).await?))
     }
 
-    pub(crate) async fn set(self, node: &Node) -> Outcome {
+    pub(crate) async fn set(self, node: &Node) -> AdminResult {
         Ok(done(&node.accounts.set_password(&self.name, &self.password).await?))
     }
 
-    pub(crate) async fn check(self, node: &Node) -> Outcome {
+    pub(crate) async fn check(self, node: &Node) -> AdminResult {
         Ok(AdminResponse::Checked { fits: node.accounts.check(&self.name, &self.password).await? })
     }
 }
@@ -54,7 +54,7 @@ pub struct UserDel {
 }
 
 impl UserDel {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         Ok(done(&node.accounts.delete(&self.name).await?))
     }
 }
@@ -68,7 +68,7 @@ pub struct UserList {
 }
 
 impl UserList {
-    pub(crate) fn run(self, node: &Node) -> Outcome {
+    pub(crate) fn run(self, node: &Node) -> AdminResult {
         let after = self.after.map(|text| BareJid::from_stored(&text));
         Ok(page_of(&node.accounts.after(after.as_ref(), LIST_MAX + 1)))
     }
@@ -88,7 +88,7 @@ pub struct UserRooms {
 }
 
 impl UserRooms {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let account = node.accounts.find(&self.name)?;
         let found = in_time(node.search(Search::Of(account))).await?.into_iter();
         let rows = found.map(|found| UserRoomLine { room: found.jid, affiliation: found.affiliation, nicks: found.nicks });
@@ -107,15 +107,15 @@ fn done(account: &BareJid) -> AdminResponse {
     AdminResponse::Done { account: account.to_string() }
 }
 
-impl From<AccountError> for Refusal {
-    fn from(error: AccountError) -> Refusal {
+impl From<AccountError> for AdminError {
+    fn from(error: AccountError) -> AdminError {
         let reason = match &error {
             AccountError::Refused(AccountRefusal::Exists(_)) => Reason::Exists,
             AccountError::Refused(AccountRefusal::Absent(_)) => Reason::Absent,
             AccountError::Name(_) | AccountError::Password(_) => Reason::Invalid,
             AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
         };
-        Refusal { reason, text: error.to_string() }
+        AdminError { reason, text: error.to_string() }
     }
 }
 

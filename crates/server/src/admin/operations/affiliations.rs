@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
-use crate::admin::paging::page;
+use crate::admin::pages::page;
 use crate::admin::rooms::{AffiliationLine, ModerationLine, Rooms};
-use crate::admin::{AdminRequest, AdminResponse, Outcome};
+use crate::admin::{AdminRequest, AdminResponse, AdminResult};
 use crate::cli::args::within_a_year;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, RoomName, Seconds};
@@ -28,7 +28,7 @@ pub struct RoomAffiliations {
 }
 
 impl RoomAffiliations {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations, Listed::read).await?;
         let (affiliations, more) = page(listed.into_iter().map(affiliation), self.after.as_deref());
         Ok(AdminResponse::Affiliations { affiliations, more })
@@ -64,7 +64,7 @@ pub struct RoomAffiliate {
 }
 
 impl RoomAffiliate {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let RoomAffiliate { room, jid, affiliation, reason, seconds } = self;
         let jid = rooms.domains().person(&jid)?;
         rooms.change(&room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds }).await
@@ -85,7 +85,7 @@ pub struct RoomModerations {
 }
 
 impl RoomModerations {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let listed = rooms.read(&self.room, ServiceRequest::ListModerations, ListedModeration::read).await?;
         let (moderations, more) = page(listed.into_iter().map(moderation), self.after.as_deref());
         Ok(AdminResponse::Moderations { moderations, more })

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::in_time;
 use crate::admin::cluster::{ClusterStatus, Membership};
-use crate::admin::{AdminRequest, AdminResponse, Outcome};
+use crate::admin::{AdminRequest, AdminResponse, AdminResult};
 use crate::http::api::calls::{Call, Verb};
 
 /// Creates the token with which a new node joins.
@@ -22,7 +22,7 @@ pub struct Invite {
 }
 
 impl Invite {
-    pub(crate) async fn run(self, membership: &dyn Membership) -> Outcome {
+    pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
         Ok(AdminResponse::Invited { token: in_time(membership.invite(self.peer)).await? })
     }
 }
@@ -38,7 +38,7 @@ pub struct RepairTime {
 }
 
 impl RepairTime {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         Ok(AdminResponse::Obeyed { text: in_time(node.probes.repair_time(&node.cluster, self.accept_clocks)).await? })
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::in_time;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminRequest, AdminResponse, Outcome, Reason, Refusal};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, MessageId, MessageText, ReasonText, RoomName};
 
@@ -30,7 +30,7 @@ pub struct RoomSay {
 }
 
 impl RoomSay {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         rooms.change(&self.room, ServiceRequest::Say { body: self.body, id: self.id }).await
     }
 }
@@ -52,14 +52,14 @@ pub struct RoomInvite {
 }
 
 impl RoomInvite {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let (room, jid) = (rooms.domains().room(&self.room)?, rooms.domains().account(&self.jid)?);
         in_time(invite(rooms, room, jid, self.reason)).await?
     }
 }
 
 /// In a members-only room the first request makes the user a member, and a second one gets the invitation.
-async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<String>) -> Result<Outcome, String> {
+async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<String>) -> Result<AdminResult, String> {
     let request = ServiceRequest::Invite { jid: jid.clone(), reason };
     let mut made = rooms.act(room.clone(), request.clone()).await?;
     let is_new_member = matches!(made, Ok(None));
@@ -78,7 +78,7 @@ async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<S
     }
     let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
     let text = format!("{jid} is not online, so the invitation was not delivered{member}");
-    Ok(Err(Refusal { reason: Reason::Absent, text }))
+    Ok(Err(AdminError { reason: Reason::Absent, text }))
 }
 
 pub(crate) fn calls() -> Vec<Call> {

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
-use crate::admin::paging::page;
+use crate::admin::pages::page;
 use crate::admin::rooms::{OccupantLine, Rooms};
-use crate::admin::{AdminRequest, AdminResponse, Outcome};
+use crate::admin::{AdminRequest, AdminResponse, AdminResult};
 use crate::cli::args::within_a_year;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
@@ -29,7 +29,7 @@ pub struct RoomOccupants {
 }
 
 impl RoomOccupants {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let listed = rooms.read(&self.room, ServiceRequest::ListOccupants, Listed::read).await?;
         let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
             nick: nick.unwrap_or_default(),
@@ -67,7 +67,7 @@ pub struct RoomRole {
 }
 
 impl RoomRole {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let RoomRole { room, nick, role, reason, seconds } = self;
         rooms.change(&room, ServiceRequest::GiveRole { nick, role, reason, seconds }).await
     }
@@ -89,7 +89,7 @@ pub struct RoomKick {
 }
 
 impl RoomKick {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         rooms.change(&self.room, ServiceRequest::Kick { nick: self.nick, reason: self.reason }).await
     }
 }

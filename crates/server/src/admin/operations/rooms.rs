@@ -12,16 +12,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{in_time, unix_seconds};
-use crate::admin::paging::page;
+use crate::admin::pages::page;
 use crate::admin::rooms::{IdleRoomLine, OptionLine, Rooms};
-use crate::admin::{AdminRequest, AdminResponse, Outcome, Refusal};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::{Destroyed, ListedRoom, RoomCreated, RoomDetails};
 use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use crate::http::api::work::{ListRooms, Work};
 
 /// Fields of a room's configuration form (XEP-0045 §10.2) and their values, named as `muc#roomconfig_roomname` or `roomname`.
-pub type Options = BTreeMap<String, Vec<String>>;
+pub type OptionValues = BTreeMap<String, Vec<String>>;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -31,7 +31,7 @@ pub struct RoomList {
 }
 
 impl RoomList {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let (rooms, more) = page(in_time(rooms.list()).await?, self.after.as_deref());
         Ok(AdminResponse::Rooms { rooms, more })
     }
@@ -50,9 +50,9 @@ pub struct RoomIdle {
 }
 
 impl RoomIdle {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         if self.days == 0 {
-            return Err(Refusal::invalid("the number of days must be at least 1"));
+            return Err(AdminError::invalid("the number of days must be at least 1"));
         }
         let found = in_time(rooms.search(Search::IdleFor(self.days))).await?.into_iter();
         let rows = found.map(|found| IdleRoomLine { room: found.jid, used: unix_seconds(found.used.unwrap_or_default()) });
@@ -71,12 +71,12 @@ pub struct RoomShow {
 }
 
 impl RoomShow {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let room = rooms.domains().room(&self.room)?;
         Ok(AdminResponse::Room(in_time(rooms.show(room)).await?))
     }
 
-    pub(crate) async fn options(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn options(self, rooms: &dyn Rooms) -> AdminResult {
         let options = rooms.read(&self.room, ServiceRequest::ReadOptions, ShownOption::read).await?;
         let row = |ShownOption { name, label, values, choices }| OptionLine { name, label, values, choices };
         Ok(AdminResponse::Options { options: options.into_iter().map(row).collect() })
@@ -95,7 +95,7 @@ pub struct RoomCreate {
     pub owner: Option<String>,
     #[serde(default)]
     #[schemars(with = "FormOptions")]
-    pub options: Options,
+    pub options: OptionValues,
     /// Affiliations by bare JID.
     #[serde(default)]
     #[schemars(with = "Affiliations")]
@@ -103,11 +103,11 @@ pub struct RoomCreate {
 }
 
 impl RoomCreate {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let domains = rooms.domains();
         // The owner comes last, so no other affiliation in the request overrides it.
         let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
-        let affiliations = all.map(|(jid, given)| Ok((domains.person(&jid)?, given))).collect::<Result<_, Refusal>>()?;
+        let affiliations = all.map(|(jid, given)| Ok((domains.person(&jid)?, given))).collect::<Result<_, AdminError>>()?;
         rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await
     }
 }
@@ -120,11 +120,11 @@ pub struct RoomSet {
     #[schemars(with = "RoomName")]
     pub room: String,
     #[schemars(with = "FormOptions")]
-    pub options: Options,
+    pub options: OptionValues,
 }
 
 impl RoomSet {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         rooms.change(&self.room, ServiceRequest::Configure(self.options)).await
     }
 }
@@ -150,7 +150,7 @@ pub struct RoomDestroy {
 }
 
 impl RoomDestroy {
-    pub(crate) async fn run(self, rooms: &dyn Rooms) -> Outcome {
+    pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let alternate = self.alternate.map(|alternate| rooms.domains().any_room(&alternate)).transpose()?;
         let end = Destruction { alternate, reason: self.reason, ..Destruction::default() };
         let (room, _) = rooms.send(&self.room, ServiceRequest::Destroy { end, idle_days: self.idle_days }).await?;

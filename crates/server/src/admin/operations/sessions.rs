@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::in_time;
 use crate::admin::cluster::ranges;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminRequest, AdminResponse, LIST_MAX, Outcome, Reason, Refusal};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::SessionsEnded;
 use crate::http::api::schema::{Address, After};
@@ -44,9 +44,9 @@ pub struct SessionList {
 }
 
 impl SessionList {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let after = self.after.as_deref().map(FullJid::parse).transpose();
-        let after = after.map_err(|cause| Refusal::invalid(format!("invalid session JID: {cause}")))?;
+        let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
         // One extra session shows that more follow.
         let sessions = in_time(bound(node, WhichSessions { of: None, after, max: LIST_MAX as u32 + 1 })).await?;
         let more = sessions.len() > LIST_MAX;
@@ -64,10 +64,10 @@ pub struct SessionEnd {
 }
 
 impl SessionEnd {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let jid = node.domains().sessions(&self.jid)?;
         match in_time(end(node, jid.clone())).await? {
-            0 => Err(Refusal { reason: Reason::Absent, text: format!("{jid} is not online") }),
+            0 => Err(AdminError { reason: Reason::Absent, text: format!("{jid} is not online") }),
             sessions => Ok(AdminResponse::SessionsEnded { sessions }),
         }
     }

@@ -5,7 +5,7 @@ use conclave_config::{check_in_cluster, check_service_setting, service_keys};
 use conclave_node::Node;
 
 use super::in_time;
-use crate::admin::{AdminResponse, Outcome, Refusal, SettingLine};
+use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
 
 /// Lists the settings as last replicated to this node. Settings that this version does not know come last.
 pub(crate) fn list(node: &Node) -> AdminResponse {
@@ -16,13 +16,13 @@ pub(crate) fn list(node: &Node) -> AdminResponse {
     }
 }
 
-pub(crate) async fn set(key: String, value: &str, node: &Node) -> Outcome {
+pub(crate) async fn set(key: String, value: &str, node: &Node) -> AdminResult {
     let meta = node.cluster.meta().borrow().clone();
-    let to = check_service_setting(&key, value).map_err(Refusal::invalid)?;
-    check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map_err(Refusal::invalid)?;
+    let to = check_service_setting(&key, value).map_err(AdminError::invalid)?;
+    check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map_err(AdminError::invalid)?;
     let request = MetaRequest::Set { key, value: to.clone() };
     match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
         MetaDone::Set(from) => Ok(AdminResponse::Set { from, to }),
-        _ => Err(Refusal::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
+        _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
     }
 }

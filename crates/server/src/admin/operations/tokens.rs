@@ -10,7 +10,7 @@ use tracing::info;
 
 use super::{in_time, unix_seconds};
 use crate::admin::of_node::ask;
-use crate::admin::{AdminResponse, Outcome, Refusal};
+use crate::admin::{AdminError, AdminResponse, AdminResult};
 
 /// Every token begins with this, so that secret scanners recognise it.
 const PREFIX: &str = "conclave_";
@@ -39,11 +39,11 @@ pub struct TokenAdd {
 }
 
 impl TokenAdd {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let TokenAdd { name, may, days } = self;
         let secret = format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(seed::fresh()));
         let token =
-            ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(Refusal::invalid)?;
+            ApiToken::check_name(&name).and_then(|()| ApiToken::new(&secret, &may, days, now())).map_err(AdminError::invalid)?;
         in_time(ask(node, MetaRequest::AddApiToken { name: name.clone(), token })).await?;
         info!(token = name, may = may.join(","), days, "API token created");
         Ok(AdminResponse::TokenMade { token: secret })
@@ -58,7 +58,7 @@ pub struct TokenDel {
 }
 
 impl TokenDel {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
         in_time(ask(node, MetaRequest::DeleteApiToken { name: self.name.clone() })).await?;
         info!(token = self.name, "API token deleted");
         Ok(AdminResponse::TokenDeleted { name: self.name })

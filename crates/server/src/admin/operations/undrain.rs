@@ -6,7 +6,7 @@ use conclave_node::Node;
 use serde::{Deserialize, Serialize};
 
 use crate::admin::of_node::cluster_status_now;
-use crate::admin::{AdminResponse, Outcome, Refusal, node_states};
+use crate::admin::{AdminError, AdminResponse, AdminResult, node_states};
 use crate::run::restart;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
@@ -23,8 +23,8 @@ pub struct Undrain {
 }
 
 impl Undrain {
-    pub(crate) async fn run(self, node: &Node) -> Outcome {
-        Ok(AdminResponse::Undrains { ending: undrain(self.node, self.force, node).await.map_err(Refusal::unavailable)? })
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        Ok(AdminResponse::Undrains { ending: undrain(self.node, self.force, node).await.map_err(AdminError::unavailable)? })
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-use crate::admin::{AdminResponse, NodeStatus, Outcome, Refusal};
+use crate::admin::{AdminError, AdminResponse, AdminResult, NodeStatus};
 use crate::cli::args::{log_directives, within_a_week};
 
 /// The timeout for reloading the certificate, in case the disk hangs.
@@ -27,9 +27,9 @@ pub(crate) fn status(node: &Node) -> AdminResponse {
     })
 }
 
-pub(crate) async fn reload(node: &Node) -> Outcome {
+pub(crate) async fn reload(node: &Node) -> AdminResult {
     let Some(look_again) = &node.look_again else {
-        return Err(Refusal::unavailable("this node has no certificate; set `certificate` and `key`, then restart it"));
+        return Err(AdminError::unavailable("this node has no certificate; set `certificate` and `key`, then restart it"));
     };
     let (answer, outcome) = oneshot::channel();
     let looked = async {
@@ -37,17 +37,16 @@ pub(crate) async fn reload(node: &Node) -> Outcome {
         outcome.await.ok()
     };
     match timeout(LOOK_MAX, looked).await {
-        Ok(Some(reloaded)) => reloaded.map(|text| AdminResponse::Obeyed { text }).map_err(Refusal::unavailable),
-        Ok(None) => Err(Refusal::unavailable("this node is starting or shutting down; retry")),
-        Err(_) => Err(Refusal::unavailable(format!("timed out after {} s reading the certificate files", LOOK_MAX.as_secs()))),
+        Ok(Some(reloaded)) => reloaded.map(|text| AdminResponse::Obeyed { text }).map_err(AdminError::unavailable),
+        Ok(None) => Err(AdminError::unavailable("this node is starting or shutting down; retry")),
+        Err(_) => Err(AdminError::unavailable(format!("timed out after {} s reading the certificate files", LOOK_MAX.as_secs()))),
     }
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-// clap would name an argument group after this struct, and the command has one of that name.
 #[group(skip)]
-pub struct Log {
+pub struct SetLogLevel {
     /// off, error, warn, info, debug or trace, or a comma-separated list of levels by target, as in the setting `log`.
     /// Libraries log at debug and trace only if they are named, as in debug,h2=debug
     #[arg(value_name = "LEVEL", value_parser = log_directives)]
@@ -57,10 +56,10 @@ pub struct Log {
     pub seconds: Option<u64>,
 }
 
-impl Log {
-    pub(crate) fn run(self, settings: &Settings, ended: &CancellationToken) -> Outcome {
-        let Log { level, seconds } = self;
-        let change = logging::change(&level).map_err(Refusal::invalid)?;
+impl SetLogLevel {
+    pub(crate) fn run(self, settings: &Settings, ended: &CancellationToken) -> AdminResult {
+        let SetLogLevel { level, seconds } = self;
+        let change = logging::change(&level).map_err(AdminError::invalid)?;
         let usual = settings.log.clone();
         let text = match seconds {
             Some(seconds) => {

@@ -7,16 +7,16 @@ use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 use conclave_xmpp::Timestamp;
 
 use super::{name_of, open, refused};
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::cli::complaint::complain;
 
-pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), CliError> {
     let read = BackupReader::open(open(file)?).and_then(|(head, mut reader)| {
         let contents = Contents::read(&mut reader)?;
         reader.close().map(|()| (head, contents))
     });
     let (head, contents) = read.map_err(|error| refused(format!("{} {error}", name_of(file))))?;
-    write!(out, "{}", described(&name_of(file), &head, &contents)).map_err(AskError::Output)?;
+    write!(out, "{}", described(&name_of(file), &head, &contents)).map_err(CliError::Output)?;
     complain_of(&contents);
     Ok(())
 }

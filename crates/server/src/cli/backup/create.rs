@@ -10,14 +10,14 @@ use super::check::{complain_of, summary};
 use super::output::Output;
 use super::{is_standard, refused};
 use crate::admin::backup::{KEPT, SILENCE_MAX};
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{CliError, connect};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
 
-pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
     let mut client = connect(node)?;
-    let AdminResponse::BackupFollows = client.obtain(&AdminRequest::Backup)? else { return Err(AskError::strange()) };
+    let AdminResponse::BackupFollows = client.obtain(&AdminRequest::Backup)? else { return Err(CliError::strange()) };
     let mut stream = client.into_stream();
     let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
     stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
@@ -30,10 +30,10 @@ pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Res
     if is_standard(file) {
         return Ok(());
     }
-    writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(AskError::Output)
+    writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(CliError::Output)
 }
 
-fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Contents), AskError> {
+fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Contents), CliError> {
     let unwritten = Cell::new(None);
     let copied = BackupReader::open(Copying { from, to: &mut *output, unwritten: &unwritten })
         .and_then(|(head, mut reader)| Ok((head, Contents::read(&mut reader)?)));

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 use super::{is_standard, refused};
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
 pub(super) struct Output {
@@ -25,7 +25,7 @@ enum To {
 
 impl Output {
     /// An existing file is replaced only when the new one is complete.
-    pub fn open(file: &Path) -> Result<Output, AskError> {
+    pub fn open(file: &Path) -> Result<Output, CliError> {
         if is_standard(file) {
             return Ok(Output { to: To::Through(Box::new(io::stdout())), name: "standard output".to_owned() });
         }
@@ -35,7 +35,7 @@ impl Output {
     }
 
     /// Syncs the file to disk under its final name.
-    pub fn keep(self) -> Result<(), AskError> {
+    pub fn keep(self) -> Result<(), CliError> {
         let name = self.name;
         let kept = match self.to {
             To::Through(mut to) => to.flush(),
@@ -45,7 +45,7 @@ impl Output {
     }
 
     /// The error for a failed write.
-    pub fn failed(&self, cause: &io::Error) -> AskError {
+    pub fn failed(&self, cause: &io::Error) -> CliError {
         refused(failed(&self.name, cause))
     }
 }

@@ -8,9 +8,9 @@ use conclave_node::storage::restore;
 
 use super::check::{complain_of, summary};
 use super::{name_of, open, refused};
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 
-pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), CliError> {
     if let Some(peer) = peer.as_ref().filter(|peer| !membership::is_address(peer)) {
         return Err(refused(format!("{peer:?} is not a valid peer address: expected HOST:PORT, such as 10.0.0.1:7400")));
     }
@@ -32,5 +32,5 @@ pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut i
         domain = head.domain,
         service_domain = head.service_domain,
     )
-    .map_err(AskError::Output)
+    .map_err(CliError::Output)
 }

@@ -7,10 +7,10 @@ use conclave_node::storage::backup::{self, SalvageError};
 
 use super::output::Output;
 use super::{is_standard, refused};
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::cli::complaint::complain;
 
-pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
     // A directory that is given twice would be locked by its first use.
     let mut dirs: Vec<PathBuf> = dirs.iter().map(|dir| dir.canonicalize().unwrap_or_else(|_| dir.clone())).collect();
@@ -25,5 +25,5 @@ pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut 
         return Ok(());
     }
     let file = file.display();
-    writeln!(out, "backup written to {file}. Restore it with: conclave backup restore {file} --dir DIR").map_err(AskError::Output)
+    writeln!(out, "backup written to {file}. Restore it with: conclave backup restore {file} --dir DIR").map_err(CliError::Output)
 }

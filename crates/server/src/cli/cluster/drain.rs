@@ -9,7 +9,7 @@ use clap::Args;
 use super::say;
 use super::wait::{Pending, look, poll};
 use crate::admin::after_drain::AfterDrain;
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::{ClusterStatus, NodeLine};
 use crate::admin::operations::undrain::Undrain;
 use crate::admin::{AdminRequest, AdminResponse};
@@ -38,18 +38,18 @@ pub struct ClusterDrain {
     pub wait: bool,
 }
 
-pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = number.map_or_else(|| status(which).map(|status| status.told_by), Ok)?;
     let AdminResponse::CanStop { reasons } = obtain(which, &AdminRequest::CanStop { node: number })? else {
-        return Err(AskError::strange());
+        return Err(CliError::strange());
     };
     if reasons.is_empty() {
         return say(out, &format!("node {number} can be stopped"));
     }
-    Err(AskError::NotNow(format!("node {number} cannot be stopped now: {}", reasons.join("; "))))
+    Err(CliError::NotNow(format!("node {number} cannot be stopped now: {}", reasons.join("; "))))
 }
 
-pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = match asked.node {
         Some(number) if asked.linger == 0 => number,
         number => {
@@ -58,7 +58,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
                 let text = format!(
                     "--linger works only for the local node, which is node {itself}; run the command on the node to drain"
                 );
-                return Err(AskError::Refused(text));
+                return Err(CliError::Refused(text));
             }
             itself
         }
@@ -79,7 +79,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     match after_drain(number, asked.when_safe, u64::MAX, which, out)? {
         AfterDrain::Safe => say(out, &format!("node {number} is drained; it can be stopped")),
         AfterDrain::NobodyServes => say(out, &format!("no other node serves clients, so node {number} can be stopped")),
-        AfterDrain::Wait(reasons) | AfterDrain::Harm(reasons) => Err(AskError::NotNow(not_safe(number, &reasons))),
+        AfterDrain::Wait(reasons) | AfterDrain::Harm(reasons) => Err(CliError::NotNow(not_safe(number, &reasons))),
     }
 }
 
@@ -89,17 +89,17 @@ pub(super) fn drain_when_safe(
     seconds: Option<u64>,
     which: &WhichNode,
     out: &mut impl Write,
-) -> Result<(), AskError> {
+) -> Result<(), CliError> {
     let (began, mut said) = (Instant::now(), Vec::new());
     loop {
         let AdminResponse::Drains { waits, .. } = obtain(which, &AdminRequest::DrainWhenSafe { node: number })? else {
-            return Err(AskError::strange());
+            return Err(CliError::strange());
         };
         if waits.is_empty() {
             return Ok(());
         }
         if let Some(seconds) = seconds.filter(|seconds| began.elapsed() >= Duration::from_secs(*seconds)) {
-            return Err(AskError::NotNow(format!(
+            return Err(CliError::NotNow(format!(
                 "timed out after {seconds} s waiting to drain node {number} safely: {}",
                 waits.join("; ")
             )));
@@ -113,12 +113,12 @@ pub(super) fn drain_when_safe(
 }
 
 /// Waits until a node that is being drained has no clients any more.
-pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), AskError> {
+pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), CliError> {
     loop {
         match obtain(which, &AdminRequest::DrainWhenSafe { node: number })? {
             AdminResponse::Drains { is_done: true, .. } => return Ok(()),
             AdminResponse::Drains { .. } => sleep(AGAIN / 5),
-            _ => return Err(AskError::strange()),
+            _ => return Err(CliError::strange()),
         }
     }
 }
@@ -131,7 +131,7 @@ pub(super) fn after_drain(
     seconds: u64,
     which: &WhichNode,
     out: &mut impl Write,
-) -> Result<AfterDrain, AskError> {
+) -> Result<AfterDrain, CliError> {
     poll(seconds, out, || match status(which).map(|status| (status.after_drain(number, when_safe), status)) {
         Ok((AfterDrain::Wait(reasons), status)) => Err(Pending::new(not_safe(number, &reasons), &status)),
         other => Ok(other.map(|(verdict, _)| verdict)),
@@ -142,10 +142,10 @@ fn not_safe(number: u32, reasons: &[String]) -> String {
     format!("node {number} is drained, but stopping it is not safe: {}", reasons.join("; "))
 }
 
-pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = request.node;
     let AdminResponse::Undrains { ending } = obtain(which, &AdminRequest::Undrain(request.clone()))? else {
-        return Err(AskError::strange());
+        return Err(CliError::strange());
     };
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
     // A node reports its figures once it has started all its parts.
@@ -157,9 +157,9 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
     say(out, &format!("node {number} serves again"))
 }
 
-pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, AskError> {
+pub(super) fn status(which: &WhichNode) -> Result<ClusterStatus, CliError> {
     match obtain(which, &AdminRequest::ClusterStatus)? {
         AdminResponse::Cluster(status) => Ok(status),
-        _ => Err(AskError::strange()),
+        _ => Err(CliError::strange()),
     }
 }

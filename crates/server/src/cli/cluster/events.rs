@@ -2,19 +2,19 @@
 
 use std::io::Write;
 
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::utc;
 use crate::admin::events::NodeEvent;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
 
-pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let AdminResponse::Events { events } = obtain(which, &AdminRequest::Events)? else {
-        return Err(AskError::strange());
+        return Err(CliError::strange());
     };
     let text = if form.json { listing::json(&events)? } else { lines(&events) };
-    out.write_all(text.as_bytes()).map_err(AskError::Output)
+    out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
 fn lines(events: &[NodeEvent]) -> String {

@@ -4,14 +4,14 @@ use std::io::Write;
 
 use super::wait::{poll, settled};
 use super::{decide, say};
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::{AdminRequest, identity};
 use crate::cli::args::WhichNode;
 
 /// With a timeout in `wait`, returns when the node is gone and the cluster is healthy without it. The local node exits when it is
 /// removed, so then only its directory can confirm the removal.
-pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");

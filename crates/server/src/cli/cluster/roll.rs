@@ -9,7 +9,7 @@ use clap::Args;
 use super::drain::{after_drain, await_drained, drain_when_safe, status};
 use super::say;
 use super::wait::until;
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use crate::cli::args::WhichNode;
 
@@ -38,7 +38,7 @@ pub struct ClusterRoll {
     pub timeout: u64,
 }
 
-pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let before = status(which)?;
     let mut left = in_turn(&before);
     let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.stands == NodeStands::Serving;
@@ -50,7 +50,7 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     while let Some(node) = left.first() {
         if let Err(error) = restart(node, asked, which, out) {
             let left: Vec<String> = left.iter().map(|node| node.node.to_string()).collect();
-            return Err(AskError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
+            return Err(CliError::NotNow(format!("{error}. Nodes not done: {}", left.join(", "))));
         }
         left.remove(0);
     }
@@ -72,7 +72,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     nodes
 }
 
-fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = node.node;
     let command = filled_in(&asked.run, node)?;
     // A node that was drained or stopped by an earlier attempt is no reason to wait.
@@ -89,9 +89,9 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;
     let ended = Command::new("/bin/sh").arg("-c").arg(&command).status();
-    let ended = ended.map_err(|cause| AskError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
+    let ended = ended.map_err(|cause| CliError::NotNow(format!("cannot run /bin/sh: {cause}")))?;
     if !ended.success() {
-        return Err(AskError::NotNow(format!(
+        return Err(CliError::NotNow(format!(
             "the command for node {number} failed ({ended}); the node accepts no clients until a restart or `conclave cluster \
              undrain {number}`"
         )));
@@ -113,12 +113,12 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
 }
 
 /// Fills in the node's number and address. Both go through a shell, and the address comes from the settings of another machine.
-fn filled_in(command: &str, node: &NodeLine) -> Result<String, AskError> {
+fn filled_in(command: &str, node: &NodeLine) -> Result<String, CliError> {
     let command = command.replace("{node}", &node.node.to_string());
     match plain_host(&node.peer) {
         Some(host) => Ok(command.replace("{host}", host).replace("{address}", &node.peer)),
         None if !command.contains("{host}") && !command.contains("{address}") => Ok(command),
-        None => Err(AskError::NotNow(format!(
+        None => Err(CliError::NotNow(format!(
             "the peer address of node {} is not a valid HOST:PORT: {:?}; correct its `peer_advertise`, and restart it by hand",
             node.node, node.peer
         ))),

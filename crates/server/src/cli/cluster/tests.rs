@@ -10,7 +10,7 @@ use super::*;
 use crate::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands};
 use crate::admin::events::NodeEvent;
 use crate::admin::{Target, scripted_node};
-use crate::cli::args::Arguments;
+use crate::cli::args::ConclaveArgs;
 use crate::cli::program;
 use crate::run::tests::lone_node;
 
@@ -214,7 +214,7 @@ fn a_directory_becomes_one_node_and_no_other() {
 fn a_token_comes_from_the_command_line_or_a_file() {
     for words in ["join", "join TOKEN --token-file F", "init --shards 0", "drain x", "invite", "upgrade 2"] {
         let arguments = ["conclave", "cluster"].into_iter().chain(words.split(' '));
-        assert!(Arguments::try_parse_from(arguments).is_err(), "{words}");
+        assert!(ConclaveArgs::try_parse_from(arguments).is_err(), "{words}");
     }
 }
 

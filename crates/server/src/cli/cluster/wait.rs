@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::drain::{AGAIN, status};
 use super::say;
-use crate::admin::call::AskError;
+use crate::admin::call::CliError;
 use crate::admin::client::ClientError;
 use crate::admin::cluster::ClusterStatus;
 use crate::cli::args::WhichNode;
@@ -27,10 +27,10 @@ impl Pending {
 }
 
 /// Waits until the cluster is healthy, and the node, if one is named, has caught up.
-pub(super) fn wait(number: Option<u32>, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), AskError> {
+pub(super) fn wait(number: Option<u32>, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let is_unknown = |number: &u32| status(which).is_ok_and(|status| status.nodes.iter().all(|line| line.node != *number));
     if let Some(number) = number.filter(is_unknown) {
-        return Err(AskError::NotNow(format!("there is no node {number}")));
+        return Err(CliError::NotNow(format!("there is no node {number}")));
     }
     let status = until(seconds, which, out, |status| number.map_or(Ok(()), |number| caught_up(status, number)))?;
     let alarms = status.alarms();
@@ -55,7 +55,7 @@ pub(super) fn until(
     which: &WhichNode,
     out: &mut impl Write,
     is_so: impl Fn(&ClusterStatus) -> Result<(), String>,
-) -> Result<ClusterStatus, AskError> {
+) -> Result<ClusterStatus, CliError> {
     poll(seconds, out, || settled(which, &is_so))
 }
 
@@ -72,7 +72,7 @@ pub(super) fn settled(which: &WhichNode, is_so: impl Fn(&ClusterStatus) -> Resul
 /// The status, from a local node that may be restarting.
 pub(super) fn look(which: &WhichNode) -> Result<ClusterStatus, Pending> {
     status(which).map_err(|error| match &error {
-        AskError::Client(ClientError::NoNode(path) | ClientError::NoAnswer(path, _)) => {
+        CliError::Client(ClientError::NoNode(path) | ClientError::NoAnswer(path, _)) => {
             Pending { why: format!("no node answers at {} yet", path.display()), advice: vec![error.to_string()] }
         }
         _ => Pending { why: error.to_string(), advice: Vec::new() },
@@ -80,7 +80,7 @@ pub(super) fn look(which: &WhichNode) -> Result<ClusterStatus, Pending> {
 }
 
 /// Repeats `look` until it succeeds or the time is over, and prints what it waits for.
-pub(super) fn poll<T>(seconds: u64, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, AskError> {
+pub(super) fn poll<T>(seconds: u64, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, CliError> {
     let (began, mut said) = (Instant::now(), String::new());
     loop {
         let Pending { why, advice } = match look() {
@@ -89,7 +89,7 @@ pub(super) fn poll<T>(seconds: u64, out: &mut impl Write, look: impl Fn() -> Res
         };
         if began.elapsed() >= Duration::from_secs(seconds) {
             let all: Vec<String> = [why].into_iter().chain(advice).collect();
-            return Err(AskError::NotNow(format!("timed out after {seconds} s: {}", all.join("; "))));
+            return Err(CliError::NotNow(format!("timed out after {seconds} s: {}", all.join("; "))));
         }
         if why != said {
             say(out, &format!("waiting: {why}"))?;

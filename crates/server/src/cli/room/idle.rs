@@ -4,7 +4,7 @@ use std::io::Write;
 
 use conclave_xmpp::Timestamp;
 
-use crate::admin::call::{AskError, connect};
+use crate::admin::call::{CliError, connect};
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
 use crate::admin::rooms::IdleRoomLine;
 use crate::admin::{AdminRequest, AdminResponse, Reason};
@@ -12,7 +12,7 @@ use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
 
 /// `garden@conference.example.org: last used on 2026-01-31`
-pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     listing::print(&rooms(days, node)?, form, "no room has been idle that long", |line| {
         let time = Timestamp(line.used.saturating_mul(1000)).to_string();
         format!("{}: last used on {}", line.room, time.split('T').next().unwrap_or_default())
@@ -20,7 +20,7 @@ pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String,
 }
 
 /// Prints each room as soon as it is destroyed, so that the output is accurate even if a later one fails.
-pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl Write) -> Result<String, AskError> {
+pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl Write) -> Result<String, CliError> {
     let rooms = rooms(days, node)?;
     let mut client = connect(node)?;
     let mut destroyed = Vec::new();
@@ -29,14 +29,14 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
         match client.ask(&ask)? {
             AdminResponse::RoomDestroyed { room } => {
                 if !form.json {
-                    writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(AskError::Output)?;
+                    writeln!(out, "{} destroyed", terminal::escaped(&room)).map_err(CliError::Output)?;
                 }
                 destroyed.push(room);
             }
             // A user has joined or destroyed the room since it was listed.
             AdminResponse::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
-            AdminResponse::Refused { text, .. } => return Err(AskError::Refused(text)),
-            _ => return Err(AskError::strange()),
+            AdminResponse::Refused { text, .. } => return Err(CliError::Refused(text)),
+            _ => return Err(CliError::strange()),
         }
     }
     if form.json || destroyed.is_empty() {
@@ -45,6 +45,6 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     Ok(String::new())
 }
 
-fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, AskError> {
+fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, CliError> {
     listing::all(node, |after| AdminRequest::RoomIdle(RoomIdle { days, after }))
 }

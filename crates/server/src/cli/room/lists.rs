@@ -1,7 +1,7 @@
 //! What `conclave room` lists.
 
 use super::of_room;
-use crate::admin::call::{AskError, obtain};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::utc;
 use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
 use crate::admin::operations::occupants::RoomOccupants;
@@ -12,15 +12,15 @@ use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
 /// `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`
-pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after }))?;
     listing::print(&rooms, form, "there are no rooms", |line| format!("{}: {}", line.room, of_room(line)))
 }
 
 /// `membersonly=0  Only members may enter`
-pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let AdminResponse::Options { options } = obtain(node, &AdminRequest::RoomOptions(request))? else {
-        return Err(AskError::strange());
+        return Err(CliError::strange());
     };
     listing::print(&options, form, "the room has no options", |OptionLine { name, label, values, choices }| {
         let choices = if choices.is_empty() { String::new() } else { format!(": {}", choices.join(", ")) };
@@ -31,7 +31,7 @@ pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Res
 }
 
 /// `romeo@example.org: owner, with the nick Romeo (founder)`
-pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let all: Vec<AffiliationLine> =
         listing::all(node, |after| AdminRequest::RoomAffiliations(RoomAffiliations { after, ..request.clone() }))?;
     listing::print(&all, form, "this room has no affiliations", |line| {
@@ -42,7 +42,7 @@ pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &
 }
 
 /// `Romeo: romeo@example.org, moderator, owner`
-pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let all: Vec<OccupantLine> =
         listing::all(node, |after| AdminRequest::RoomOccupants(RoomOccupants { after, ..request.clone() }))?;
     listing::print(&all, form, "this room has no occupants", |line| {
@@ -52,7 +52,7 @@ pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson
 }
 
 /// `2026-10-29 02:00:00 UTC  romeo@example.org: tybalt@example.org is outcast until 2026-10-29 04:00:00 UTC now (brawling)`
-pub(super) fn moderations(request: &RoomModerations, node: &WhichNode, form: &AsJson) -> Result<String, AskError> {
+pub(super) fn moderations(request: &RoomModerations, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let all: Vec<ModerationLine> =
         listing::all(node, |after| AdminRequest::RoomModerations(RoomModerations { after, ..request.clone() }))?;
     listing::print(&all, form, "the moderation log of this room is empty", |line| {

@@ -64,7 +64,7 @@ impl DemoLog {
     }
 
     /// How long after `since` the speaker entered again.
-    pub fn entered_behind(&self, nick: &str, since: Instant) -> Option<Duration> {
+    pub fn entered_after(&self, nick: &str, since: Instant) -> Option<Duration> {
         let entered = self.entered.get(nick)?.iter().find(|at| **at > since)?;
         Some(*entered - since)
     }
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn each_broken_promise_is_named() {
+    fn each_broken_guarantee_is_named() {
         let expected = report("nobody", 4, "1 (B-2)", "0", "yes");
         assert_eq!(verdict([ALL, &ALL[..4], &[]], |_| {}), (false, expected));
         let expected = report("nobody", 5, "1 (C-2)", "0", "yes");

@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::reply::Cursor;
-use super::schema::{Field, fields_of, schema_of};
-use super::validate::Arguments;
+use super::schema::{CallField, fields_of, schema_of};
+use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{accounts, affiliations, cluster, messages, occupants, rooms, sessions};
 
@@ -32,7 +32,7 @@ pub struct Call {
     /// The command that does the same, without `conclave`.
     pub command: &'static str,
     pub right: ApiRight,
-    fields: Vec<Field>,
+    fields: Vec<CallField>,
     pub gives: Gives,
     /// The error statuses of this call, besides the common ones that `openapi.rs` adds.
     pub fails: &'static [u16],
@@ -41,7 +41,7 @@ pub struct Call {
 
 /// The part of a request that has a field.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum CallPart {
     Path,
     Query,
     Body,
@@ -84,14 +84,14 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
 }
 
 /// The `limit` parameter. No request struct has it, because the HTTP API truncates pages itself.
-fn limit_field() -> Field {
+fn limit_field() -> CallField {
     let description = format!("The maximum number of items in the page; default {LIMIT_DEFAULT}");
     let schema = json!({"type": "integer", "minimum": 1, "maximum": LIMIT_MAX, "description": description});
-    Field { name: "limit".to_owned(), key: String::new(), schema, is_required: false, is_logged: true, example: None }
+    CallField { name: "limit".to_owned(), key: String::new(), schema, is_required: false, is_logged: true, example: None }
 }
 
 /// The page size that the client asked for, or the default.
-pub fn limit(arguments: &Arguments) -> usize {
+pub fn limit(arguments: &CallArgs) -> usize {
     arguments.get("limit").and_then(Value::as_u64).and_then(|limit| limit.try_into().ok()).unwrap_or(LIMIT_DEFAULT)
 }
 
@@ -157,24 +157,24 @@ impl Call {
     }
 
     /// A field is in the path if the path names it. The others are in the query of GET and DELETE, and otherwise in the body.
-    pub fn fields(&self, place: Place) -> impl Iterator<Item = &Field> {
-        let others = if matches!(self.verb, Verb::Get | Verb::Delete) { Place::Query } else { Place::Body };
-        let is_in_path = |field: &Field| self.path.split(['{', '}']).skip(1).step_by(2).any(|name| name == field.name);
-        self.fields.iter().filter(move |field| place == if is_in_path(field) { Place::Path } else { others })
+    pub fn fields(&self, place: CallPart) -> impl Iterator<Item = &CallField> {
+        let others = if matches!(self.verb, Verb::Get | Verb::Delete) { CallPart::Query } else { CallPart::Body };
+        let is_in_path = |field: &CallField| self.path.split(['{', '}']).skip(1).step_by(2).any(|name| name == field.name);
+        self.fields.iter().filter(move |field| place == if is_in_path(field) { CallPart::Path } else { others })
     }
 
     pub fn has_body(&self) -> bool {
-        self.fields(Place::Body).next().is_some()
+        self.fields(CallPart::Body).next().is_some()
     }
 
     /// Deserializes the request. An error is a bug: a schema accepts a value that its struct does not.
-    pub fn work(&self, arguments: &Arguments) -> serde_json::Result<Work> {
+    pub fn work(&self, arguments: &CallArgs) -> serde_json::Result<Work> {
         let fields = self.fields.iter().filter(|field| field.name != "limit");
         (self.work)(fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone()))).collect())
     }
 
     /// The arguments that may be logged, as in `room="garden"`.
-    pub fn loggable(&self, arguments: &Arguments) -> String {
+    pub fn loggable(&self, arguments: &CallArgs) -> String {
         let logged = self.fields.iter().filter(|field| field.is_logged);
         logged.filter_map(|field| Some(format!("{}={}", field.name, arguments.get(&field.name)?))).collect::<Vec<_>>().join(" ")
     }

@@ -3,9 +3,9 @@
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
-use super::calls::{Call, Gives, Place, all};
+use super::calls::{Call, CallPart, Gives, all};
 use super::routes::BASE;
-use super::schema::{Field, remove, type_of};
+use super::schema::{CallField, remove, type_of};
 
 const ABOUT: &str = "Manage the rooms, messages, accounts and sessions of a Conclave cluster. Any node serves requests for the \
 whole cluster. Each request needs a token with the permission that its description names; create one with `conclave token add \
@@ -42,8 +42,8 @@ pub fn document() -> Value {
 }
 
 fn operation(call: &Call) -> Value {
-    let in_path = call.fields(Place::Path).map(|field| parameter(field, "path"));
-    let parameters: Vec<Value> = in_path.chain(call.fields(Place::Query).map(|field| parameter(field, "query"))).collect();
+    let in_path = call.fields(CallPart::Path).map(|field| parameter(field, "path"));
+    let parameters: Vec<Value> = in_path.chain(call.fields(CallPart::Query).map(|field| parameter(field, "query"))).collect();
     let right = call.right.name();
     let mut operation = json!({
         "operationId": call.id,
@@ -60,7 +60,7 @@ fn operation(call: &Call) -> Value {
 }
 
 fn body(call: &Call) -> Value {
-    let fields = || call.fields(Place::Body);
+    let fields = || call.fields(CallPart::Body);
     let properties: Value = fields().map(|field| (&field.name, field.schema.clone())).collect();
     let required: Vec<_> = fields().filter(|field| field.is_required).map(|field| &field.name).collect();
     let schema = json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false});
@@ -68,7 +68,7 @@ fn body(call: &Call) -> Value {
     content(JSON, &schema, &example)
 }
 
-fn parameter(field: &Field, place: &str) -> Value {
+fn parameter(field: &CallField, place: &str) -> Value {
     let mut schema = field.schema.clone();
     // A URL cannot express null.
     schema["type"] = type_of(&field.schema).into();

@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::reply::Reply;
-use crate::admin::{Reason, Refusal};
+use crate::admin::{AdminError, Reason};
 
 /// Why a call was not carried out.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,8 +84,8 @@ impl Problem {
     }
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
+impl From<AdminError> for Problem {
+    fn from(refusal: AdminError) -> Problem {
         Problem::refused(refusal.reason, refusal.text)
     }
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::calls::Gives;
 use super::percent::encoded;
 use super::problem::Problem;
-use crate::admin::paging::Row;
+use crate::admin::pages::Row;
 use crate::admin::rooms::{OptionLine, RoomRow, RoomShown};
 use crate::admin::{AdminResponse, Reason};
 

@@ -94,7 +94,7 @@ fn option_value() -> Schema {
 }
 
 /// A field of a request.
-pub struct Field {
+pub struct CallField {
     /// Its name in the HTTP API.
     pub name: String,
     /// Its name in the request of the admin socket.
@@ -107,16 +107,16 @@ pub struct Field {
 }
 
 /// The fields of a request, in the order of its struct. Errors and parameters are listed in that order.
-pub fn fields_of<T: JsonSchema>() -> Vec<Field> {
+pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
     let object = schema_of::<T>();
     let field = |(key, schema): (&String, &Value)| {
         let mut schema = schema.clone();
         let (example, logged) = (remove(&mut schema, "example"), remove(&mut schema, LOGGED));
         let is_logged = logged.is_some() || schema.get("enum").is_some() || type_of(&schema) == "integer";
         let name = if key == "behind" { "after" } else { key }.to_owned();
-        Field { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
+        CallField { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
     };
-    let mut fields: Vec<Field> = object["properties"].as_object().into_iter().flatten().map(field).collect();
+    let mut fields: Vec<CallField> = object["properties"].as_object().into_iter().flatten().map(field).collect();
     // `properties` is sorted by name, so take the order from `required` in the serialization schema, which lists optional fields
     // too.
     let written = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>().to_value();

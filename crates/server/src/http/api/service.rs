@@ -18,7 +18,7 @@ use tracing::{debug, error, info};
 use super::calls::{Call, Verb, limit};
 use super::problem::Problem;
 use super::reply::Reply;
-use super::validate::{self, Arguments};
+use super::validate::{self, CallArgs};
 use super::work::Work;
 use super::{bearer, body, percent, work};
 use crate::admin::AdminRequest;
@@ -82,12 +82,12 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -
     done.await.unwrap_or_else(|_| Err(Problem::strange()))
 }
 
-async fn carry_out(call: &'static Call, arguments: &Arguments, token: &str, node: &Node) -> Result<Reply, Problem> {
+async fn carry_out(call: &'static Call, arguments: &CallArgs, token: &str, node: &Node) -> Result<Reply, Problem> {
     let work = call.work(arguments).map_err(|cause| {
         error!("the fields of the HTTP API call {} do not match its request ({:?} error)", call.id, cause.classify());
         Problem::strange()
     })?;
-    let is_change = call.verb != Verb::Get && !matches!(work, Work::Ask(AdminRequest::UserCheck(_)));
+    let is_change = call.verb != Verb::Get && !matches!(work, Work::Request(AdminRequest::UserCheck(_)));
     let done = work::carry_out(work, &call.gives, limit(arguments), token, node).await;
     if is_change {
         let status = match &done {

@@ -3,20 +3,20 @@ use std::collections::BTreeSet;
 use expect_test::expect_file;
 use serde_json::{Value, json};
 
-use super::calls::{Call, Gives, Place, all};
+use super::calls::{Call, CallPart, Gives, all};
 use super::openapi;
-use super::schema::{Field, type_of};
-use super::validate::{Arguments, arguments, check};
+use super::schema::{CallField, type_of};
+use super::validate::{CallArgs, arguments, check};
 use super::work::Work;
 use crate::admin::AdminRequest;
 
 /// The arguments of a call. Fields without an example get a value too, so that each is tried against the call's request.
-fn example(call: &'static Call) -> Arguments {
+fn example(call: &'static Call) -> CallArgs {
     let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let value = |field: &Field| field.example.clone().or(field.schema.get("minimum").cloned()).unwrap_or(json!("x"));
-    let path = call.fields(Place::Path).map(|field| (field.name.as_str(), text(value(field)))).collect();
-    let query = call.fields(Place::Query).map(|field| (field.name.clone(), text(value(field)))).collect();
-    let body = call.has_body().then(|| call.fields(Place::Body).map(|field| (&field.name, value(field))).collect());
+    let value = |field: &CallField| field.example.clone().or(field.schema.get("minimum").cloned()).unwrap_or(json!("x"));
+    let path = call.fields(CallPart::Path).map(|field| (field.name.as_str(), text(value(field)))).collect();
+    let query = call.fields(CallPart::Query).map(|field| (field.name.clone(), text(value(field)))).collect();
+    let body = call.has_body().then(|| call.fields(CallPart::Body).map(|field| (&field.name, value(field))).collect());
     arguments(call, path, query, body).unwrap_or_else(|problem| panic!("{}: {problem:?}", call.id))
 }
 
@@ -53,12 +53,12 @@ fn calls_have_examples_that_they_take_and_names_of_their_own() {
     for call in all() {
         assert!(ids.insert(call.id), "{} is there twice", call.id);
         assert_eq!(
-            call.fields(Place::Path).count(),
+            call.fields(CallPart::Path).count(),
             call.path.matches('{').count(),
             "{}: a parameter is not explained",
             call.path
         );
-        let names: Vec<&str> = [Place::Path, Place::Query, Place::Body]
+        let names: Vec<&str> = [CallPart::Path, CallPart::Query, CallPart::Body]
             .into_iter()
             .flat_map(|place| call.fields(place))
             .map(|field| &*field.name)
@@ -101,6 +101,6 @@ fn options_are_texts_for_the_form() {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
     let expected = [("a", &["1"][..]), ("b", &["0"]), ("c", &["50"]), ("d", &["x"]), ("e", &["x", "y"]), ("f", &[])];
     let expected = expected.map(|(name, values)| (name.to_owned(), texts(values)));
-    let Ok(Work::Ask(AdminRequest::RoomSet(request))) = set.work(&given) else { panic!() };
+    let Ok(Work::Request(AdminRequest::RoomSet(request))) = set.work(&given) else { panic!() };
     assert_eq!(request.options, expected.into());
 }

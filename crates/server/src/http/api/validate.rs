@@ -4,7 +4,7 @@
 
 use serde_json::{Map, Value};
 
-use super::calls::{Call, Place};
+use super::calls::{Call, CallPart};
 use super::percent::Texts;
 use super::problem::{Problem, Wrong};
 use super::schema::type_of;
@@ -13,12 +13,12 @@ use super::schema::type_of;
 const WRONG_MAX: usize = 10;
 
 /// The valid arguments of a call, by their names in the HTTP API. A null counts as absent.
-pub type Arguments = Map<String, Value>;
+pub type CallArgs = Map<String, Value>;
 
-pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: Option<Value>) -> Result<Arguments, Problem> {
+pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: Option<Value>) -> Result<CallArgs, Problem> {
     let (mut values, mut wrong) = (Map::new(), Vec::new());
-    let path = path.into_iter().map(|(name, text)| (Place::Path, name.to_owned(), text));
-    for (place, name, text) in path.chain(query.into_iter().map(|(name, text)| (Place::Query, name, text))) {
+    let path = path.into_iter().map(|(name, text)| (CallPart::Path, name.to_owned(), text));
+    for (place, name, text) in path.chain(query.into_iter().map(|(name, text)| (CallPart::Query, name, text))) {
         let value = match call.fields(place).find(|field| field.name == name) {
             Some(_) if values.contains_key(&name) => Err("is given more than once".to_owned()),
             Some(field) if type_of(&field.schema) == "integer" => check(&field.schema, &text.parse::<u64>().ok().into()),
@@ -33,7 +33,7 @@ pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: O
             Err(detail) => wrong.push(Wrong::parameter(&name, &detail)),
         }
     }
-    let missing = call.fields(Place::Query).filter(|field| field.is_required && !values.contains_key(&field.name));
+    let missing = call.fields(CallPart::Query).filter(|field| field.is_required && !values.contains_key(&field.name));
     wrong.extend(missing.map(|field| Wrong::parameter(&field.name, "is missing")));
     if let Some(body) = body {
         wrong.extend(check_body(call, &body, &mut values).into_iter().take(WRONG_MAX));
@@ -42,10 +42,10 @@ pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: O
 }
 
 /// Adds the valid fields to `values`, and returns the errors.
-fn check_body(call: &Call, body: &Value, values: &mut Arguments) -> Vec<Wrong> {
+fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
     let Value::Object(body) = body else { return vec![Wrong::body("", "must be a JSON object, as in {\"name\": …}")] };
     let mut wrong = Vec::new();
-    for field in call.fields(Place::Body) {
+    for field in call.fields(CallPart::Body) {
         let (at, schema) = (format!("/{}", field.name), &field.schema);
         let mut valid = |at: &str, checked: Result<Value, String>| checked.map_err(|why| wrong.push(Wrong::body(at, &why))).ok();
         let value = match body.get(&field.name) {
@@ -62,8 +62,8 @@ fn check_body(call: &Call, body: &Value, values: &mut Arguments) -> Vec<Wrong> {
         };
         values.extend(value.map(|value| (field.name.clone(), value)));
     }
-    let unknown = body.keys().filter(|name| call.fields(Place::Body).all(|field| field.name != **name));
-    let detail = format!("is an unknown field; valid fields are {}", names(call, Place::Body));
+    let unknown = body.keys().filter(|name| call.fields(CallPart::Body).all(|field| field.name != **name));
+    let detail = format!("is an unknown field; valid fields are {}", names(call, CallPart::Body));
     wrong.extend(unknown.take(WRONG_MAX).map(|name| Wrong::body(&format!("/{}", escaped(name)), &detail)));
     wrong
 }
@@ -122,7 +122,7 @@ fn check_characters(text: &str) -> Result<(), String> {
     }
 }
 
-fn names(call: &Call, place: Place) -> String {
+fn names(call: &Call, place: CallPart) -> String {
     call.fields(place).map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")
 }
 

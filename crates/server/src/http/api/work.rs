@@ -11,12 +11,12 @@ use super::problem::Problem;
 use super::reply::{Cursor, Destroyed, Reply, reply, room, shorten};
 use super::schema::{After, IdleDays, ReasonText};
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
-use crate::admin::{AdminRequest, AdminResponse, Reason, Refusal};
+use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 
 /// What the node has to do for a call.
 pub enum Work {
     /// Run one request.
-    Ask(AdminRequest),
+    Request(AdminRequest),
     /// Show a room together with its options.
     ShowRoom(RoomShow),
     DestroyIdle(DestroyIdle),
@@ -24,7 +24,7 @@ pub enum Work {
 
 impl From<AdminRequest> for Work {
     fn from(request: AdminRequest) -> Work {
-        Work::Ask(request)
+        Work::Request(request)
     }
 }
 
@@ -62,7 +62,7 @@ pub struct DestroyIdle {
 /// Executes `work`. `limit` is the page size, and `token` is the name of the caller's token.
 pub async fn carry_out(work: Work, gives: &Gives, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
     match work {
-        Work::Ask(request) => reply(request.run(node).await?, gives, limit),
+        Work::Request(request) => reply(request.run(node).await?, gives, limit),
         Work::ShowRoom(request) => show_room(request, node).await,
         Work::DestroyIdle(request) => destroy_idle(request, limit, token, node).await,
     }
@@ -92,7 +92,7 @@ async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &No
                 destroyed.push(row.room);
             }
             // The room was used or destroyed meanwhile.
-            Err(Refusal { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. }) => {}
+            Err(AdminError { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. }) => {}
             Err(refusal) if destroyed.is_empty() => return Err(refusal.into()),
             // The client continues after the last destroyed room.
             Err(_) => {
